@@ -75,7 +75,7 @@ describe('keyspan aws', () => {
   test("signs as this installation's root, whatever the environment contains", async () => {
     const outcome = await run('/usr/bin/env | /usr/bin/grep ^AWS_ | /usr/bin/sort', ['aws']);
     // the machine's other AWS variables do not affect the caller's identity
-    expect(splitLines(outcome).filter((line) => !line.startsWith('AWS_CA_'))).toEqual([
+    expect(splitLines(outcome).filter((line) => !/^AWS_(?:CA|SDK)_/.test(line))).toEqual([
       'AWS_ACCESS_KEY_ID=AKIDEXAMPLE',
       'AWS_DEFAULT_REGION=us-east-1',
       'AWS_ENDPOINT_URL=http://127.0.0.1:1',

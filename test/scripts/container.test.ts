@@ -61,7 +61,7 @@ test('a home can be reopened after Kubernetes made its files group-writable', ()
 
 test('the image shows its options and its version', () => {
   const { stdout } = contained(`${ENTRY} --help; ${ENTRY} --version`);
-  expect(stdout).toMatch(/^Usage: keyspan up \[options\]\n[^]*\n\d+\.\d+\.\d+\n$/);
+  expect(stdout).toMatch(/^Usage: keyspan up\|start \[options\]\n[^]*\n\d+\.\d+\.\d+\n$/);
 });
 
 test.each([

@@ -1,5 +1,5 @@
 import { AssertionError } from '../../core/assert.js';
-import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { ERRORS, isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
 
 /** The request in which an internal error occurred. */
 export interface ErrorContext {
@@ -64,7 +64,7 @@ function translate(
         message: 'The HSMs that hold the key do not support this operation.',
       };
     case 'StoreFull':
-      return { code: 'KMSInternalException', message: error.message };
+      return { code: 'KMSInternalException', message: ERRORS.StoreFull };
     case 'VaultNotDurable':
       return {
         code: 'KMSInternalException',

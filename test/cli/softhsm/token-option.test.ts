@@ -18,7 +18,7 @@ const [PIN, SO_PIN] = ['user-secret', 'officer-secret'];
 /** Logs in with the variables, and selects the token once by its slot and once by its label. */
 const LOG_IN = `
   p11() { pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --login --pin "$KEYSPAN_P11_PIN" "$@"; }
-  p11 --slot "$KEYSPAN_P11_SLOT" --keygen --key-type AES:16 --sensitive --label own-key \\
+  p11 --slot "$KEYSPAN_P11_SLOT" --keygen --key-type AES:16 --sensitive --private --label own-key \\
     > /dev/null 2>&1
   p11 --token-label "$KEYSPAN_P11_TOKEN" --list-objects 2> /dev/null | grep -q own-key
   echo "$KEYSPAN_P11_TOKEN"`;

@@ -97,8 +97,9 @@ test('expired backups are removed with their files', async () => {
   const [newest] = all();
   expect(all().map(({ id }) => id)).toEqual([newest?.id, kept.id]);
   expect(newest?.createdMs).toBe(clock.nowMs);
-  const files = readdirSync(fixture.config.home.backups).sort();
-  expect(files).toEqual(
+  // a file is deleted after its record
+  const listFiles = (): string[] => readdirSync(fixture.config.home.backups).sort();
+  await expect.poll(listFiles).toEqual(
     all()
       .map(({ id }) => `${id}.backup`)
       .sort(),

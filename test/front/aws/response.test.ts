@@ -44,6 +44,8 @@ test('hides internal error codes from callers', () => {
     'InvalidParameterValue',
     'NoSuchEntity',
     'PackedPolicyTooLarge',
+    'PolicyNotAttachable',
+    'UnmodifiableEntity',
     ...(Object.keys(EC2_ERRORS) as ErrorCode[]),
   ]);
   for (const code of shown) {
