@@ -116,7 +116,7 @@ export interface ClusterVaultOptions {
   readonly ledger: KeyLedger;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
-  readonly cluster: { readonly members: readonly Pick<Member, 'id'>[] };
+  readonly cluster: { readonly members: readonly Pick<Member, 'id' | 'channel'>[] };
   /** builds the error for when no HSM is reachable; VaultUnavailable by default */
   readonly unavailable?: ((cause: unknown) => KeyspanError) | undefined;
 }
@@ -214,6 +214,7 @@ export class ClusterVault
       if (made.public && detectPairSpec(made.public) !== spec) throw wrongMaterial(spec);
       return made;
     } catch (error) {
+      if (this.#isDeleted(error, wrappingKey)) throw new KeyspanError('VaultKeyMissing');
       if (isKeyspanError(error, 'HsmAttributeRefused')) throw wrongMaterial(spec, error);
       if (!isKeyspanError(error, 'HsmDataInvalid')) throw error;
       // an HSM says what is wrong with a key, but not why data does not decrypt
@@ -356,11 +357,19 @@ export class ClusterVault
   }
 
   #toVaultError(error: unknown, call: Call, key?: HsmKeyId): unknown {
+    if (this.#isDeleted(error, key)) return new KeyspanError('VaultKeyMissing');
     const failure = this.#mayBeElsewhere(error, call, key)
       ? new KeyspanError('VaultUnavailable', undefined, { cause: error })
       : asVaultError(error);
     const isAway = this.#unavailable && isKeyspanError(failure, 'VaultUnavailable');
     return isAway ? this.#unavailable?.(failure) : failure;
+  }
+
+  /** No HSM is used for a deleted key while a snapshot is bringing it back. */
+  #isDeleted(error: unknown, key: HsmKeyId | undefined): boolean {
+    if (key === undefined || !isKeyspanError(error, 'VaultUnavailable')) return false;
+    const isServing = this.#cluster.members.some(({ channel }) => channel);
+    return isServing && this.#ledger.get(key)?.state !== 'live';
   }
 
   /** A live key counts as lost only if every HSM was asked for it, and none has it. */

@@ -1,5 +1,11 @@
 import { AssertionError } from '../../core/assert.js';
-import { ERRORS, isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import {
+  ERRORS,
+  isInternal,
+  isKeyspanError,
+  KeyspanError,
+  type ErrorCode,
+} from '../../core/errors.js';
 
 /** The request in which an internal error occurred. */
 export interface ErrorContext {

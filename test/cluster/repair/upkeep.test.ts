@@ -190,6 +190,14 @@ test('a key that only an absent HSM still has is unavailable, not lost', async (
   await fixture.clean();
 });
 
+test('a key that is still being restored is missing, and the vault is not unavailable', async () => {
+  const { vault, missingCopies } = fixture.cluster;
+  const key = newHsmKeyId();
+  missingCopies.beginCreate(key, members);
+  await expectCode(vault.encrypt(key, input, call()), 'VaultKeyMissing');
+  missingCopies.endCreate(key, 'abandoned');
+});
+
 test('a deleted key is removed from every HSM and from the ledger', async () => {
   const key = await fixture.makeKeyEverywhere();
   const { live } = await fixture.clean();
