@@ -33,10 +33,7 @@ type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
 
 export function createAwsServer(
   { config, callers, secrets, state, clock, events, log }: EndpointOptions,
-  {
-    isReady,
-    ...services
-  }: Pick<AwsServerOptions, 'services' | 'isReady' | 'requireCurrent' | 'forward'>,
+  { isReady, ...services }: Pick<AwsServerOptions, 'services' | 'isReady' | 'forward'>,
 ): AwsServer {
   return new AwsServer({
     ...services,

@@ -1,8 +1,6 @@
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import { KeyspanError } from '../../core/errors.js';
 import { AdminServer, type AdminHandlers } from '../../front/operator/admin.js';
-import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
@@ -75,9 +73,6 @@ export async function startReplica(
     {
       services: [createKmsService(kms)],
       isReady: () => machine.lease.isHeld && canServeKms(clusters.own),
-      requireCurrent: () => {
-        if (!machine.lease.isHeld) throw new KeyspanError('KMSInternalException', CUT_OFF);
-      },
       forward: (request, response) => forwardHttp(machine, request, response),
     },
   );

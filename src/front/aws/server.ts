@@ -57,8 +57,6 @@ export interface AwsServerOptions {
   readonly identity: ListenerOptions['identity'];
   /** determines the response to `GET /ping`, which load balancers and containers use */
   readonly isReady: () => boolean;
-  /** throws if the caches may be stale, in which case not even an access key can be judged */
-  readonly requireCurrent?: (() => void) | undefined;
   /** sees each request first, and returns true if it has passed it on to another daemon */
   readonly forward?: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined;
   readonly clock: Pick<Clock, 'real'>;
@@ -326,7 +324,6 @@ export class AwsServer implements AsyncDisposable {
     }
     if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
     if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
-    this.#options.requireCurrent?.();
     const [, target, action = ''] = TARGET.exec(readTarget(head)) ?? [];
     const service = services.find((one) => one.target === target);
     const { key, region } = verifySignature(
