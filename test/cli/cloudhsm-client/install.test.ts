@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { install, uninstall } from '../../../src/cli/cloudhsm-client/install.js';
 import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
@@ -188,9 +188,10 @@ test('on another machine, the client needs the AWS endpoint and an access key', 
     AWS_ACCESS_KEY_ID: ROOT_KEY.accessKeyId,
     AWS_SECRET_ACCESS_KEY: ROOT_KEY.secretAccessKey,
   };
-  const before = { ...process.env };
-  onTestFinished(() => void (process.env = before));
-  Object.assign(process.env, env, { AWS_SESSION_TOKEN: '' });
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const [name, value] of Object.entries({ ...env, AWS_SESSION_TOKEN: '' })) {
+    vi.stubEnv(name, value);
+  }
   await install({ prefix: layout.prefix, endpoint, storeAccessKey: true });
   expect(cli('key list').data).toHaveProperty('matched_keys');
   const slots = tool('--list-slots');
