@@ -18,7 +18,7 @@ interface KeyParts extends CallerParts {
 }
 
 /** The `door` label of the operator's KMS requests in audit records and metrics. */
-const DOOR = 'operator';
+const ENDPOINT_LABEL = 'operator';
 /** Nobody can listen in on the socket, so policies that require TLS accept it. */
 const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
 
@@ -39,7 +39,7 @@ export function keyHandlers(parts: KeyParts): Pick<AdminHandlers, keyof KeyResul
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
       const call = { requestId: newRequestId(), deadline };
       const caller = { principal, region, origin: ORIGIN };
-      return await kms.perform(action, params, 'json', caller, call, DOOR);
+      return await kms.perform(action, params, 'json', caller, call, ENDPOINT_LABEL);
     },
   };
 }
