@@ -114,6 +114,13 @@ export const KEYSPACE = {
   machineView: (cluster: ClusterId): string => `machine/view/${cluster}`,
   invitations: 'machine/invitation/',
   invitation: (id: string): string => `machine/invitation/${id}`,
+  /** a leader has found that the store is older than a cluster's tokens, before this adoption */
+  machineOldStore: (cluster: ClusterId, adoption: number): string =>
+    `machine/old-store/${cluster}/${adoption}`,
+  /** what changes too often to be under `machine/`, which every part of a daemon watches */
+  machineActivity: 'machine-activity/',
+  /** written by each commit of a leader */
+  machineLastCommit: 'machine-activity/last-commit',
 
   kms: 'kms/',
   kmsKeys: (account: string, region: string): string => `kms/key/${account}/${region}/`,

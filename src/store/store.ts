@@ -96,6 +96,8 @@ export interface Store extends StoreReader, AsyncDisposable {
   readonly id: string;
   /** the store's revision when this process opened it */
   readonly openedAt: number;
+  /** The revision of its writer's last commit, if other things use up revisions too. */
+  readonly lastCommit?: () => number;
   /** whether other processes can open the store at the same time */
   readonly isShared: boolean;
   /**

@@ -38,6 +38,7 @@ const STAYING_PREFIXES = [
   'user-table/',
   'lease/',
   'machine/',
+  'machine-activity/',
   'ledger/',
   'key-reference/',
   'kms/key-store/',

@@ -6,6 +6,7 @@ import type { Logger } from '../../core/system/log.js';
 import { Condition } from '../../core/tasks/condition.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
+import { encodeValue } from '../../store/value.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { HsmLogin, Member } from '../records/member.js';
 
@@ -50,13 +51,14 @@ export class StoreAge {
 
   /** Converts a store revision to a watermark, which is comparable across adoptions. */
   watermarkAt(revision: number): number {
-    return this.#record().adoption * ADOPTION_WEIGHT + revision;
+    const next = (this.#store.lastCommit?.() ?? Infinity) + 1;
+    return this.#record().adoption * ADOPTION_WEIGHT + Math.min(revision, next);
   }
 
   /** The current watermark. */
   async now(): Promise<number> {
     const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
-    return this.watermarkAt(revision);
+    return this.watermarkAt(this.#store.lastCommit?.() ?? revision);
   }
 
   /** Sets the HSMs that repairs must wait for after startup. */
@@ -88,8 +90,21 @@ export class StoreAge {
         'the store is behind this token: nothing is repaired until the store is adopted',
       );
     }
+    if (this.#store.isShared) await this.#shareFinding();
     this.#awaited.delete(hsm);
     if (this.#awaited.size === 0) this.#allCompared.notify();
+  }
+
+  /** Tells later leaders, from whom this one's commits may hide that the store is an old copy. */
+  async #shareFinding(): Promise<void> {
+    const { id, adoption } = this.#record();
+    const key = KEYSPACE.machineOldStore(id, adoption);
+    const isKnown = (await this.#store.get(key)) !== undefined;
+    if (adoption !== this.#record().adoption) return;
+    this.#isBehind ||= isKnown;
+    if (isKnown || !this.#isBehind) return;
+    const value = encodeValue(1, {});
+    await this.#store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
   }
 
   /** Waits briefly for the other starting HSMs, because one of them may have a higher watermark. */

@@ -29,5 +29,6 @@ export async function leaveEtcd(home: Home, store: string, entries: Entries): Pr
     directory.open(store, { mayCreate: false });
     for (const name of SHARED_FOLDERS) directory.unlink(join(home.root, name), name);
   }
-  return entries.filter(({ key }) => !key.startsWith(KEYSPACE.machine));
+  const dropped = [KEYSPACE.machine, KEYSPACE.machineActivity];
+  return entries.filter(({ key }) => !dropped.some((prefix) => key.startsWith(prefix)));
 }

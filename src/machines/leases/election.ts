@@ -54,7 +54,11 @@ export class Election implements AsyncDisposable {
       compares: [{ key, modRevision: null }],
       writes: [{ op: 'put', key, value: MACHINE_ID.encode({ machine }), lease: session.id }],
     });
-    const term = new Term(store, session, number);
+    const term = await Term.begin(store, session, number).catch(async (error: unknown) => {
+      // the leader's key ends with the lease
+      await session[Symbol.asyncDispose]();
+      throw error;
+    });
     this.#term = term;
     log.info({ term: number }, 'this machine is the leader');
     try {

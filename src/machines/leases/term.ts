@@ -1,10 +1,13 @@
-import type { CommitPart, Compare } from '../../core/commit.js';
+import type { CommitPart, Compare, Put } from '../../core/commit.js';
 import { hasPassed } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Range, Store, StoreSession } from '../../store/store.js';
+import { encodeValue } from '../../store/value.js';
 import { withCommit } from './stores.js';
-import { LIMITS } from '../../core/limits.js';
+
+const NOTE_COMMIT: Put = { op: 'put', key: KEYSPACE.machineLastCommit, value: encodeValue(1, {}) };
 
 /** One period in which this machine is the leader. It fences all of the leader's commits. */
 export class Term {
@@ -17,16 +20,32 @@ export class Term {
   readonly #session: StoreSession;
   readonly #commits = new Set<Promise<unknown>>();
   readonly #unfenced: Store;
-  #revision: number;
+  /** the revision of the last commit of any leader */
+  #lastCommit: number;
   #isOver = false;
 
-  constructor(store: Store, session: StoreSession, number: number) {
-    this.number = this.#revision = number;
+  /** @param number the revision at which this machine has written the leader's key */
+  static async begin(store: Store, session: StoreSession, number: number): Promise<Term> {
+    const lastCommit = (await store.get(KEYSPACE.machineLastCommit))?.modRevision ?? number;
+    return new Term(store, session, { number, lastCommit });
+  }
+
+  private constructor(
+    store: Store,
+    session: StoreSession,
+    { number, lastCommit }: { readonly number: number; readonly lastCommit: number },
+  ) {
+    this.number = number;
+    this.#lastCommit = lastCommit;
     this.#session = session;
     this.#unfenced = store;
-    // tokens are compared with the store as this leader found it (cluster/keys/store-age.ts)
-    const fenced = withCommit(store, (part) => this.#commit(part), number);
-    this.store = { ...fenced, range: (...range) => this.#range(...range) };
+    this.store = {
+      ...withCommit(store, (part) => this.#commit(part)),
+      range: (...range) => this.#range(...range),
+      // leases and elections must not make an old copy look new (cluster/keys/store-age.ts)
+      openedAt: lastCommit,
+      lastCommit: () => this.#lastCommit,
+    };
     const { signal } = this.ending;
     session.lost.addEventListener('abort', () => this.ending.abort(), { signal });
     const timer = setInterval(() => this.isValid, LIMITS.peer_ping_interval_ms);
@@ -47,7 +66,7 @@ export class Term {
   async newestRevision(): Promise<number> {
     // a cache can show a commit before the commit returns
     await Promise.allSettled(this.#commits);
-    return this.#revision;
+    return Math.max(this.number, this.#lastCommit);
   }
 
   /** Lets the other machines elect a leader at once. */
@@ -81,8 +100,13 @@ export class Term {
 
   async #commit(part: CommitPart): Promise<number> {
     if (!this.isValid) throw new KeyspanError('StoreFenced');
-    const commit = this.#unfenced.commit({ ...part, fence: this.#fence }).then((revision) => {
-      this.#revision = Math.max(this.#revision, revision);
+    const isChange = part.writes.length > 0;
+    // etcd has room for one write beyond the store's limit
+    const noted = isChange
+      ? { ...part, writes: [...part.writes, NOTE_COMMIT], isBulk: true }
+      : part;
+    const commit = this.#unfenced.commit({ ...noted, fence: this.#fence }).then((revision) => {
+      if (isChange) this.#lastCommit = Math.max(this.#lastCommit, revision);
       return revision;
     });
     this.#commits.add(commit);

@@ -1,9 +1,11 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { newHsmId, type HsmId } from '../../../src/core/ids.js';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import type { Channel } from '../../../src/hsm/supervision/channel.js';
 import type { Member } from '../../../src/cluster/records/member.js';
 import { StoreAge } from '../../../src/cluster/keys/store-age.js';
+import { Term } from '../../../src/machines/leases/term.js';
+import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { silentLog } from '../../support/silent-log.js';
 
@@ -159,4 +161,46 @@ test('a repair waits for starting HSMs, but not forever', async () => {
   age.expect([newHsmId()]);
   await age.settled();
   await age.settled();
+});
+
+describe('with several machines', () => {
+  /** Elects a leader after some writes that are no leader's, such as those of leases. */
+  async function elect(): Promise<Term> {
+    for (let count = 0; count < 20; count += 1) await write('presence');
+    Object.assign(store, { isShared: true });
+    const number = await write(KEYSPACE.machineLeader);
+    const term = await Term.begin(store, await store.session(600_000), number);
+    onTestFinished(() => term.ending.abort());
+    const record = () => ({ id: 'cluster-a', adoption }) as ClusterRecord;
+    age = new StoreAge({ store: term.store, record, log: silentLog() });
+    await compare();
+    return term;
+  }
+
+  const change = ({ store: fenced }: Term) =>
+    fenced.commit({ compares: [], writes: [{ op: 'put', key: 'a', value: Buffer.of(1) }] });
+
+  test("writes that are no leader's raise no false alarm", async () => {
+    await change(await elect());
+    token.recordStamp = age.watermarkAt((await write('foreign')) + 1);
+    await age.note(member());
+    await elect();
+    expect(age.isBehind).toBe(false);
+  });
+
+  test('they do not hide an old copy either, and nor does a change of leader', async () => {
+    await change(await elect());
+    await age.note(member());
+    // the token has seen two more commits than the copy has
+    token.stamp += 2;
+    const first = await elect();
+    expect(age.isBehind).toBe(true);
+    await change(first);
+    const second = await elect();
+    expect(age.isBehind).toBe(true);
+    adopt();
+    await change(second);
+    await elect();
+    expect(age.isBehind).toBe(false);
+  });
 });

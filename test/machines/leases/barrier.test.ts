@@ -33,7 +33,7 @@ async function open(leaseMs = 60_000) {
     validUntil: deadlineIn(600_000),
     [Symbol.asyncDispose]: async () => {},
   };
-  const term = new Term(store, session, await elect('l'));
+  const term = await Term.begin(store, session, await elect('l'));
   const roster = await Roster.open(store);
   const call = vi.fn();
   onTestFinished(async () => {
