@@ -8,7 +8,8 @@ import type { ClusterView } from './records/api-description.js';
 import { listClusters } from './records/cluster-records.js';
 import { freeEni, type Block, type Eni } from './records/eni-addresses.js';
 import type { Repair } from './repair/member-startup.js';
-import { RunningCluster, type RunningClusterOptions } from './running-cluster.js';
+import type { RunningClusterOptions } from './cluster-parts.js';
+import { RunningCluster } from './running-cluster.js';
 
 export interface ClustersOptions extends Pick<
   RunningClusterOptions,
