@@ -3,6 +3,7 @@ import type { Member } from '../cluster/records/member.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { HsmHost } from '../cluster/startup/hsm-host.js';
 import type { Logger } from '../core/system/log.js';
+import type { StreamRelay } from '../front/websocket/application-streams.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
@@ -62,6 +63,7 @@ export interface DaemonContext {
   /** true for the leader's services, which have no listeners and get their requests forwarded */
   readonly isUnlisted?: boolean;
   readonly locateEni?: (member: Member) => EniLocation;
+  readonly streamRelay?: StreamRelay;
   /** has all machines store when keys were last used */
   readonly collectUsage?: () => Promise<void>;
   readonly describeMachines?: (status: InstallationStatus) => InstallationStatus;

@@ -25,6 +25,7 @@ export interface ClusterEnisOptions {
   readonly served: ClientServices;
   readonly dataPlane: EniDataPlane;
   readonly locateEni?: DaemonContext['locateEni'];
+  readonly streamRelay?: DaemonContext['streamRelay'];
   readonly pkcs11: P11Endpoint;
   readonly events: Events;
   readonly tls: TlsIdentity;
@@ -69,6 +70,7 @@ export class ClusterEnis implements AsyncDisposable {
       region: cluster.record.region,
       endpoints: (host) => this.urls(host),
       pkcs11: (stream, client) => pkcs11.accept(stream, { ...client, cluster: cluster.id }),
+      streamRelay: options.streamRelay,
     });
     this.#unwatch = cluster.mtls.onChange(() => {
       // requests are refused from now on, but the admin's own connection needs its response

@@ -104,9 +104,8 @@ export class InstallationEnis implements AsyncDisposable {
   async #make(cluster: RunningCluster): Promise<void> {
     const tls = (await this.#tls) ?? (await this.#loadTls(cluster));
     this.#tls = undefined;
-    const { dataPlane, locateEni, events, log } = this.#options;
     const required = this.#requiredServices as RequiredServices;
-    const enis = new ClusterEnis({ cluster, dataPlane, locateEni, events, log, tls, ...required });
+    const enis = new ClusterEnis({ ...this.#options, cluster, tls, ...required });
     try {
       await enis.open();
     } catch (error) {

@@ -27,6 +27,7 @@ import { locateEni } from './locate-eni.js';
 import type { Machine } from './machine.js';
 import { followClusters } from './replica-clusters.js';
 import { completeStatus, machineMetrics } from './status.js';
+import { createStreamRelay } from './stream-relay.js';
 
 export interface Replica {
   readonly hsms: ServedClusters;
@@ -108,6 +109,7 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
     clock,
     simulated: () => clock.simulated(),
     locateEni: (member) => locateEni(member, machine, daemon),
+    streamRelay: createStreamRelay(machine),
   };
 }
 

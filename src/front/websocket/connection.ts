@@ -37,6 +37,7 @@ import { isFaultAction, performFault, type FaultControl } from '../operator/faul
 import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
 import type { RemoteClient } from '../p11-rpc/server.js';
 import { getChain } from './client-certificate.js';
+import type { StreamRelay } from './application-streams.js';
 import type { Idempotency } from './idempotency.js';
 import type { SignatureVerification } from './signed-upgrade.js';
 
@@ -62,6 +63,8 @@ export interface WebSocketEndpointOptions {
   readonly endpoints: (host: string | undefined) => readonly string[];
   /** serves PKCS #11 applications on other machines */
   readonly pkcs11?: ((stream: Duplex, client: Omit<RemoteClient, 'cluster'>) => void) | undefined;
+  /** only on several machines */
+  readonly streamRelay?: StreamRelay | undefined;
 }
 
 /** Requests in flight on all connections of the daemon. */

@@ -21,7 +21,7 @@ import {
   type CloudHsmSettings,
   type Subprotocol,
 } from '../../protocol/keyspan/client-frames.js';
-import { ApplicationStreams } from './application-streams.js';
+import { ApplicationStreams, pickRelayedHeaders, type FindStream } from './application-streams.js';
 import { getChain } from './client-certificate.js';
 import { readClientPrincipal } from './client-principal.js';
 import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
@@ -41,6 +41,7 @@ export class WebSocketEndpoint {
   readonly #streams = new ApplicationStreams();
   readonly #load: RequestLoad = { inflight: 0 };
   readonly #ping: NodeJS.Timeout;
+  readonly #offer: Disposable | undefined;
   #pingedAt = monotonic();
 
   constructor(options: WebSocketEndpointOptions) {
@@ -62,6 +63,7 @@ export class WebSocketEndpoint {
       },
     });
     this.#ping = setInterval(() => this.#pingAll(), LIMITS.ping_interval_ms);
+    this.#offer = options.streamRelay?.offer(this.#findRelayed);
   }
 
   /** requests in flight on all connections */
@@ -141,14 +143,40 @@ export class WebSocketEndpoint {
     const carry = isResumable
       ? this.#streams.find(request.headers, caller.principal, serve)
       : undefined;
-    if (isResumable && !carry) return refuse(socket, 410, 'Gone');
+    if (isResumable && !carry) return void this.#relay(request, socket, caller.principal);
+    const take = carry ?? ((webSocket: WebSocket) => serve(createWebSocketStream(webSocket)));
+    this.#upgradeApplication(request, socket, head, take);
+  }
+
+  /** Handles a stream that this daemon does not have. */
+  async #relay(request: IncomingMessage, socket: Socket, { arn }: Principal): Promise<void> {
+    const { streamRelay, cluster } = this.#options;
+    const headers = pickRelayedHeaders(request.headers);
+    const resumption = { cluster, principal: { arn }, url: request.url, headers };
+    const outcome = streamRelay ? await streamRelay.resume(resumption, socket) : 'gone';
+    if (outcome === 'gone') refuse(socket, 410, 'Gone');
+    if (outcome === 'unreachable') refuse(socket, 503, 'Service Unavailable');
+  }
+
+  readonly #findRelayed: FindStream = ({ cluster, principal, url, headers }) => {
+    if (cluster !== this.#options.cluster) return undefined;
+    const carry = this.#streams.find(headers, principal);
+    const request = { method: 'GET', url, headers } as IncomingMessage;
+    return carry && ((tunnel) => this.#upgradeApplication(request, tunnel, Buffer.alloc(0), carry));
+  };
+
+  #upgradeApplication(
+    request: IncomingMessage,
+    socket: Duplex,
+    head: Buffer,
+    take: (webSocket: WebSocket) => void,
+  ): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
       limitPongs(webSocket);
       webSocket.on('pong', () => this.#silent.delete(webSocket));
       this.#applications.add(webSocket);
       webSocket.once('close', () => this.#applications.delete(webSocket));
-      if (carry) carry(webSocket);
-      else serve(createWebSocketStream(webSocket));
+      take(webSocket);
     });
   }
 
@@ -162,6 +190,7 @@ export class WebSocketEndpoint {
 
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#ping);
+    this.#offer?.[Symbol.dispose]();
     this.#streams[Symbol.dispose]();
     await Promise.all([this.leave(), ...[...this.#applications].map(closeApplication)]);
   }
