@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, mkdirSync, readlinkSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { formatBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { createExclusively } from '../../core/system/exclusive-file.js';
 import { findHome } from '../../core/system/home.js';
@@ -65,6 +66,10 @@ function readEnclaveKey(bytes: Buffer): Buffer {
   throw new InputError(`it holds ${describeKey(key)}, but an enclave needs an RSA key`);
 }
 
+/** On several machines, the home has a link to the root in the shared directory. */
+const followLink = (path: string): string =>
+  tryOr(() => resolve(dirname(path), readlinkSync(path)), path);
+
 /** Reads the root, creating it if it does not exist. */
 async function readOrCreateRoot(path: string): Promise<Buffer> {
   if (!existsSync(path)) {
@@ -72,7 +77,7 @@ async function readOrCreateRoot(path: string): Promise<Buffer> {
     // if another command creates the root first, that root is used
     const isCreated = withFile(path, 'written', () => {
       mkdirSync(dirname(path), { recursive: true });
-      return createExclusively(path, root);
+      return createExclusively(followLink(path), root);
     });
     if (isCreated) note(`created the root ${path}`);
   }

@@ -28,6 +28,7 @@ export async function leaveEtcd(home: Home, store: string, entries: Entries): Pr
     const directory = new SharedDirectory(shared);
     directory.open(store, { mayCreate: false });
     for (const name of SHARED_FOLDERS) directory.unlink(join(home.root, name), name);
+    directory.unlinkFile(home.attestationRoot);
   }
   const dropped = [KEYSPACE.machine, KEYSPACE.machineActivity];
   return entries.filter(({ key }) => !dropped.some((prefix) => key.startsWith(prefix)));

@@ -156,6 +156,7 @@ function openShared(
   const shared = new SharedDirectory(identity.shared);
   shared.open(store.id, { mayCreate: roster.machines.length === 1 });
   for (const name of SHARED_FOLDERS) shared.link(join(home.root, name), name);
+  shared.linkFile(home.attestationRoot);
   return shared;
 }
 

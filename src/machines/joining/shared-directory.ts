@@ -1,14 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
+import { createExclusively } from '../../core/system/exclusive-file.js';
 
 /** names the installation, so that a missing mount is not taken for an empty directory */
 const MARKER = 'installation';
 const EXCHANGE = 'exchange';
 
-/** The directory that all machines mount, for backups and S3 objects. */
+/** The directory that all machines mount, for backups, S3 objects and the attestation root. */
 export class SharedDirectory {
   readonly path: string;
 
@@ -58,6 +59,36 @@ export class SharedDirectory {
       fs.cpSync(resolve(this.path, name), copy, { recursive: true });
       fs.unlinkSync(folder);
       fs.renameSync(copy, folder);
+    });
+  }
+
+  /**
+   * Replaces a file of the home with a link to the shared one, which need not exist yet. A file
+   * that differs from the shared one stays.
+   */
+  linkFile(file: string): void {
+    const target = resolve(this.path, basename(file));
+    this.#attempt(() => {
+      const found = fs.lstatSync(file, { throwIfNoEntry: false });
+      if (found?.isSymbolicLink() && fs.readlinkSync(file) === target) return;
+      if (fs.existsSync(file)) {
+        const content = fs.readFileSync(file);
+        createExclusively(target, content);
+        if (!content.equals(fs.readFileSync(target))) return;
+      }
+      fs.rmSync(file, { force: true });
+      fs.symlinkSync(target, file);
+    });
+  }
+
+  /** Replaces the link with a copy of the shared file. */
+  unlinkFile(file: string): void {
+    this.linkFile(file);
+    this.#attempt(() => {
+      if (!fs.lstatSync(file).isSymbolicLink()) return;
+      const content = fs.existsSync(file) ? fs.readFileSync(file) : undefined;
+      fs.unlinkSync(file);
+      if (content) createExclusively(file, content);
     });
   }
 
