@@ -38,7 +38,7 @@ import type {
 } from './requests/request.js';
 import { repeatResult } from './actions/repeated-request.js';
 import { RequestQuotas } from './requests/request-quotas.js';
-import { isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
+import { explainSize, isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
@@ -230,7 +230,7 @@ export class Kms implements AsyncDisposable {
       // a concurrent request may have created the same key
       const response = await this.#change(request, async () =>
         isSeeded(parts, seed) ? undefined : await seedKey(parts, request, seed),
-      );
+      ).catch(explainSize);
       if (!response) return 'present';
       this.#service.answered(arrival, response);
       return 'made';

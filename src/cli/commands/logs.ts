@@ -1,14 +1,16 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { printable } from '../../core/text/printable-text.js';
 import { LogReader } from '../../core/system/log-reader.js';
-import { EXIT, print } from '../terminal/output.js';
+import { EXIT, note, print } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
 const POLL_MS = 200;
+const ONE_MACHINE =
+  "These are the logs of this machine's daemon and HSMs. Changes are logged on the leader.";
 
 export interface LogsOptions extends SharedOptions {
   readonly follow?: boolean;
@@ -18,7 +20,9 @@ export interface LogsOptions extends SharedOptions {
 
 /** Prints the logs of the daemon and all HSMs, merged by time. */
 export async function logs(options: LogsOptions): Promise<number> {
-  const files = new LogFiles(findHome(options.home));
+  const home = findHome(options.home);
+  if (existsSync(home.machine)) note(ONE_MACHINE);
+  const files = new LogFiles(home);
   for (;;) {
     files.open();
     for await (const line of merge(files.read(options.follow ?? false))) {

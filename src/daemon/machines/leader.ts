@@ -114,6 +114,8 @@ async function takeOver(
   services.admin.add({
     ...snapshotHandlers(refuseSnapshots),
     FaultAdd: refuseFaults,
+    FaultList: refuseFaults,
+    FaultClear: refuseFaults,
     MachineInvite: async () => {
       const invitation = await admission.invite();
       events.operatorEvent({ action: 'invite' });

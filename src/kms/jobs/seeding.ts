@@ -3,7 +3,7 @@ import { aliasArn, keyArn, rootArn } from '../../core/arn.js';
 import { assert } from '../../core/assert.js';
 import type { Call } from '../../core/call.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { newMaterialId, type GrantId, type KmsKeyId, type MaterialId } from '../../core/ids.js';
 import { canImport, type PreparedKey, type Vault, type VaultKeyKind } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
@@ -136,6 +136,13 @@ export async function seedKey(
 
 /** A seeded key may have slightly more records than an ordinary commit (`seed_key_writes_max`). */
 const SEED_SIZE: CommitPart = { compares: [], writes: [], isBulk: true };
+
+/** etcd refuses the very largest seeded keys, and trying again would not help. */
+export function explainSize(cause: unknown): never {
+  if (!isKeyspanError(cause, 'StoreTooLarge')) throw cause;
+  const message = 'The key has too many materials, aliases and grants for one commit in etcd.';
+  throw new KeyspanError('LimitExceededException', message, { cause });
+}
 
 /** A rotation whose date has passed is due now. */
 function scheduleRotation(

@@ -1,0 +1,125 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import * as kms from '@aws-sdk/client-kms';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { openPkcs11Stream } from '../../../src/client/pkcs11-stream.js';
+import { CKA, CKM } from '../../../src/core/pkcs11.js';
+import { findHome } from '../../../src/core/system/home.js';
+import { eventually } from '../../support/daemon-fixture.js';
+import { Machines, type Machine } from '../../support/machines.js';
+import { P11Client } from '../../support/p11-client.js';
+import { template } from '../../support/p11-fixture.js';
+
+/** Features of a single machine, used through a follower. */
+
+const TEXT = Buffer.from('sixteen bytes!!!');
+
+let machines: Machines;
+let [leader, follower] = [] as unknown as [Machine, Machine];
+
+beforeAll(async () => {
+  machines = await Machines.open({ hsms: 1 });
+  [leader, follower] = [machines.add('a'), machines.add('b')];
+  await leader.up(...machines.options(leader));
+  await follower.up(...machines.options(follower), '--join', await machines.invite(leader));
+}, 120_000);
+
+afterAll(() => machines[Symbol.asyncDispose]());
+
+function writeFile(name: string, content: string): string {
+  const path = join(machines.folder, name);
+  writeFileSync(path, content);
+  return path;
+}
+
+/** The identity of the account's root, and the CA to trust. */
+function readPems({ home }: Machine) {
+  const { customerCa, clientCertificate, clientKey } = findHome(home);
+  const read = (path: string) => readFileSync(path, 'utf8');
+  return {
+    ca: read(customerCa),
+    certificate: read(clientCertificate),
+    privateKey: read(clientKey),
+  };
+}
+
+/** The HSM of a machine, and the URL of its ENI. */
+async function findHsm({ name }: Machine): Promise<{ id: string; url: string }> {
+  const { cluster, endpoints } = await follower.operate('Status');
+  const { id = '', eniIp } = cluster?.hsms.find(({ machine }) => machine === name) ?? {};
+  return { id, url: endpoints.websocket.find((url) => url.includes(`${eniIp}:`)) ?? '' };
+}
+
+const allActive = (): Promise<true> =>
+  eventually(
+    async () => (await follower.operate('Status')).state === 'READY' || undefined,
+    'all HSMs are active',
+  );
+
+test('every machine accepts an attestation document that was made on one', async () => {
+  const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  const file = writeFile(
+    'enclave.pub',
+    publicKey.export({ format: 'pem', type: 'spki' }) as string,
+  );
+  const { stdout: AttestationDocument } = await follower.run('attest', '--public-key', file);
+  const Recipient = { AttestationDocument, KeyEncryptionAlgorithm: 'RSAES_OAEP_SHA_256' } as const;
+  for (const on of machines.all) {
+    const answer = await on.kms.send(
+      new kms.GenerateRandomCommand({ NumberOfBytes: 8, Recipient }),
+    );
+    expect(answer.CiphertextForRecipient).toBeDefined();
+  }
+});
+
+test('a seeded key that is too large for etcd is refused with the reason', async () => {
+  const seed = (count: number) => {
+    const grant = { grantee: 'arn:aws:iam::123456789012:user/alice', operations: ['Decrypt'] };
+    const grants = Array.from({ length: count }, (_, at) => ({ ...grant, name: `grant-${at}` }));
+    const keys = [{ id: '1234abcd-12ab-34cd-56ef-1234567890ab', rotation: 90, grants }];
+    return follower.run('up', '--seed', writeFile('seed.json', JSON.stringify({ keys })));
+  };
+  expect((await seed(62)).stderr).toContain('keys[0]: The key has too many materials');
+  expect((await seed(61)).stderr).toContain('1 created');
+});
+
+test('a custom key id is given out once, whichever machines are asked at the same time', async () => {
+  const Tags = [{ TagKey: '_custom_id_', TagValue: '00000000-0000-4000-8000-000000000001' }];
+  const create = (on: Machine) =>
+    on.kms.send(new kms.CreateKeyCommand({ Tags })).then(
+      () => 'created',
+      (error) => error.name,
+    );
+  const outcomes = await Promise.all(machines.all.map(create));
+  expect(outcomes.sort()).toEqual(['AlreadyExistsException', 'created']);
+});
+
+test('commands say what they cannot do across machines', async () => {
+  for (const verb of ['list', 'clear']) {
+    expect((await follower.run('fault', verb)).stderr).toContain('not available with etcd');
+  }
+  expect((await follower.run('logs')).stderr).toContain('logs of this machine');
+});
+
+test("a remote application keeps its session when its ENI's HSM is killed", async () => {
+  const hsms = [await findHsm(follower), await findHsm(leader)];
+  const endpoints = hsms.map(({ url }) => url);
+  const client = await P11Client.over(await openPkcs11Stream({ endpoints, ...readPems(follower) }));
+  onTestFinished(() => client.close());
+  const { cryptoUser } = await follower.operate('Credentials');
+  const session = await client.open((await client.slots())[0] ?? 0);
+  await client.login(session, `${cryptoUser?.username}:${cryptoUser?.password}`);
+  const attributes = template({ [CKA.TOKEN]: true, [CKA.VALUE_LEN]: 32, [CKA.ENCRYPT]: true });
+  const key = await client.generateKey(session, { type: CKM.AES_KEY_GEN }, attributes);
+  const encrypt = () => client.encrypt(session, { type: CKM.AES_ECB }, key, TEXT);
+  const expected = await encrypt();
+  // the stream first moves to the other machine's ENI, and then back
+  for (const { id } of hsms) {
+    await follower.operate('HsmKill', { id });
+    expect(await encrypt()).toEqual(expected);
+    expect(await client.random(session, 600_000)).toHaveLength(600_000);
+    await follower.operate('HsmStart', { id });
+    await allActive();
+  }
+});
