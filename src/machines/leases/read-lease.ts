@@ -62,15 +62,20 @@ export class ReadLease extends EventEmitter<{ change: [] }> implements AsyncDisp
   }
 
   async #hold(): Promise<void> {
-    const { refused } = this.#options;
+    const { refused, log } = this.#options;
     const { signal } = this.#closing;
+    let logged: unknown;
     while (!signal.aborted) {
       if (this.#session) await this.#awaitLoss(this.#session);
       if (this.#closing.signal.aborted) return;
       try {
         await this.#take();
+        logged = undefined;
       } catch (error) {
         if (isKeyspanError(error, 'KeyspanConfig')) return refused(error);
+        const { code } = error as KeyspanError;
+        if (code !== logged) log.warn({ err: error }, 'this machine cannot take its lease in etcd');
+        logged = code;
         await pause(LIMITS.machine_retry_ms, signal);
       }
     }
@@ -78,8 +83,9 @@ export class ReadLease extends EventEmitter<{ change: [] }> implements AsyncDisp
 
   async #awaitLoss(session: StoreSession): Promise<void> {
     const ended = AbortSignal.any([session.lost, this.#closing.signal]);
-    // a lease can lapse while etcd is away, and then be renewed after all
-    while (!ended.aborted) {
+    // A lease can lapse while etcd is away, and then be renewed after all. It has ended without
+    // being lost if a leader has given it up to get rid of the leader's key.
+    while (!ended.aborted && session.validUntil > -Infinity) {
       await pause(LIMITS.peer_ping_interval_ms, ended);
       this.#announceChange();
     }
