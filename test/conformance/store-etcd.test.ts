@@ -165,6 +165,11 @@ describe('a session', () => {
     await expect.poll(() => session.lost.aborted).toBe(true);
   });
 
+  test('is valid for no longer than was asked, although etcd grants more', async () => {
+    const session = await (await open(etcd.url())).session(4_001);
+    expect(session.validUntil).toBeLessThanOrEqual(monotonic() + 4_001);
+  });
+
   test('is lost when somebody revokes its lease, and the store stays usable', async () => {
     const store = await open(etcd.url());
     const session = await store.session(60_000);

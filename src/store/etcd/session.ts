@@ -38,10 +38,10 @@ export class EtcdSession implements StoreSession {
   readonly #ended = new AbortController();
   #validUntil = -Infinity;
 
-  private constructor(options: SessionOptions, lease: { id: string; ttl: string }) {
-    this.id = lease.id;
+  private constructor(options: SessionOptions, id: string, ttlMs: number) {
+    this.id = id;
     this.#options = options;
-    this.#ttlMs = Number(lease.ttl) * 1_000;
+    this.#ttlMs = ttlMs;
   }
 
   /** @throws StoreUnavailable, StoreFull, StoreSessionLost, StoreClosed */
@@ -51,7 +51,8 @@ export class EtcdSession implements StoreSession {
     const lease = await connection.call('LeaseGrant', { ttl: Math.ceil(ttlMs / 1_000) }, deadline);
     const put = { key: layout.session(lease.id), lease: lease.id };
     feed.announce(Number((await connection.call('Put', put, deadline)).header.revision));
-    const session = new EtcdSession(options, lease);
+    // etcd may grant more, but others wait for a silent holder only as long as it has asked for
+    const session = new EtcdSession(options, lease.id, ttlMs);
     await session.#renew(deadline);
     session.lost.throwIfAborted();
     void session.#keepAlive();
