@@ -61,11 +61,14 @@ export class Backups implements AsyncDisposable {
   }
 
   static async open(options: BackupsOptions): Promise<Backups> {
+    // Files are listed first, because a record is written before its file. A file that the next
+    // leader writes during the sweep is then left alone.
+    const files = await readdir(options.home.backups).catch(() => []);
     const records = await WatchCache.open(options.store, KEYSPACE.backups, ({ value }) =>
       decodeBackup(value),
     );
     const backups = new Backups(options, records);
-    await backups.#sweep();
+    await backups.#sweep(files);
     return backups;
   }
 
@@ -224,13 +227,12 @@ export class Backups implements AsyncDisposable {
   }
 
   /** Removes incomplete records, and files without a record. */
-  async #sweep(): Promise<void> {
+  async #sweep(files: readonly string[]): Promise<void> {
     for (const { id, readyMs } of this.all()) if (readyMs === null) await this.remove(id);
     const { backups } = this.#options.home;
     const known = new Set(this.all().map(({ id }) => `${id}${FILE_SUFFIX}`));
-    const found = await readdir(backups).catch(() => []);
     const isOurs = (name: string): boolean => isBackupId(name.slice(0, name.indexOf('.')));
-    for (const name of found) {
+    for (const name of files) {
       if (!known.has(name) && isOurs(name)) await rm(join(backups, name), { force: true });
     }
   }

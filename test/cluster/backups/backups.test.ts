@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { BackupWriter, type BackupContent } from '../../../src/cluster/backups/backup-file.js';
 import { encodeBackup, shownBackupState } from '../../../src/cluster/backups/backup-record.js';
 import type { BackupRecord } from '../../../src/cluster/backups/backup-record.js';
@@ -81,6 +81,19 @@ describe('a backup', () => {
     expect(backups.all()).toEqual([record]);
     const files = readdirSync(shelf.home.backups).sort();
     expect(files).toEqual([`${record.id}.backup`, 'notes.txt'].sort());
+  });
+
+  test('of the next leader is not swept by a deposed one that is still starting', async () => {
+    const shelf = await newBackupsFixture();
+    const watch = shelf.store.watch.bind(shelf.store);
+    vi.spyOn(shelf.store, 'watch').mockImplementationOnce(async (_prefix, revision) => {
+      await addBackup(shelf);
+      // the deposed leader hears of no further change
+      return await watch('nothing/', revision);
+    });
+    await shelf.reopened();
+    const files = shelf.backups.all().map(({ id }) => shelf.backups.getPath(id));
+    expect(files.map((file) => existsSync(file))).toEqual([true]);
   });
 
   test('is removed with its file and tags', async () => {
