@@ -142,8 +142,6 @@ export class Clusters implements AsyncDisposable {
   }
 }
 
-const WRITES_PER_COMMIT = 100;
-
 /**
  * Deletes everything stored about a cluster. The cluster record goes last, so that the deletion is
  * retried after a crash.
@@ -156,13 +154,17 @@ async function eraseRecords(store: RunningClusterOptions['store'], id: ClusterId
     KEYSPACE.hsmSecrets(id),
     KEYSPACE.userSecrets(id),
   ];
-  const ranges = await Promise.all(prefixes.map((prefix) => store.range(prefix)));
-  const found = ranges.flatMap(({ entries }) => entries.map(({ key }) => key));
-  const keys = [...found, KEYSPACE.resourceTags(id), KEYSPACE.cluster(id)];
-  for (let at = 0; at < keys.length; at += WRITES_PER_COMMIT) {
-    const some = keys.slice(at, at + WRITES_PER_COMMIT);
-    await store.commit({ compares: [], writes: some.map((key) => ({ op: 'delete', key })) });
+  const erase = async (keys: readonly string[]): Promise<void> => {
+    await store.commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });
+  };
+  for (const prefix of prefixes) {
+    for (let more = true; more;) {
+      const page = await store.range(prefix, { limit: LIMITS.store_commit_writes_max });
+      await erase(page.entries.map(({ key }) => key));
+      ({ more } = page);
+    }
   }
+  await erase([KEYSPACE.userTable(id), KEYSPACE.resourceTags(id), KEYSPACE.cluster(id)]);
 }
 
 /** Builds the view of a cluster and its HSMs that descriptions are made from. */

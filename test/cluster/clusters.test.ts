@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { toClusterView } from '../../src/cluster/clusters.js';
+import { LIMITS } from '../../src/core/limits.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { clusterRecord, hsmRecord } from '../support/cluster-record.js';
 import { emptyClusters } from '../support/empty-clusters.js';
@@ -26,8 +27,12 @@ test('a deleted cluster leaves nothing in the store', async () => {
     await store.commit(secrets.newUserPassword(id, 'admin'));
     await store.commit(secrets.newPins(id, hsmRecord().id));
   }
-  // more records than a single commit may write
-  for (let at = 0; at < 150; at += 1)
+  // more records than one read returns, or one commit may write
+  await store.commit({
+    compares: [],
+    writes: [{ op: 'put', key: KEYSPACE.userTable(gone.id), value: Buffer.of(1) }],
+  });
+  for (let at = 0; at <= LIMITS.store_range_max; at += 1)
     await store.commit(secrets.newUserPassword(gone.id, `u${at}`));
   await clusters.erase(gone.id);
   await clusters.erase(gone.id);
