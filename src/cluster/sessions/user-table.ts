@@ -283,6 +283,8 @@ export class UserTable {
       await step?.('users.spread');
     } catch (error) {
       log.warn({ err: error }, 'changed users could not be stored');
+      // some HSMs have the change all the same
+      this.#announce(change);
       const without = members().filter(({ id }) => !change.having.includes(id));
       if (without.length === 0) return;
       const names = without.map(({ id }) => id).join(', ');
@@ -368,7 +370,11 @@ export class UserTable {
       ({ id, isReachable }) => isReachable && table.hsms[id]?.stamp === stamp,
     );
     await Promise.all(targets.map(give));
-    for (const listener of this.#listeners) listener(change.username, change.endsLogins);
+    this.#announce(change);
+  }
+
+  #announce({ username, endsLogins }: Change): void {
+    for (const listener of this.#listeners) listener(username, endsLogins);
   }
 
   /** @param below the users are applied only if the token's watermark is lower than this */

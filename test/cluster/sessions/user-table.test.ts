@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import { Member } from '../../../src/cluster/records/member.js';
@@ -229,4 +229,17 @@ test('concurrent password changes leave the same password on all HSMs', async ()
     passwords.map((password) => changePassword(admin, { ...crypto('heidi'), password })),
   );
   for (const one of fixture.cluster.members) await logIn(one, 'heidi', 'password-c');
+});
+
+test('other machines hear of a change that the HSMs have made, even if the store refuses it', async () => {
+  const { cluster, store } = fixture;
+  await create('ivan');
+  const changed = vi.fn();
+  const stop = cluster.users.onChange(changed);
+  const commit = vi.spyOn(store, 'commit').mockRejectedValue(new KeyspanError('StoreFull'));
+  await deleteUser(admin, crypto('ivan')).finally(() => commit.mockRestore());
+  stop();
+  expect(changed).toHaveBeenCalledWith('ivan', true);
+  await cluster.check(true);
+  expect(await userOn(member(0), 'ivan')).toBeUndefined();
 });
