@@ -22,6 +22,7 @@ export interface HostedHsm extends SupervisorOptions {
 
 /** Where the HSMs' processes and tokens are: in this home, or on several machines. */
 export interface HsmHost {
+  readonly hasOtherMachines?: boolean;
   supervise(hsm: HostedHsm): HsmSupervisor;
   /** Kills the process that an earlier daemon left behind for an HSM that should not run. */
   killLeftover(hsm: HsmId): Promise<void>;

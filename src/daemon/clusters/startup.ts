@@ -59,21 +59,29 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
   return { ...services, account, region, changes };
 }
 
+/**
+ * Only the installation's own cluster can prevent startup. Not even that stops a leader with other
+ * machines, because without a leader the operator could neither start HSMs nor remove a machine.
+ */
 export async function waitForCluster(
-  { config, ending }: DaemonContext,
+  { config, ending, host, log }: DaemonContext,
   cluster: RunningCluster,
 ): Promise<void> {
   const timeoutMs = config.startTimeoutSeconds * 1_000;
-  await cluster.ready({ timeoutMs, settleMs: SETTLE_MS, signal: ending.signal });
-  await cluster.abandonLeftIntents();
+  try {
+    await cluster.ready({ timeoutMs, settleMs: SETTLE_MS, signal: ending.signal });
+    await cluster.abandonLeftIntents();
+  } catch (err) {
+    if (cluster.record.origin === 'installation' && !host?.hasOtherMachines) throw err;
+    log.warn({ err }, 'a cluster is not ready yet');
+  }
 }
 
-/** Waits for all clusters but the installation's own. Their failures do not prevent startup. */
+/** Waits for all clusters but the installation's own. */
 export async function waitForOtherClusters(
   context: DaemonContext,
   { all, own }: Clusters,
 ): Promise<void> {
-  const warn = (err: unknown): void => context.log.warn({ err }, 'a cluster is not ready yet');
   const others = all.filter((cluster) => cluster !== own);
-  await Promise.all(others.map((cluster) => waitForCluster(context, cluster).catch(warn)));
+  await Promise.all(others.map((cluster) => waitForCluster(context, cluster)));
 }

@@ -24,6 +24,10 @@ export class LeadingHost implements HsmHost {
     this.#access = access;
   }
 
+  get hasOtherMachines(): boolean {
+    return this.#roster.machines.length > 1;
+  }
+
   supervise(hsm: HostedHsm): HsmLink {
     const machine = this.#roster.placement(hsm.id) ?? this.#choose(hsm);
     this.#placed.set(hsm.id, { cluster: hsm.cluster, machine });
