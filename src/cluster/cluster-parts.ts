@@ -209,6 +209,7 @@ export abstract class ClusterParts {
           member.isNew = false;
           this.logins.attachLate(member);
           this.upkeep.repairMissing();
+          if (!options.follower) this.membership.hsmActive();
         }
         options.changed(member.id, state);
         this.progress.notify();

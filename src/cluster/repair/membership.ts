@@ -143,15 +143,18 @@ export class Membership {
     });
   }
 
-  /** @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user */
-  remove(id: HsmId): Promise<void> {
+  /**
+   * @param together the HSMs that are removed with it, which therefore need not hold anything
+   * @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user
+   */
+  remove(id: HsmId, together: readonly Member[] = []): Promise<void> {
     return this.#turns.run(async () => {
-      await this.#leaveGracefully(this.#find(id));
+      await this.#leaveGracefully(this.#find(id), together);
     });
   }
 
-  #leaveGracefully(member: Member): Promise<void> {
-    return this.#leave(member, () => this.#change({ leave: member }));
+  #leaveGracefully(member: Member, together?: readonly Member[]): Promise<void> {
+    return this.#leave(member, () => this.#change({ leave: member }), together);
   }
 
   /** Replaces an HSM once its keys have been copied. The new HSM has a new id and the same ENI. */
@@ -173,6 +176,18 @@ export class Membership {
       await this.#change({ join: newHsmRecord, leave: member, lost: true });
       return await this.#waitUntilActive(newHsmRecord.id);
     });
+  }
+
+  /**
+   * Called when an HSM enters service. The request that added it may be gone by then, because it
+   * timed out or its daemon died.
+   */
+  hsmActive(): void {
+    const { record, log } = this.#options;
+    if (record().availability === AVAILABILITY) return;
+    this.#turns
+      .run(() => this.#raiseAvailability())
+      .catch((err: unknown) => log.warn({ err }, 'one copy of a new key still counts as enough'));
   }
 
   /** Deletes the leftover directories of HSMs that were removed just before a daemon crash. */
@@ -197,11 +212,15 @@ export class Membership {
    * Removes an HSM once its keys have been copied to the others and verified. If that fails, the
    * HSM remains a normal member.
    */
-  async #leave(member: Member, change: () => Promise<void>): Promise<void> {
+  async #leave(
+    member: Member,
+    change: () => Promise<void>,
+    together: readonly Member[] = [],
+  ): Promise<void> {
     const { members, tokens, step } = this.#options;
     this.#requireSource(member);
     await this.#withoutCreates(member, async () => {
-      const staying = members().filter((one) => one !== member);
+      const staying = members().filter((one) => one !== member && !together.includes(one));
       const sound = await this.#repairTokens(staying);
       await this.#proveAllHeld(staying, sound);
       await tokens.requireUsersOn(sound, member);

@@ -2,7 +2,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { changeValue } from '../../store/change.js';
@@ -85,7 +85,13 @@ export async function removeMachine(name: string, options: PlacementOptions): Pr
   }
   for (const cluster of clusters.all) {
     const hosted = cluster.members.filter(({ supervisor }) => supervisor.machine === id);
-    for (const hsm of hosted) await cluster.membership.remove(hsm.id);
+    for (const hsm of hosted) {
+      await cluster.membership.remove(hsm.id, hosted).catch((cause: unknown) => {
+        if (!isKeyspanError(cause, 'KeyspanRefused')) throw cause;
+        const why = `because ${cluster.id} still needs ${hsm.id}. ${cause.message}`;
+        throw new KeyspanError('KeyspanRefused', `Machine ${name} cannot be removed, ${why}`);
+      });
+    }
   }
   const revision = await term.store.commit({
     compares: [{ key: KEYSPACE.machinePresence(id), modRevision: null }],
