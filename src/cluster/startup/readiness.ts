@@ -21,7 +21,7 @@ export interface ReadyOptions {
 
 /**
  * Waits until every HSM that should be running is active, or for at most `settleMs` once enough
- * are. HSMs that fail repeatedly are not waited for. It returns even if too few HSMs are active
+ * are. HSMs that hang or fail repeatedly are not waited for. It returns even if too few are active
  * to create keys, because existing keys are still usable.
  * @throws KeyspanError KeyspanDeadlineExceeded if no HSM is active by the deadline;
  * KeyspanRefused if all fail repeatedly or `signal` is aborted
@@ -42,7 +42,9 @@ export async function waitUntilReady(
       supervisor.failures >= HOPELESS_FAILURES;
     // a cluster that has no key yet must generate one, which requires enough HSMs
     if (active > 0 && !(hasTooFew && cluster.record.clusterKey === null)) {
-      if (wanted.every((member) => member.channel ?? isHopeless(member))) return;
+      const isGivenUp = (member: Member): boolean =>
+        isHopeless(member) || member.supervisor.state === 'HUNG';
+      if (wanted.every((member) => member.channel ?? isGivenUp(member))) return;
       const waitMs = hasTooFew ? TOO_FEW_HSMS_WAIT_FACTOR * settleMs : settleMs;
       settled = Math.min(settled, deadlineIn(waitMs));
       if (hasPassed(settled)) return;

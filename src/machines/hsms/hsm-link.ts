@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { HostedHsm } from '../../cluster/startup/hsm-host.js';
 import { deadlineIn, pause, type Deadline } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
 import type { BootId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { Channel } from '../../hsm/supervision/channel.js';
@@ -185,8 +186,11 @@ export abstract class HsmLink implements HsmSupervisor {
     if (machine === undefined) return;
     const process = await this.#readStatus(machine);
     if (process?.state !== 'ACTIVE' || !this.#shouldConnect()) return;
-    const channel = await this.#connect(machine).catch(() => undefined);
-    // the process has probably just ended, which the next status shows
+    const channel = await this.#connect(machine).catch((error: unknown) => {
+      // after any other error the process has probably just ended, which the next status shows
+      if (!isKeyspanError(error, 'KeyspanDeadlineExceeded')) return;
+      this.#failure = { reason: 'it does not answer', count: UNREACHABLE_FAILURES };
+    });
     if (channel) await this.#use(channel, process);
   }
 
