@@ -66,6 +66,8 @@ export class Connections implements AsyncDisposable {
   readonly #queue = new KeyedQueue();
   readonly #work = new Set<Promise<void>>();
   readonly #closing = new AbortController();
+  /** key stores that another daemon has connected, and that this one has yet to open */
+  readonly #unopened = new Map<string, StoredKeyStore>();
 
   constructor(options: ConnectionsOptions) {
     this.#options = options;
@@ -83,19 +85,21 @@ export class Connections implements AsyncDisposable {
 
   /** Keeps exactly those key stores open that another daemon has connected. */
   follow(): void {
-    const open = new Map<string, StoredKeyStore>();
+    const followed = new Map<string, StoredKeyStore>();
     const update = (): void => {
       const stores = this.#options.records.keyStores();
       const connectedNow = stores.filter(({ connection }) => connection === 'CONNECTED');
-      for (const store of open.values()) {
+      for (const store of followed.values()) {
         const now = connectedNow.find(({ id }) => id === store.id);
         if (now?.modRevision === store.modRevision) continue;
-        open.delete(store.id);
+        followed.delete(store.id);
+        this.#unopened.delete(store.id);
         this.end(store);
       }
-      for (const store of connectedNow.filter(({ id }) => !open.has(id))) {
-        this.#resume(store);
-        if (this.isOpen(store.id)) open.set(store.id, store);
+      for (const store of connectedNow.filter(({ id }) => !followed.has(id))) {
+        followed.set(store.id, store);
+        this.#unopened.set(store.id, store);
+        this.#openFollowed(store.id);
       }
     };
     this.#options.records.onKeyStoreChange = () => {
@@ -109,11 +113,20 @@ export class Connections implements AsyncDisposable {
     update();
   }
 
+  /** Each request tries again, because a follower may hear of a key store before its cluster. */
+  #openFollowed(id: string): Vault | undefined {
+    const store = this.#unopened.get(id);
+    if (!store) return undefined;
+    this.#resume(store);
+    if (this.isOpen(id)) this.#unopened.delete(id);
+    return this.#vaults.get(id);
+  }
+
   /** Extends a vault directory with the vaults of connected key stores, by key store id. */
   directory(vaults: VaultDirectory): VaultDirectory {
     return {
       own: (region) => vaults.own(region),
-      byId: (id) => this.#vaults.get(id) ?? vaults.byId(id),
+      byId: (id) => this.#vaults.get(id) ?? this.#openFollowed(id) ?? vaults.byId(id),
     };
   }
 

@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { KeyspanError } from '../../src/core/errors.js';
 import { eventually } from '../support/daemon-fixture.js';
 import { ALICE, allow, KmsFixture, makePolicy, ROOT, text } from '../support/kms-fixture.js';
 import { SoftwareKeyStores } from '../support/software-key-stores.js';
@@ -61,6 +62,19 @@ describe('a key in a custom key store', () => {
     expect(text(Plaintext)).toBe(LETTER);
     const used = await at.call('GetKeyLastUsage', { KeyId });
     expect(used).toMatchObject({ KeyLastUsage: { Operation: 'Decrypt' } });
+  });
+
+  test('works on a follower that heard of the key store before it had opened the cluster', async () => {
+    await using scene = await open();
+    const { at, peers, store, KeyId } = scene;
+    vi.spyOn(peers, 'resume').mockImplementationOnce(() => {
+      throw new KeyspanError('VaultUnavailable');
+    });
+    await using follower = await at.another({ forward: () => undefined });
+    const encrypt = () => at.call('Encrypt', { KeyId, Plaintext: letter() }, ROOT, follower);
+    await encrypt();
+    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: store });
+    await expect(encrypt()).rejects.toMatchObject({ code: 'KMSInvalidStateException' });
   });
 
   test('re-encrypts data from and to standard KMS keys', async () => {

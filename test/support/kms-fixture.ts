@@ -191,7 +191,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   }
 
   /** A second daemon's KMS on the same store. */
-  async another(others: Pick<KmsDependencies, 'jobs'> = {}): Promise<Kms> {
+  async another(others: Pick<KmsDependencies, 'jobs' | 'forward'> = {}): Promise<Kms> {
     const clock: Clock = {
       simulated: () => this.time.simulated,
       real: Date.now,

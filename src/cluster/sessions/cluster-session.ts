@@ -187,7 +187,7 @@ export class ClusterSession extends SessionLogins {
     return this.serving().some(({ id }) => !behind?.has(id)) ? behind : undefined;
   }
 
-  /** Waits for a starting HSM, if no other can run the operation. */
+  /** Waits for a starting HSM or a login, if no other HSM can run the operation. */
   async #waitForLogin(
     call: Call,
     avoid: () => ReadonlySet<HsmId> | undefined,
@@ -195,7 +195,8 @@ export class ClusterSession extends SessionLogins {
     let login: MemberLogin | undefined;
     const hasLogin = (): boolean =>
       (login = selectHsm(this.order, call.entry, avoid())) !== undefined;
-    await waitWhileExpected(this.#options.members, hasLogin, call.deadline);
+    const isLoggingIn = (): boolean => this.attaching > 0;
+    await waitWhileExpected(this.#options.members, hasLogin, call.deadline, isLoggingIn);
     return login;
   }
 

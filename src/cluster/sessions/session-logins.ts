@@ -49,6 +49,8 @@ export class SessionLogins {
   readonly #refused = new Map<HsmId, BootId | undefined>();
   /** logins that are being renewed */
   readonly #renewals = new Map<HsmId, Promise<void>>();
+  /** the number of logins that are under way */
+  protected attaching = 0;
   #isLoggedOut = false;
   #password: string;
   readonly #factors: Map<string | undefined, SignedToken>;
@@ -104,6 +106,7 @@ export class SessionLogins {
     const mfa = this.#factors.get(member.id);
     this.#factors.delete(member.id);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    this.attaching += 1;
     try {
       this.#addLogin(member, await Member.login(channel, { username, password, mfa }, deadline));
     } catch (error) {
@@ -112,6 +115,8 @@ export class SessionLogins {
       const isLate = this.#awaitUsers && isKeyspanError(error, 'HsmDeadlineExceeded');
       if (!isInconclusive(error) && !isLate) this.#refused.set(member.id, boot);
       throw error;
+    } finally {
+      this.attaching -= 1;
     }
   }
 

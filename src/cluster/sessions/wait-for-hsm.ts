@@ -22,15 +22,17 @@ export const isExpected = ({ channel, supervisor }: AwaitedMember): boolean =>
 /**
  * Polls a condition while HSMs are expected to start, so that requests wait for a restart instead
  * of failing.
+ * @param isLoggingIn whether the caller is logging in on an HSM, which is worth waiting for too
  * @returns whether the condition is true
  */
 export async function waitWhileExpected(
   members: () => readonly AwaitedMember[],
   isReady: () => boolean,
   deadline: Deadline,
+  isLoggingIn = (): boolean => false,
 ): Promise<boolean> {
   while (!isReady()) {
-    if (hasPassed(deadline) || !members().some(isExpected)) return false;
+    if (hasPassed(deadline) || !(isLoggingIn() || members().some(isExpected))) return false;
     await nextPoll();
   }
   return true;

@@ -299,3 +299,10 @@ describe('the login', () => {
     expect(peer.asked.length).toBe(before);
   });
 });
+
+test('an operation waits for a login that is under way, as when a key store has just connected', async () => {
+  const [{ member, channel }] = peers;
+  for (const peer of peers) session.detach(peer.member.id);
+  void session.attach(member, channel);
+  await expect(session.run('random', { length: 1 }, call())).resolves.toHaveProperty('data');
+});
