@@ -12,7 +12,6 @@ import {
 } from '../../machines/hsms/forwarded-users.js';
 import { JOIN } from '../../machines/joining/admission.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
-
 import type { InstallationKey } from '../../store/sealed.js';
 import type { DaemonContext } from '../context.js';
 import { applySeed } from '../seed/apply-seed.js';
@@ -58,13 +57,13 @@ export class LeaderRoutes {
   /** Errors are confirmed too: "not found" may be the answer to a repeated revocation. */
   #route<P, R>(
     method: Method<P, R>,
-    work: (params: P, leadership: Leadership, from: string) => Promise<R>,
+    work: (params: P, leadership: Leadership) => Promise<R>,
     isChange: (params: P) => boolean = () => true,
   ): void {
-    this.#machine.server.handle(method, async (params, from) => {
+    this.#machine.server.handle(method, async (params) => {
       const leadership = this.#require();
       try {
-        return await work(params, leadership, from);
+        return await work(params, leadership);
       } finally {
         if (isChange(params)) await leadership.confirm();
       }
@@ -84,7 +83,6 @@ export class LeaderRoutes {
   #routeClients(): void {
     this.#route(calls.KMS, async (request, leadership) => {
       const { action, params, encoding, caller, door } = request;
-
       const call = receiveCall(request.call, leadership);
       const result = await leadership.served.kms.perform(
         action,
@@ -126,8 +124,8 @@ export class LeaderRoutes {
 
   #routeClusters(): void {
     const { peers } = this.#machine;
-    this.#route(CHANGE_OBJECT, (change, { hsms: { clusters } }, from) =>
-      changeObject(change, from, { clusters, peers }),
+    this.#route(CHANGE_OBJECT, (change, { hsms: { clusters } }) =>
+      changeObject(change, { clusters, peers }),
     );
     this.#route(CHANGE_USER, (request, { hsms }) => changeUser(request, hsms.clusters));
     this.#route(SYNC_LOCK, async ({ cluster, username }, { hsms }) => {

@@ -3,7 +3,7 @@ import { shownState } from '../../cluster/records/cluster-states.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { FollowedClusters, onlyOnLeader } from '../../machines/hsms/followed-clusters.js';
-import { SessionLoans } from '../../machines/hsms/forwarded-objects.js';
+import { Callbacks } from '../../machines/peers/callbacks.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import { readAddressBlock } from '../home/installation.js';
@@ -25,7 +25,7 @@ export async function followClusters(
     log,
     block,
     regional: new Set(Object.values(config.regions)),
-    loans: new SessionLoans(machine.leader, machine.server),
+    callbacks: new Callbacks(machine.record.id, machine.server),
     changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
     claimed: (cluster) => changes.emit('claimed', cluster),
   });

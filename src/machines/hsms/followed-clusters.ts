@@ -12,26 +12,23 @@ import { SharedRead } from '../../core/tasks/shared-read.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import { CUT_OFF, type ReadLease } from '../leases/read-lease.js';
-import type { LeaderLink } from '../peers/leader-link.js';
 import { CLUSTER_VIEW, type ClusterView } from '../records/records.js';
 import type { Roster } from '../records/roster.js';
 import type { ClusterCatalog } from './cluster-catalog.js';
 import { FollowingLink } from './following-link.js';
-import { ForwardedObjects, type SessionLoans } from './forwarded-objects.js';
+import { ForwardedObjects, type Forwarding } from './forwarded-objects.js';
 import { AWAIT_USERS, forwardUserChange, SYNC_LOCK } from './forwarded-users.js';
 import type { HsmAccess } from './hsm-access.js';
 import { isUserObject } from './view-publisher.js';
 
-export interface FollowedClustersOptions extends Pick<
-  ClustersOptions,
-  'home' | 'store' | 'secrets' | 'log' | 'block' | 'regional' | 'changed'
-> {
+export interface FollowedClustersOptions
+  extends
+    Forwarding,
+    Pick<ClustersOptions, 'home' | 'store' | 'secrets' | 'log' | 'block' | 'regional' | 'changed'> {
   readonly catalog: ClusterCatalog;
   readonly roster: Roster;
   readonly access: HsmAccess;
   readonly lease: ReadLease;
-  readonly leader: LeaderLink;
-  readonly loans: SessionLoans;
   /** called when a cluster's certificate changes */
   readonly claimed: (cluster: ClusterId) => void;
 }
@@ -96,10 +93,10 @@ export class FollowedClusters implements AsyncDisposable {
   }
 
   #createFollower(): ClusterFollower {
-    const { leader, loans, lease } = this.#options;
+    const { leader, lease } = this.#options;
     const soon = (): number => deadlineIn(LIMITS.peer_call_timeout_ms);
     return {
-      createObjects: (options) => new ForwardedObjects(options, loans),
+      createObjects: (options) => new ForwardedObjects(options, this.#options),
       changeUser: (cluster, request) => forwardUserChange(leader, { ...request, cluster }),
       awaitUsers: (cluster) => leader.call(AWAIT_USERS, cluster, soon()).catch(() => undefined),
       syncLock: (cluster, username) =>

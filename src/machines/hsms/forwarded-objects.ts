@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import type { Clusters } from '../../cluster/clusters.js';
 import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
 import { SessionKeys } from '../../cluster/sessions/session-keys.js';
@@ -8,9 +7,9 @@ import { deadlineIn, remainingMs } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation } from '../../protocol/hsm/frames.js';
+import { callBack, type Callback, type Callbacks } from '../peers/callbacks.js';
 import type { LeaderLink } from '../peers/leader-link.js';
 import type { Method } from '../peers/messages.js';
-import type { PeerServer } from '../peers/peer-server.js';
 import type { Peers } from '../peers/peers.js';
 
 /**
@@ -26,65 +25,41 @@ interface ObjectChange {
   readonly name: ChangeName;
   /** the arguments between the session and the call */
   readonly args: readonly unknown[];
-  readonly loan: string;
+  /** runs an operation in the follower's session */
+  readonly step: Callback<Step, StepResult>;
   readonly requestId: string;
   readonly timeoutMs: number;
 }
 
 interface Step {
-  readonly loan: string;
   readonly operation: HsmOperation;
   readonly fields: HsmFields<HsmOperation>;
   readonly keys: readonly (HsmKeyId | undefined)[];
 }
 
+interface StepResult {
+  readonly result: unknown;
+  readonly servedBy?: HsmId | undefined;
+}
+
 export const CHANGE_OBJECT: Method<ObjectChange, unknown> = { name: 'change-object' };
-const RUN_STEP: Method<Step, { result: unknown; servedBy?: HsmId | undefined }> = { name: 'step' };
 
-/** A follower's sessions that the leader may use at the moment. */
-export class SessionLoans {
-  readonly #leader: LeaderLink;
-  readonly #lent = new Map<string, { readonly session: ClusterSession; readonly call: Call }>();
-
-  constructor(leader: LeaderLink, server: PeerServer) {
-    this.#leader = leader;
-    server.handle(RUN_STEP, async ({ loan, operation, fields, keys }) => {
-      const { session, call } = this.#lent.get(loan) ?? {};
-      if (!session || !call) throw new KeyspanError('VaultTimeout');
-      const result = await session.run(operation, fields, call, keys[0], keys[1]);
-      return { result, servedBy: call.servedBy };
-    });
-  }
-
-  async forward<T>(
-    change: Pick<ObjectChange, 'cluster' | 'name' | 'args'>,
-    session: ClusterSession,
-    call: Call,
-  ): Promise<T> {
-    const { requestId, deadline } = call;
-    const request = { ...change, loan: randomUUID(), requestId, timeoutMs: remainingMs(deadline) };
-    this.#lent.set(request.loan, { session, call });
-    try {
-      return (await this.#leader.call(CHANGE_OBJECT, request, deadline)) as T;
-    } catch (cause) {
-      if (!isKeyspanError(cause, 'KeyspanUnavailable')) throw cause;
-      throw new KeyspanError('VaultUnavailable', cause.message, { cause });
-    } finally {
-      this.#lent.delete(request.loan);
-    }
-  }
+/** What a follower needs to have the leader make a change. */
+export interface Forwarding {
+  readonly leader: LeaderLink;
+  readonly callbacks: Callbacks;
 }
 
 /** A follower's objects. Session objects live on one HSM and need no leader. */
 export class ForwardedObjects extends UserObjects {
   readonly #cluster: ClusterId;
-  readonly #loans: SessionLoans;
+  readonly #forwarding: Forwarding;
   readonly #listeners = new Set<(id: HsmKeyId) => void>();
 
-  constructor(options: UserObjectsOptions, loans: SessionLoans) {
+  constructor(options: UserObjectsOptions, forwarding: Forwarding) {
     super(options);
     this.#cluster = options.id;
-    this.#loans = loans;
+    this.#forwarding = forwarding;
   }
 
   override onChange(listener: (id: HsmKeyId) => void): () => void {
@@ -122,14 +97,25 @@ export class ForwardedObjects extends UserObjects {
       : this.#forward('delete', session, [id], call);
 
   #forward<T>(name: ChangeName, session: ClusterSession, args: unknown[], call: Call): Promise<T> {
-    return this.#loans.forward({ cluster: this.#cluster, name, args }, session, call);
+    const { leader, callbacks } = this.#forwarding;
+    const { requestId, deadline } = call;
+    const change = { cluster: this.#cluster, name, args, requestId };
+    const run = async ({ operation, fields, keys }: Step): Promise<StepResult> => {
+      const result = await session.run(operation, fields, call, keys[0], keys[1]);
+      return { result, servedBy: call.servedBy };
+    };
+    const send = (step: ObjectChange['step']): Promise<unknown> =>
+      leader.call(CHANGE_OBJECT, { ...change, step, timeoutMs: remainingMs(deadline) }, deadline);
+    return callbacks.during(run, send).catch((cause: unknown) => {
+      if (!isKeyspanError(cause, 'KeyspanUnavailable')) throw cause;
+      throw new KeyspanError('VaultUnavailable', cause.message, { cause });
+    }) as Promise<T>;
   }
 }
 
 /** Makes a follower's change on the leader. */
 export async function changeObject(
-  { cluster, name, args, loan, requestId, timeoutMs }: ObjectChange,
-  from: string,
+  { cluster, name, args, step, requestId, timeoutMs }: ObjectChange,
   { clusters, peers }: { readonly clusters: Clusters; readonly peers: Peers },
 ): Promise<unknown> {
   const objects = clusters.get(cluster)?.objects;
@@ -140,8 +126,8 @@ export async function changeObject(
     call: Call,
     ...keys: Step['keys']
   ): Promise<unknown> => {
-    const step = { loan, operation, fields, keys };
-    const { result, servedBy } = await peers.call(from, RUN_STEP, step, call.deadline);
+    const request = { operation, fields, keys };
+    const { result, servedBy } = await callBack(peers, step, request, call.deadline);
     if (servedBy !== undefined) call.servedBy = servedBy;
     return result;
   };
