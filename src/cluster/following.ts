@@ -2,6 +2,7 @@ import { deadlineIn } from '../core/deadline.js';
 import type { ClusterId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Channel } from '../hsm/supervision/channel.js';
+import type { PartitionLeader } from './partitions/partition.js';
 import { Member } from './records/member.js';
 import { USERS } from './records/new-cluster.js';
 import type { Secrets } from './records/secrets.js';
@@ -16,6 +17,7 @@ import type { UserObjects, UserObjectsOptions } from './users/user-objects.js';
  */
 export interface ClusterFollower {
   createObjects(options: UserObjectsOptions): UserObjects;
+  changeTokens(cluster: ClusterId): PartitionLeader;
   changeUser(
     cluster: ClusterId,
     request: UserChangeRequest,

@@ -1,7 +1,6 @@
 import type { AwsServer } from '../front/aws/server.js';
 import { DataPlane } from '../front/hsm-users/data-plane.js';
 import type { AdminServer } from '../front/operator/admin.js';
-import type { P11Endpoint } from '../front/p11-rpc/endpoint.js';
 import { rootCredentialHandlers } from '../front/operator/credential-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import { openAdminSocket, serviceHandlers } from './admin-socket.js';
@@ -31,7 +30,6 @@ export interface Services {
   readonly dataPlane: DataPlane;
   readonly admin: AdminServer;
   readonly aws: AwsServer;
-  readonly pkcs11: P11Endpoint;
   readonly seedTarget: SeedTarget;
 }
 
@@ -80,7 +78,7 @@ export async function startServices(
   await xks.listen();
   await others;
   await prepareConsole({ ...context, ...served, hsms, admin, dataPlane, status });
-  return { status, hsms, served, dataPlane, admin, aws, pkcs11: pkcs11.endpoint, seedTarget };
+  return { status, hsms, served, dataPlane, admin, aws, seedTarget };
 }
 
 export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {

@@ -1,15 +1,14 @@
-import type { Call } from '../../core/call.js';
-import type { CommitPart } from '../../core/commit.js';
+import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { newRequestId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { PreparedKey } from '../../core/vault.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Store } from '../../store/store.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { Step } from '../records/fault-injector.js';
 import { formatPurpose, type TokenInfo } from './catalog.js';
-import type { Mount } from './mount.js';
 
 export interface FileCommitOptions {
   readonly store: Store;
@@ -20,71 +19,105 @@ export interface FileCommitOptions {
   readonly step?: Step | undefined;
 }
 
+/** Seals a file on the HSM that wrote it. */
+export type SealFile = (
+  fields: Omit<HsmFields<'partition-seal'>, 'mount'>,
+) => Promise<HsmResults['partition-seal']>;
+
 /** Files that an HSM wrote in a working directory. */
-export interface WrittenFiles {
-  readonly mount: Mount;
+interface WrittenFiles {
   readonly serial: string;
   readonly files: readonly string[];
   readonly info: TokenInfo;
 }
 
-/** One atomic change to a partition. */
-export interface FileCommit {
-  readonly written?: WrittenFiles;
-  /** the ledger entries of the files that were replaced or removed */
+/** One change to a partition. */
+interface FileCommit {
+  /** the ledger entries of the files that were replaced or removed; the token file's comes last */
   readonly obsolete: readonly HsmKeyId[];
   /** a ledger entry that must still be live for the commit to succeed */
   readonly unchanged?: HsmKeyId | undefined;
 }
 
-export const newCall = (): Call => ({
-  requestId: newRequestId(),
-  deadline: deadlineIn(LIMITS.request_timeout_ms),
-});
+export interface WrittenCommit extends FileCommit {
+  readonly written: WrittenFiles;
+}
 
 /**
- * Copies the written files to the HSMs, then marks them live and deletes the obsolete files in a
- * single commit. Also records the new ledger entries in the mount.
- * @throws KeyspanError VaultNotDurable; StoreConflict or VaultKeyMissing after a snapshot was
- * restored
+ * Copies the written files to the HSMs, and then commits them as `commitPrepared` does.
+ * @returns the ledger entries of the written files, in their order
+ * @throws KeyspanError VaultNotDurable; the errors of `commitPrepared`
  */
-export async function commitFiles(options: FileCommitOptions, change: FileCommit): Promise<void> {
+export async function commitFiles(
+  options: FileCommitOptions,
+  change: WrittenCommit,
+  seal: SealFile,
+): Promise<HsmKeyId[]> {
+  const prepared = await prepareFiles(options, change.written, seal);
+  await commitPrepared(options, change, prepared);
+  return prepared.map(({ id }) => id);
+}
+
+/**
+ * Marks the prepared files live and deletes the obsolete ones, in a single commit if the store can.
+ * @throws KeyspanError StoreConflict or VaultKeyMissing if a snapshot or another machine has
+ * changed one of the files
+ */
+export async function commitPrepared(
+  options: FileCommitOptions,
+  { obsolete, unchanged }: FileCommit,
+  prepared: readonly PreparedKey[],
+): Promise<void> {
   const { store, ledger, step } = options;
-  const { written, obsolete, unchanged } = change;
-  const prepared = written ? await prepareFiles(options, written) : [];
   let revision: number;
   try {
     await step?.('partition.copied');
-    const parts: CommitPart[] = obsolete.map((id) => ledger.tombstone(id));
+    const left = store.isShared ? await deleteExcess(options, obsolete, prepared.length) : obsolete;
+    const parts: CommitPart[] = left.map((id) => ledger.tombstone(id));
     parts.push(...prepared.map(({ part }) => part));
     if (unchanged && !obsolete.includes(unchanged)) {
       parts.push({ compares: ledger.tombstone(unchanged).compares, writes: [] });
     }
-    const compares = parts.flatMap((part) => part.compares);
-    const writes = parts.flatMap((part) => part.writes);
-    revision = await store.commit({ compares, writes, isBulk: true });
+    revision = await store.commit({ ...joinParts(...parts), isBulk: true });
   } catch (error) {
     for (const key of prepared) key.abandon();
     throw error;
   }
-  for (const [at, key] of prepared.entries()) {
-    key.committed();
-    written?.mount.files.set(written.files[at] as string, key.id);
-  }
+  for (const key of prepared) key.committed();
   await ledger.reached(revision);
   await step?.('partition.committed');
 }
 
+/**
+ * Deletes the first files of a token that is too large for one of etcd's commits. If this is
+ * interrupted, the token remains with fewer objects, as it would in SoftHSM2.
+ * @param added the number of files that the last commit adds
+ * @returns the files that are left for the last commit
+ */
+async function deleteExcess(
+  { store, ledger }: FileCommitOptions,
+  obsolete: readonly HsmKeyId[],
+  added: number,
+): Promise<readonly HsmKeyId[]> {
+  const size = LIMITS.store_commit_writes_max;
+  const excess = obsolete.slice(0, Math.max(0, obsolete.length + added - size));
+  for (let at = 0; at < excess.length; at += size) {
+    await store.commit(joinParts(...excess.slice(at, at + size).map((id) => ledger.tombstone(id))));
+  }
+  return obsolete.slice(excess.length);
+}
+
 async function prepareFiles(
   { replicator, ledger, watermarkAt }: FileCommitOptions,
-  { mount, serial, files, info }: WrittenFiles,
+  { serial, files, info }: WrittenFiles,
+  seal: SealFile,
 ): Promise<PreparedKey[]> {
-  const call = newCall();
+  const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
   const stamp = watermarkAt(ledger.revision);
   const prepare = (file: string): Promise<PreparedKey> =>
     replicator.create(
       formatPurpose(serial, file, info),
-      (keyId) => mount.ask('partition-seal', { mount: mount.id, file, keyId, stamp }),
+      (keyId) => seal({ file, keyId, stamp }),
       call,
     );
   const outcomes = await Promise.allSettled(files.map(prepare));

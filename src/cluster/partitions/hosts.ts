@@ -24,8 +24,8 @@ export class Hosts {
   }
 
   /**
-   * Unpacks a partition on an HSM that has all its files, preferring the HSM that serves the fewest
-   * partitions.
+   * Unpacks a partition on an HSM that has all its files, preferring one on this machine, and
+   * then the one that serves the fewest partitions.
    * @throws KeyspanError VaultUnavailable if no HSM can serve the partition
    */
   async mount(serial: string, files: ReadonlyMap<string, HsmKeyId>): Promise<Mount> {
@@ -62,7 +62,8 @@ export class Hosts {
       const lacks = ids.some((id) => missingCopies.hsmsWithout(id)?.has(member.id));
       const isUnfit = lacks || member.isLeaving || member.supervisor.isLate;
       const load = [...this.#mounts].filter((mount) => mount.member === member).length;
-      return isUnfit ? Number.MAX_SAFE_INTEGER : load;
+      const distance = member.supervisor.isFar ? 2 * LIMITS.partitions_max : 0;
+      return isUnfit ? Number.MAX_SAFE_INTEGER : distance + load;
     };
     const serving = members().filter(({ channel }) => channel);
     return serving.sort((a, b) => cost(a) - cost(b));

@@ -1,11 +1,13 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
 import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import type { CallOutcome } from '../../protocol/hsm/partition-frames.js';
+import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
 import type { Member } from '../records/member.js';
+import type { SealFile } from './file-commits.js';
 
 const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
 const POLL_MS = 5;
@@ -65,6 +67,48 @@ export class Mount {
     if (files?.size !== this.files.size) return false;
     for (const [file, id] of files) if (this.files.get(file) !== id) return false;
     return true;
+  }
+
+  /** Whether one of the mount's files has been replaced or removed. */
+  hasObsolete(files: ReadonlyMap<string, HsmKeyId>): boolean {
+    for (const [file, id] of this.files) if (files.get(file) !== id) return true;
+    return false;
+  }
+
+  /**
+   * Applies the changes that other machines have made, without disturbing the instances. It closes
+   * the mount if that is not possible.
+   */
+  async update(files: ReadonlyMap<string, HsmKeyId>): Promise<void> {
+    const written = [...files].filter(([file, id]) => this.files.get(file) !== id);
+    const removed = [...this.files.keys()].filter((file) => !files.has(file));
+    if (written.length + removed.length === 0) return;
+    // without any of its old objects, the token may be a new one, whose key the instances lack
+    const hasOldObject = written.length < files.size;
+    if (files.get(TOKEN_FILE) !== this.files.get(TOKEN_FILE) && !hasOldObject) return this.close();
+    if (!(await this.#send(written, removed))) return this.close();
+    for (const file of removed) this.files.delete(file);
+    for (const [file, id] of written) this.files.set(file, id);
+  }
+
+  /** A file is committed when two HSMs have it, so this one's copy may still be on its way. */
+  async #send(written: readonly [string, HsmKeyId][], removed: string[]): Promise<boolean> {
+    const fields = { mount: this.#id, keyIds: written.map(([, id]) => id), removed };
+    for (const deadline = deadlineIn(LIMITS.partition_copy_wait_ms); ; await pause(POLL_MS)) {
+      try {
+        await this.ask('partition-update', fields);
+        return true;
+      } catch (error) {
+        if (!isKeyspanError(error, 'HsmKeyNotFound') || hasPassed(deadline)) return false;
+      }
+    }
+  }
+
+  readonly seal: SealFile = (fields) => this.ask('partition-seal', { mount: this.#id, ...fields });
+
+  /** Makes the applications that call this HSM directly go through the daemon again. */
+  revokeDirectUse(): void {
+    this.#channel?.revokeDirectUse();
   }
 
   /**

@@ -2,18 +2,35 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKR } from '../../core/pkcs11.js';
-import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import {
   TOKEN_FILE,
   TOKEN_LABEL_BYTES,
   type FileChanges,
 } from '../../protocol/hsm/partition-frames.js';
 import type { PartitionCatalog, TokenInfo } from './catalog.js';
-import { commitFiles, type FileCommitOptions } from './file-commits.js';
+import { CurrentMount } from './current-mount.js';
+import {
+  commitFiles,
+  commitPrepared,
+  type FileCommitOptions,
+  type SealFile,
+  type WrittenCommit,
+} from './file-commits.js';
 import type { Hosts } from './hosts.js';
 import type { Mount } from './mount.js';
 
+/** Makes a follower's changes. Each is in this daemon's ledger when it resolves. */
+export interface PartitionLeader {
+  /** @returns the new token's serial number */
+  create(settings: TokenSettings): Promise<string>;
+  initialize(serial: string, settings: TokenSettings): Promise<number>;
+  commit(change: WrittenCommit, seal: SealFile): Promise<HsmKeyId[]>;
+}
+
 export interface PartitionOptions extends FileCommitOptions {
+  /** these two are present if another daemon leads the cluster */
+  readonly leader?: PartitionLeader | undefined;
+  readonly requireCurrent?: (() => void) | undefined;
   readonly catalog: PartitionCatalog;
   readonly hosts: Hosts;
 }
@@ -30,7 +47,7 @@ const WRONG_PIN_FLAGS = CKF.USER_PIN_COUNT_LOW | CKF.SO_PIN_COUNT_LOW;
 /** As in SoftHSM2, a token's slot id is the lowest 31 bits of its serial number. */
 export const slotOfSerial = (serial: string): number => parseInt(serial.slice(-8), 16) % 2 ** 31;
 
-/** One token of the `softhsm` profile. It is served by one HSM at a time. */
+/** One token of the `softhsm` profile. For one daemon, one HSM at a time serves it. */
 export class Partition {
   readonly serial: string;
   readonly slot: number;
@@ -40,17 +57,14 @@ export class Partition {
    */
   wrongPinFlags = 0;
   readonly #options: PartitionOptions;
-  readonly #lock = new ReadWriteLock();
-  #mount: Mount | undefined;
-  #mounting: Promise<Mount> | undefined;
+  readonly #current: CurrentMount;
   #incarnation = 0;
-  #users = 0;
-  #idle: NodeJS.Timeout | undefined;
 
   constructor(serial: string, options: PartitionOptions) {
     this.serial = serial;
     this.slot = slotOfSerial(serial);
     this.#options = options;
+    this.#current = new CurrentMount(options.hosts, () => options.catalog.get(serial));
   }
 
   /** undefined before the token is initialized and after it is deleted */
@@ -72,50 +86,35 @@ export class Partition {
 
   /** the id of the HSM that currently serves the partition */
   get host(): string | undefined {
-    return this.#mount?.isOpen ? this.#mount.member.id : undefined;
+    return this.#current.mount?.member.id;
   }
 
   get #files(): ReadonlyMap<string, HsmKeyId> {
     return this.#options.catalog.get(this.serial)?.files ?? new Map();
   }
 
-  /**
-   * Keeps the partition mounted on its HSM.
-   * @returns a function that releases the hold
-   */
+  /** The ledger entries of all files, with that of the token file last. */
+  get #entries(): HsmKeyId[] {
+    const objects = [...this.#files].flatMap(([file, id]) => (file === TOKEN_FILE ? [] : id));
+    return objects.concat(this.#files.get(TOKEN_FILE) ?? []);
+  }
+
+  /** See `CurrentMount.hold`. */
   hold(): () => void {
-    this.#users += 1;
-    return () => {
-      this.#users -= 1;
-      this.#closeWhenIdle();
-    };
+    return this.#current.hold();
   }
 
-  #closeWhenIdle(): void {
-    clearTimeout(this.#idle);
-    const close = (): void => this.#closeIf(() => this.#users === 0);
-    this.#idle = setTimeout(close, LIMITS.partition_idle_ms).unref();
-  }
-
-  /**
-   * Handles a change to the partition's ledger entries. If this object did not make the change, the
-   * mount is out of date and is closed.
-   */
+  /** Handles a change to the partition's ledger entries, which this object may not have made. */
   changed(): void {
     // if restoring a snapshot brings the token back, a new Partition object represents it
     if (!this.info) this.#incarnation += 1;
-    this.#closeIf((mount) => !mount.holds(this.#files));
-  }
-
-  #closeIf(isDue: (mount: Mount) => boolean): void {
-    void this.#lock.exclusive(async () => {
-      if (this.#mount && isDue(this.#mount)) this.#mount.close();
-    });
+    if (this.info && this.#options.leader) this.#current.markOutdated();
+    else this.#current.closeIfOutdated();
   }
 
   /** Runs a task under the exclusive lock, without mounting the partition on an HSM. */
   alone<T>(task: () => Promise<T>): Promise<T> {
-    return this.#lock.exclusive(task);
+    return this.#current.lock.exclusive(task);
   }
 
   /**
@@ -125,49 +124,71 @@ export class Partition {
    * HSM crashed during the work
    */
   run<T>(access: 'shared' | 'exclusive', work: (mount: Mount) => Promise<T>): Promise<T> {
-    return this.#lock[access](() => withFailover(() => this.#open(), work));
-  }
-
-  #open(): Mount | Promise<Mount> {
-    if (this.#mount?.isOpen) return this.#mount;
-    if (!this.info) throw new KeyspanError('VaultKeyMissing', 'the token was deleted');
-    return (this.#mounting ??= this.#options.hosts
-      .mount(this.serial, new Map(this.#files))
-      .then((mount) => (this.#mount = mount))
-      .finally(() => {
-        this.#mounting = undefined;
-        this.#closeWhenIdle();
-      }));
+    const open = (): Mount | Promise<Mount> => {
+      this.#options.requireCurrent?.();
+      return this.#current.open();
+    };
+    return this.#current.lock[access](() => withFailover(open, work));
   }
 
   /** Commits the files that a call changed. The caller must hold the exclusive lock. */
   async commit(mount: Mount, { written, removed, flags }: FileChanges): Promise<void> {
     const { label = '', flags: before = 0 } = this.info ?? {};
     const info = { label, flags: (flags ?? before) & ~WRONG_PIN_FLAGS };
-    await commitFiles(this.#options, {
-      written: { mount, serial: this.serial, files: written, info },
+    await this.#commit(mount, {
+      written: { serial: this.serial, files: written, info },
       obsolete: [...written, ...removed].flatMap((file) => mount.files.get(file) ?? []),
       unchanged: mount.files.get(TOKEN_FILE),
     });
     for (const file of removed) mount.files.delete(file);
   }
 
+  async #commit(mount: Mount, change: WrittenCommit): Promise<void> {
+    const ids = await (this.#options.leader?.commit(change, mount.seal) ??
+      commitFiles(this.#options, change, mount.seal));
+    for (const [at, id] of ids.entries()) mount.files.set(change.written.files[at] as string, id);
+  }
+
   /**
-   * Initializes the token, or erases and reinitializes it, in one commit.
+   * Commits the files that a call on a follower changed.
+   * @throws KeyspanError StoreConflict if another machine has changed its files meanwhile
+   */
+  commitFor(change: WrittenCommit, seal: SealFile): Promise<HsmKeyId[]> {
+    return this.alone(async () => {
+      const { written, obsolete, unchanged = [] } = change;
+      const isLive = (id: HsmKeyId): boolean => this.#options.ledger.get(id)?.state === 'live';
+      const count = this.objectCount + written.files.length - obsolete.length;
+      if (!obsolete.concat(unchanged).every(isLive) || count > LIMITS.partition_objects_max) {
+        throw new KeyspanError('StoreConflict');
+      }
+      return await commitFiles(this.#options, change, seal);
+    });
+  }
+
+  /**
+   * Initializes the token, or erases and reinitializes it.
    * @returns the return value of C_InitToken
    */
   initialize(settings: TokenSettings): Promise<number> {
-    return this.#lock.exclusive(() => {
-      // mount only the token file, so that the new directory has none of the old objects
-      const own = new Map([...this.#files].filter(([file]) => file === TOKEN_FILE));
-      const open = (): Promise<Mount> => this.#options.hosts.mount(this.serial, own);
-      return withFailover(open, async (mount) => {
-        try {
-          return await this.#initializeOn(mount, settings);
-        } finally {
-          if (this.#mount !== mount) mount.close();
-        }
-      });
+    return this.alone(async () => {
+      const { leader } = this.#options;
+      const rv = await (leader?.initialize(this.serial, settings) ?? this.#initialize(settings));
+      if (rv === CKR.PIN_INCORRECT) this.wrongPinFlags |= CKF.SO_PIN_COUNT_LOW;
+      if (rv === CKR.OK && leader) this.#endSessions(undefined);
+      return rv;
+    });
+  }
+
+  #initialize(settings: TokenSettings): Promise<number> {
+    // mount only the token file, so that the new directory has none of the old objects
+    const own = new Map([...this.#files].filter(([file]) => file === TOKEN_FILE));
+    const open = (): Promise<Mount> => this.#options.hosts.mount(this.serial, own);
+    return withFailover(open, async (mount) => {
+      try {
+        return await this.#initializeOn(mount, settings);
+      } finally {
+        if (this.#current.mount !== mount) mount.close();
+      }
     });
   }
 
@@ -176,30 +197,26 @@ export class Partition {
     padded.write(label);
     const fields = { mount: mount.id, label: padded, soPin, ...(pin && { pin }) };
     const { rv, changes } = await mount.ask('partition-init', fields);
-    if (rv === CKR.PIN_INCORRECT) this.wrongPinFlags |= CKF.SO_PIN_COUNT_LOW;
     if (!changes) return rv;
     const info = { label, flags: (changes.flags ?? 0) & ~WRONG_PIN_FLAGS };
-    await commitFiles(this.#options, {
-      written: { mount, serial: this.serial, files: changes.written, info },
-      obsolete: [...this.#files.values()],
-    });
-    this.#endSessions();
-    this.#mount = mount;
-    this.#closeWhenIdle();
+    const written = { serial: this.serial, files: changes.written, info };
+    await this.#commit(mount, { written, obsolete: this.#entries });
+    this.#endSessions(mount);
     return rv;
   }
 
-  /** Deletes the token with all its objects, in one commit. */
+  /** Deletes the token with all its objects. */
   delete(): Promise<void> {
-    return this.#lock.exclusive(async () => {
-      const obsolete = [...this.#files.values()];
-      if (obsolete.length > 0) await commitFiles(this.#options, { obsolete });
-      this.#endSessions();
+    return this.alone(async () => {
+      const obsolete = this.#entries;
+      if (obsolete.length > 0) await commitPrepared(this.#options, { obsolete }, []);
+      this.#endSessions(undefined);
     });
   }
 
-  #endSessions(): void {
-    this.#mount?.close();
+  /** @param next the mount that serves the token from now on */
+  #endSessions(next: Mount | undefined): void {
+    this.#current.replace(next);
     this.#incarnation += 1;
     this.wrongPinFlags = 0;
   }
@@ -215,10 +232,11 @@ async function withFailover<T>(
       return await work(mount);
     } catch (error) {
       const isLost = mount.isLost && isKeyspanError(error, 'KeyspanConnection');
-      if (!isLost || attempt >= LIMITS.partition_attempts_max) throw error;
+      const isConflict = !mount.isOpen && isKeyspanError(error, 'StoreConflict');
+      if (!(isLost || isConflict) || attempt >= LIMITS.partition_attempts_max) throw error;
       // do not retry after a crash: the call itself may have crashed SoftHSM2, and would crash the
       // next HSM too
-      if (await mount.hasCrashed()) throw hsmCrashed(error);
+      if (isLost && (await mount.hasCrashed())) throw hsmCrashed(error);
     }
   }
 }

@@ -1,24 +1,32 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import type { MechanismInfo } from '../../protocol/hsm/partition-frames.js';
+import type { ClusterFollower } from '../following.js';
 import { requestFromAnyHsm } from '../records/member.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
 import { PartitionCatalog } from './catalog.js';
 import type { FileCommitOptions } from './file-commits.js';
 import { Hosts, type HostsOptions } from './hosts.js';
-import { Partition, slotOfSerial, type TokenSettings } from './partition.js';
+import { Partition, slotOfSerial, type PartitionLeader, type TokenSettings } from './partition.js';
 
 /** The slot ids of tokens are far above the small ids of free slots, and below 2^31. */
 const FIRST_SLOT = 2 ** 28;
 const SLOT_END = 2 ** 31;
 const SLOT_GAP_MAX = 2 ** 12;
 
+interface PartitionsOptions extends FileCommitOptions, HostsOptions {
+  readonly id: ClusterId;
+  readonly follower?: ClusterFollower | undefined;
+}
+
 /** The tokens of the `softhsm` profile in one cluster (see DESIGN.md). */
 export class Partitions {
-  readonly #options: FileCommitOptions & HostsOptions;
+  readonly #options: PartitionsOptions;
+  readonly #leader: PartitionLeader | undefined;
   readonly #hosts: Hosts;
   /** by slot; includes partitions that are being created */
   readonly #partitions = new Map<number, Partition>();
@@ -27,8 +35,9 @@ export class Partitions {
   #index: PartitionCatalog | undefined;
   #mechanisms: readonly MechanismInfo[] | undefined;
 
-  constructor(options: FileCommitOptions & HostsOptions) {
+  constructor(options: PartitionsOptions) {
     this.#options = options;
+    this.#leader = options.follower?.changeTokens(options.id);
     this.#hosts = new Hosts(options);
   }
 
@@ -46,7 +55,12 @@ export class Partitions {
   }
 
   #add(serial: string): Partition {
-    const options = { ...this.#options, catalog: this.#catalog, hosts: this.#hosts };
+    const { follower } = this.#options;
+    const following = follower && {
+      leader: this.#leader,
+      requireCurrent: () => follower.requireCurrent(),
+    };
+    const options = { ...this.#options, ...following, catalog: this.#catalog, hosts: this.#hosts };
     const partition = new Partition(serial, options);
     this.#partitions.set(partition.slot, partition);
     return partition;
@@ -64,8 +78,16 @@ export class Partitions {
     return partition?.info && partition;
   }
 
+  /** @throws KeyspanError VaultKeyMissing */
+  require(serial: string): Partition {
+    const partition = this.find(slotOfSerial(serial));
+    if (partition?.serial === serial) return partition;
+    throw new KeyspanError('VaultKeyMissing', 'the token was deleted');
+  }
+
   /** @throws KeyspanError LimitExceededException, VaultNotDurable, VaultUnavailable */
   async create(settings: TokenSettings): Promise<Partition> {
+    if (this.#leader) return this.require(await this.#leader.create(settings));
     void this.#catalog;
     if (this.#partitions.size >= LIMITS.partitions_max) {
       const message = `A cluster has at most ${LIMITS.partitions_max} tokens. Delete one first.`;

@@ -76,6 +76,8 @@ export const PKCS11_LIMITS = {
   partition_attempts_max: 4,
   /** how long a call waits to learn whether its HSM crashed or was killed */
   partition_exit_wait_ms: 250,
+  /** how long a mount waits for its HSM to get a file that another machine has written */
+  partition_copy_wait_ms: 1_000,
   p11_options_max_bytes: 4_096,
   /** 16 MiB of data and the rest of the message */
   p11_body_max_bytes: (16 << 20) + (64 << 10),

@@ -3,7 +3,6 @@ import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import type { CommitPart } from '../../core/commit.js';
 import type { HsmId } from '../../core/ids.js';
 import type { EniCaller } from '../../front/hsm-users/data-plane.js';
-import type { RemoteClient } from '../../front/p11-rpc/server.js';
 import type { RequestIdentity } from '../../front/websocket/idempotency.js';
 import type { KmsCall } from '../../kms/following.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
@@ -62,11 +61,6 @@ export const AWS: Tunnel<{ remoteAddress: string | undefined; tlsVersion: string
 
 /** Returns once the answer that came through a tunnel may be passed on. */
 export const CONFIRM: Method<undefined, void> = { name: 'confirm' };
-
-/** A PKCS #11 application of the `softhsm` profile, whose tokens only the leader mounts. */
-export const PKCS11: Tunnel<{ remote?: Omit<RemoteClient, 'chain'> & { chain: SentChain } }> = {
-  tunnel: 'pkcs11',
-};
 
 /** Asks any machine to store the last uses of keys that it has only in memory. */
 export const WRITE_USAGE: Method<undefined, void> = { name: 'write-usage' };

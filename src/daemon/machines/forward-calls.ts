@@ -1,4 +1,3 @@
-import type { Duplex } from 'node:stream';
 import type { Call } from '../../core/call.js';
 import type { Completion } from '../../core/completion.js';
 import { remainingMs } from '../../core/deadline.js';
@@ -6,13 +5,10 @@ import { isInternal, isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { EniDataPlane } from '../../front/hsm-users/data-plane.js';
-import type { RemoteClient } from '../../front/p11-rpc/server.js';
 import type { CompletedRequests, RequestIdentity } from '../../front/websocket/idempotency.js';
 import { needsLeader, type KmsForwarder } from '../../kms/following.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
-import { splice } from '../../machines/peers/tunnel-socket.js';
-import { HSM_USER, KMS, PKCS11, sendChain, type Answer, type SentCall } from './calls.js';
-
+import { HSM_USER, KMS, sendChain, type Answer, type SentCall } from './calls.js';
 import type { Machine } from './machine.js';
 
 /** Forwards the requests that a replica has already authenticated. */
@@ -88,17 +84,4 @@ function asVaultError(cause: unknown): never {
   const codes = ['KeyspanUnavailable', 'KeyspanConnection', 'StoreFenced'] as const;
   if (!codes.some((code) => isKeyspanError(cause, code))) throw cause;
   throw new KeyspanError('VaultUnavailable', (cause as Error).message, { cause });
-}
-
-export function forwardApplication(
-  { leader }: Machine,
-  application: Duplex,
-  client?: RemoteClient,
-): void {
-  application.on('error', () => application.destroy());
-  const remote = client && { ...client, chain: sendChain(client.chain) };
-  leader.open(PKCS11, { remote }).then(
-    ({ stream }) => (application.destroyed ? stream.destroy() : splice(application, stream)),
-    () => application.destroy(),
-  );
 }

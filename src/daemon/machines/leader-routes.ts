@@ -4,6 +4,7 @@ import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CHANGE_OBJECT, changeObject } from '../../machines/hsms/forwarded-objects.js';
+import { CHANGE_TOKEN, changeToken } from '../../machines/hsms/forwarded-tokens.js';
 import {
   AWAIT_USERS,
   CHANGE_USER,
@@ -117,15 +118,15 @@ export class LeaderRoutes {
       const tls = tlsVersion !== undefined && { encrypted: true, getProtocol: () => tlsVersion };
       aws.accept(Object.assign(stream, { remoteAddress, ...tls }));
     });
-    this.#tunnel(calls.PKCS11, (stream, { remote }, { pkcs11 }) => {
-      pkcs11.accept(stream, remote && { ...remote, chain: calls.receiveChain(remote.chain) });
-    });
   }
 
   #routeClusters(): void {
     const { peers } = this.#machine;
     this.#route(CHANGE_OBJECT, (change, { hsms: { clusters } }) =>
       changeObject(change, { clusters, peers }),
+    );
+    this.#route(CHANGE_TOKEN, (change, { hsms: { clusters } }) =>
+      changeToken(change, { clusters, peers }),
     );
     this.#route(CHANGE_USER, (request, { hsms }) => changeUser(request, hsms.clusters));
     this.#route(SYNC_LOCK, async ({ cluster, username }, { hsms }) => {

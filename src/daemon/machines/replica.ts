@@ -1,6 +1,8 @@
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import { AdminServer, type AdminHandlers } from '../../front/operator/admin.js';
+import { AdminServer } from '../../front/operator/admin.js';
+import { tokenHandlers } from '../../front/operator/token-actions.js';
+import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
@@ -62,8 +64,7 @@ export async function startReplica(
   admin.add(auditHandlers(config.home, machine));
   events.metrics.addSource(() => machineMetrics(machine));
   await listenForOperator(context, admin, clusters);
-  const applications = await serveApplications(context, machine, hsms);
-  admin.add(applications.handlers);
+  const pkcs11 = await serveApplications(context, hsms, admin);
 
   const { kms, callers } = await openKms(context, hsms, forward.forwardKms(machine));
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
@@ -78,7 +79,7 @@ export async function startReplica(
     },
   );
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, completions: forward.FORWARDED_COMPLETIONS }, applications.endpoint);
+  enis.admit({ kms, callers, completions: forward.FORWARDED_COMPLETIONS }, pkcs11);
   return { hsms, status, open: () => openListeners(enis, xks) };
 }
 
@@ -113,20 +114,18 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
   };
 }
 
-/** Opens the PKCS #11 endpoint. Only the leader mounts the tokens of the `softhsm` profile. */
+/** Opens the PKCS #11 endpoint, and adds the operator's actions that concern its applications. */
 async function serveApplications(
   context: DaemonContext,
-  machine: Machine,
   { clusters }: ServedClusters,
-): Promise<
-  Pick<Awaited<ReturnType<typeof openPkcs11>>, 'endpoint'> & { handlers: Partial<AdminHandlers> }
-> {
+  admin: AdminServer,
+): Promise<P11Endpoint> {
   const tracing = createTracing(clusters, context.log);
   context.cleanup.use(tracing.tracer);
   const { endpoint, handlers } = await openPkcs11(context, clusters, tracing.tracer);
-  if (context.config.pkcs11Profile !== 'softhsm') {
-    return { endpoint, handlers: { ...handlers, ...tracing.handlers } };
-  }
-  endpoint.divert((stream, remote) => forward.forwardApplication(machine, stream, remote));
-  return { endpoint, handlers: {} };
+  const { TokenList } = tokenHandlers({ clusters: () => clusters.all, events: context.events });
+  admin.add({ ...tracing.handlers, TokenList });
+  // the leader has applied the seed, and remembers its token
+  if (context.config.pkcs11Profile !== 'softhsm') admin.add(handlers);
+  return endpoint;
 }

@@ -88,9 +88,9 @@ export async function completeStatus(
   const asked = leader === undefined ? undefined : peers.call(leader, OPERATOR, request, deadline);
   const seen = (await asked?.catch(() => undefined)) as InstallationStatus | undefined;
   if (!seen) return describeMachines(own, machine);
-  const { cluster, clusters, tokens } = seen;
+  const { cluster, clusters } = seen;
   const state = own.state === 'READY' ? seen.state : own.state;
-  const shared = { clusters, ...(cluster && { cluster }), ...(tokens && { tokens }) };
+  const shared = { clusters, ...(cluster && { cluster }) };
   return describeMachines({ ...own, ...shared, state }, machine);
 }
 

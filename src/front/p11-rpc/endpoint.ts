@@ -14,7 +14,6 @@ export class P11Endpoint implements AsyncDisposable {
   readonly #listener: Server;
   #server: Promise<P11Server> | undefined;
   #served: P11Server | undefined;
-  #diverted: P11Endpoint['accept'] | undefined;
   #isClosed = false;
 
   constructor(options: P11ServerOptions) {
@@ -49,7 +48,6 @@ export class P11Endpoint implements AsyncDisposable {
    * @param remote absent for the local socket, which shows all clusters
    */
   accept(stream: Duplex, remote?: RemoteClient): void {
-    if (this.#diverted) return this.#diverted(stream, remote);
     if (this.#served) return this.#served.accept(stream, remote);
     // the client may leave while the server loads
     stream.on('error', () => stream.destroy());
@@ -58,11 +56,6 @@ export class P11Endpoint implements AsyncDisposable {
       (server) => server.accept(stream, remote),
       () => stream.destroy(),
     );
-  }
-
-  /** Hands all applications to another daemon from now on. */
-  divert(accept: P11Endpoint['accept']): void {
-    this.#diverted = accept;
   }
 
   async #load(): Promise<P11Server> {

@@ -69,6 +69,14 @@ export class PartitionHost implements HostedPartitions {
     return id;
   }
 
+  update(session: Session, { mount: id, keyIds, removed }: HsmFields<'partition-update'>): void {
+    const mount = this.mount(session, id);
+    mount.requireIdle();
+    const written = openFiles(this.#machine, mount.serial, keyIds);
+    for (const file of [...written.map(([name]) => name), ...removed]) mount.revokeFile(file);
+    mount.directory.update(written, removed);
+  }
+
   close(session: Session, id: number): void {
     this.mount(session, id);
     this.#close(id);

@@ -47,6 +47,10 @@ export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
   'partition-open': hosted<'partition-open'>((host, session, fields) => ({
     mount: host.open(session, fields),
   })),
+  'partition-update': hosted<'partition-update'>((host, session, fields) => {
+    host.update(session, fields);
+    return {};
+  }),
   'partition-close': hosted<'partition-close'>((host, session, { mount }) => {
     host.close(session, mount);
     return {};

@@ -17,6 +17,7 @@ import type { Roster } from '../records/roster.js';
 import type { ClusterCatalog } from './cluster-catalog.js';
 import { FollowingLink } from './following-link.js';
 import { ForwardedObjects, type Forwarding } from './forwarded-objects.js';
+import { forwardTokens } from './forwarded-tokens.js';
 import { AWAIT_USERS, forwardUserChange, SYNC_LOCK } from './forwarded-users.js';
 import type { HsmAccess } from './hsm-access.js';
 import { isUserObject } from './view-publisher.js';
@@ -97,6 +98,7 @@ export class FollowedClusters implements AsyncDisposable {
     const soon = (): number => deadlineIn(LIMITS.peer_call_timeout_ms);
     return {
       createObjects: (options) => new ForwardedObjects(options, this.#options),
+      changeTokens: (cluster) => forwardTokens(cluster, this.#options),
       changeUser: (cluster, request) => forwardUserChange(leader, { ...request, cluster }),
       awaitUsers: (cluster) => leader.call(AWAIT_USERS, cluster, soon()).catch(() => undefined),
       syncLock: (cluster, username) =>

@@ -279,6 +279,8 @@ export const HSM_OPERATIONS = {
   'partition-mechanisms': operation(noFields, AU),
   /** unpacks a partition's files into a working directory; without files, for a new token */
   'partition-open': operation(PARTITION_FIELDS.open, AU),
+  /** writes and removes files in a working directory, after a change on another machine */
+  'partition-update': operation(PARTITION_FIELDS.update, AU),
   'partition-close': operation(PARTITION_FIELDS.mount, AU),
   'partition-init': operation(PARTITION_FIELDS.init, AU),
   /** returns a file of the working directory, masked, for `insert` */

@@ -17,8 +17,11 @@ const number = int({ min: 0 });
 const pin = bytes({ max: LIMITS.partition_pin_max_bytes });
 const piece = bytes({ max: LIMITS.p11_chunk_max_bytes });
 
+const ALL_FILES = { max: LIMITS.partition_objects_max + 1 };
+
 export const PARTITION_FIELDS = {
-  open: object({ serial, keyIds: list(keyId, { max: LIMITS.partition_objects_max + 1 }) }),
+  open: object({ serial, keyIds: list(keyId, ALL_FILES) }),
+  update: object({ mount: number, keyIds: list(keyId, ALL_FILES), removed: list(file, ALL_FILES) }),
   mount: object({ mount: number }),
   init: object({
     mount: number,
@@ -88,6 +91,7 @@ export type MechanismInfo = readonly [type: number, min: number, max: number, fl
 export interface PartitionResults {
   'partition-mechanisms': { readonly mechanisms: readonly MechanismInfo[] };
   'partition-open': { readonly mount: number };
+  'partition-update': Record<string, never>;
   'partition-close': Record<string, never>;
   'partition-init': CallOutcome;
   'partition-seal': { readonly masked: Uint8Array; readonly proof: Uint8Array };

@@ -1,4 +1,5 @@
 import {
+  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -14,6 +15,7 @@ import { GENERATION_BYTES, splitAttributes, type FileAttribute } from '../keys/o
 import { hasFreeSpace, prepareTokenDirectory, tokenFolders } from '../softhsm.js';
 
 const SUFFIX = '.object';
+const LOCK = '.lock';
 /** The name of the file with the token's label, serial number and PINs. */
 const TOKEN = 'token';
 /** the attribute types under which SoftHSM2 stores the serial number and flags in the token file */
@@ -70,9 +72,7 @@ export class WorkingDirectory {
     for (const [name, content] of files) {
       if (isEmpty) mkdirSync(this.#folder, { mode: 0o700 });
       isEmpty = false;
-      this.#write(name, 1, content);
-      // SoftHSM2 fails to destroy an object that has no lock file
-      writeFileSync(join(this.#folder, `${name}.lock`), '', { mode: 0o600 });
+      this.#add(name, content);
     }
   }
 
@@ -123,6 +123,26 @@ export class WorkingDirectory {
     return { added, removed };
   }
 
+  /** Changes files as another SoftHSM2 process would, so that running instances notice. */
+  update(
+    written: readonly (readonly [name: string, content: Uint8Array])[],
+    removed: readonly string[],
+  ): void {
+    for (const name of removed)
+      for (const suffix of [SUFFIX, LOCK]) rmSync(this.#path(name, suffix));
+    this.scan();
+    for (const [name, content] of written) {
+      if (!existsSync(this.#path(name))) this.#add(name, content);
+      else this.#write(name, this.#parse(name).generation + 1, content);
+    }
+    // SoftHSM2 lists the folder again when this counter changes; the first instance creates it
+    const path = join(this.#folder, 'generation');
+    if (!existsSync(path)) return;
+    const counter = readFileSync(path);
+    counter.writeBigUInt64BE(counter.readBigUInt64BE() + 1n);
+    writeFileSync(path, counter);
+  }
+
   /** Takes over the token that C_InitToken created, and gives it a serial number of 16 digits. */
   adoptToken(serial: string): void {
     const [folder] = tokenFolders(this.root);
@@ -152,6 +172,12 @@ export class WorkingDirectory {
     this.#write(name, generation + 1, Buffer.concat(attributes.map(change)));
   }
 
+  #add(name: string, content: Uint8Array): void {
+    this.#write(name, 1, content);
+    // SoftHSM2 fails to destroy an object that has no lock file
+    writeFileSync(this.#path(name, LOCK), '', { mode: 0o600 });
+  }
+
   #write(name: string, generation: number, content: Uint8Array): void {
     const head = Buffer.alloc(GENERATION_BYTES);
     head.writeUInt32BE(generation, 4);
@@ -176,7 +202,7 @@ export class WorkingDirectory {
     };
   }
 
-  #path(name: string): string {
-    return join(this.#folder, name + SUFFIX);
+  #path(name: string, suffix = SUFFIX): string {
+    return join(this.#folder, name + suffix);
   }
 }

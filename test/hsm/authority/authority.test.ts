@@ -125,6 +125,7 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'key-decapsulate': ['member', ['crypto-user'], false],
   'partition-mechanisms': ['member', ['appliance-user'], false],
   'partition-open': ['member', ['appliance-user'], false],
+  'partition-update': ['member', ['appliance-user'], false],
   'partition-close': ['member', ['appliance-user'], false],
   'partition-init': ['member', ['appliance-user'], false],
   'partition-seal': ['member', ['appliance-user'], false],

@@ -384,7 +384,8 @@ const SILENT = `
   object-find p11-cipher
   p11-sign p11-verify partition-attach partition-call partition-close partition-detach
   partition-direct partition-download partition-init partition-mechanisms partition-objects
-  partition-open partition-seal partition-upload quorum-values random record-extract reencrypt
+  partition-open partition-seal partition-update partition-upload
+  quorum-values random record-extract reencrypt
   reencrypt-any store-seen stream-close stream-final stream-open stream-update token-check
   token-list user-list users-extract
 `;
