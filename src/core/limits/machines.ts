@@ -22,6 +22,8 @@ export const MACHINE_LIMITS = {
   view_missing_keys_max: 5_000,
   /** with more changed keys than this, followers read all their cached objects again */
   view_changed_keys_max: 1_000,
+  /** a clock that differs by more is reported, and its machine does not lead */
+  machine_clock_skew_max_ms: 60_000,
   /** how much of the end of another machine's audit log is read */
   peer_audit_max_bytes: 8 << 20,
 } as const;

@@ -7,7 +7,7 @@ import { removeMachine, tendMachines } from '../../machines/hsms/placement.js';
 import { ViewPublisher } from '../../machines/hsms/view-publisher.js';
 import { Admission } from '../../machines/joining/admission.js';
 import { Barrier } from '../../machines/leases/barrier.js';
-import { awaitIsolation } from '../../machines/leases/isolation.js';
+import { Fitness } from '../../machines/leases/fitness.js';
 import type { Term } from '../../machines/leases/term.js';
 import { Cleanup } from '../cleanup.js';
 import type { DaemonContext, DaemonState } from '../context.js';
@@ -41,13 +41,19 @@ export async function lead(
   let state: DaemonState = 'STARTING';
   try {
     await machine.roster.waitFor(term.number);
-    const context = await createContext(term, machine, { ...daemon, cleanup, state: () => state });
+    const fitness = new Fitness(machine);
+    const context = await createContext(term, machine, {
+      ...daemon,
+      cleanup,
+      state: () => state,
+      describeMachines: (status) => describeMachines(status, machine, fitness.warnings),
+    });
     const services = await startServices(context, undefined);
     const leadership = await takeOver(term, machine, context, services);
     state = 'READY';
     startJobs(context, services);
     serve(leadership);
-    void resignIfIsolated(term, machine, context);
+    void resignIfUnfit(term, fitness, context);
     if (!signal.aborted) await once(signal, 'abort');
   } finally {
     state = 'STOPPING';
@@ -77,7 +83,6 @@ async function createContext(
     locateEni: (member) => ({ ...locateEni(member, machine, daemon), listen: undefined }),
     host: new LeadingHost(term, machine.roster, machine.access),
     collectUsage: () => collectUsage(machine),
-    describeMachines: (status) => describeMachines(status, machine),
   };
 }
 
@@ -144,14 +149,11 @@ function refuseFaults(): never {
   throw new KeyspanError('KeyspanRefused', message);
 }
 
-async function resignIfIsolated(
-  term: Term,
-  machine: Machine,
-  context: DaemonContext,
-): Promise<void> {
+async function resignIfUnfit(term: Term, fitness: Fitness, context: DaemonContext): Promise<void> {
   // longer than a lease, so that machines that have died no longer count
   const limitMs = 1_500 * context.config.leaseSeconds;
-  if (!(await awaitIsolation(machine, limitMs, term.ending.signal))) return;
-  context.log.warn('this machine cannot reach most of the others, and resigns as the leader');
+  const reason = await fitness.awaitUnfit(limitMs, term.ending.signal);
+  if (reason === undefined) return;
+  context.log.warn({ reason }, 'this machine resigns as the leader');
   term.ending.abort();
 }

@@ -16,6 +16,7 @@ import { HsmProcesses } from '../../machines/hsms/hsm-processes.js';
 import { loadMembership } from '../../machines/joining/membership.js';
 import { SharedDirectory } from '../../machines/joining/shared-directory.js';
 import { REACH } from '../../machines/leases/barrier.js';
+import { CLOCK } from '../../machines/leases/fitness.js';
 import { alreadyRunning, ReadLease } from '../../machines/leases/read-lease.js';
 import { withCommit } from '../../machines/leases/stores.js';
 import { issueCredentials } from '../../machines/peers/certificates.js';
@@ -109,6 +110,7 @@ export async function openMachine(context: DaemonContext): Promise<Machine> {
     await waitForAllCaches(store, revision);
   };
   server.handle(REACH, reach);
+  server.handle(CLOCK, () => Date.now());
   const port = await server.listen(options.address);
   const presence = { ...describePresence(context), host: options.address.host, port };
   const refused = (error: Error): void => stop(context, error);

@@ -7,8 +7,15 @@ import type { MachineStatus } from '../../protocol/keyspan/machines.js';
 import { OPERATOR } from './calls.js';
 import type { Machine } from './machine.js';
 
-/** Adds the machines to a status, and warns of what keeps the promises from holding. */
-export function describeMachines(status: InstallationStatus, machine: Machine): InstallationStatus {
+/**
+ * Adds the machines to a status, and warns of what keeps the promises from holding.
+ * @param known the warnings that only the leader can find
+ */
+export function describeMachines(
+  status: InstallationStatus,
+  machine: Machine,
+  known: readonly string[] = [],
+): InstallationStatus {
   const { roster, record, lease } = machine;
   const locate = <T extends ClusterStatus>(cluster: T): T => ({
     ...cluster,
@@ -35,7 +42,7 @@ export function describeMachines(status: InstallationStatus, machine: Machine): 
     clusters,
     machine: record.name,
     machines,
-    warnings: listWarnings(machine, all),
+    warnings: [...new Set([...listWarnings(machine, all), ...known])],
   };
 }
 
@@ -91,7 +98,7 @@ export async function completeStatus(
   const { cluster, clusters } = seen;
   const state = own.state === 'READY' ? seen.state : own.state;
   const shared = { clusters, ...(cluster && { cluster }) };
-  return describeMachines({ ...own, ...shared, state }, machine);
+  return describeMachines({ ...own, ...shared, state }, machine, seen.warnings);
 }
 
 export function machineMetrics({ roster, lease, record }: Machine): MetricReading[] {
