@@ -1,5 +1,6 @@
 import type { AwsServer } from '../front/aws/server.js';
 import { DataPlane } from '../front/hsm-users/data-plane.js';
+import type { LoginSessions } from '../front/hsm-users/login-sessions.js';
 import type { AdminServer } from '../front/operator/admin.js';
 import { rootCredentialHandlers } from '../front/operator/credential-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
@@ -33,15 +34,19 @@ export interface Services {
   readonly seedTarget: SeedTarget;
 }
 
-/** Builds each service in order. They are stopped in reverse order. */
+/**
+ * Builds each service in order. They are stopped in reverse order.
+ * @param logins only for a leader, which shares them with other daemons
+ */
 export async function startServices(
   context: DaemonContext,
   seed: Seed | undefined,
+  logins?: LoginSessions,
 ): Promise<Services> {
   const { config, cleanup, ending } = context;
   const hsms = await openClusters(context);
   const { clusters } = hsms;
-  const dataPlane = createDataPlane(context, hsms);
+  const dataPlane = createDataPlane(context, hsms, logins);
   const enis = prepareEnis(context, hsms, dataPlane);
   const xks = cleanup.use(await XksEndpoint.open(context, clusters));
   await Promise.all(clusters.all.map((cluster) => cluster.start()));
@@ -87,10 +92,15 @@ export function startJobs({ clock }: DaemonContext, { hsms, served }: Services):
   clock.onMove(() => jobs.forEach((job) => job.wake()));
 }
 
-const createDataPlane = ({ secrets, events }: DaemonContext, { control }: HsmServices): DataPlane =>
+const createDataPlane = (
+  { secrets, events }: DaemonContext,
+  { control }: HsmServices,
+  sessions: LoginSessions | undefined,
+): DataPlane =>
   new DataPlane({
     findCluster: (id) => control.find(id),
     activated: (id) => control.activated(id),
     secrets,
     events,
+    sessions,
   });

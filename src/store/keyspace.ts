@@ -121,6 +121,9 @@ export const KEYSPACE = {
   machineActivity: 'machine-activity/',
   /** written by each commit of a leader */
   machineLastCommit: 'machine-activity/last-commit',
+  /** the logins of HSM users, by the digest of their token */
+  machineLogins: 'machine-activity/login/',
+  machineLogin: (digest: string): string => `machine-activity/login/${digest}`,
 
   kms: 'kms/',
   kmsKeys: (account: string, region: string): string => `kms/key/${account}/${region}/`,

@@ -22,6 +22,10 @@ export const MACHINE_LIMITS = {
   view_missing_keys_max: 5_000,
   /** with more changed keys than this, followers read all their cached objects again */
   view_changed_keys_max: 1_000,
+  /** further logins of HSM users work only through the leader */
+  stored_logins_max: 4_096,
+  /** how often a daemon tells the others that a login is still in use */
+  login_touch_interval_ms: 180_000,
   /** a clock that differs by more is reported, and its machine does not lead */
   machine_clock_skew_max_ms: 60_000,
   /** how much of the end of another machine's audit log is read */

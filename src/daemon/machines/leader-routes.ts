@@ -13,6 +13,7 @@ import {
 } from '../../machines/hsms/forwarded-users.js';
 import { JOIN } from '../../machines/joining/admission.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
+import { KEYSPACE } from '../../store/keyspace.js';
 import type { InstallationKey } from '../../store/sealed.js';
 import type { DaemonContext } from '../context.js';
 import { applySeed } from '../seed/apply-seed.js';
@@ -143,8 +144,8 @@ function receiveCall({ timeoutMs, identity, ...sent }: calls.SentCall, to: Leade
   return { ...sent, deadline: deadlineIn(timeoutMs), completion };
 }
 
-/** The last uses of keys, references for session keys, and a password after C_SetPIN. */
-const REPLICA_PREFIXES = ['kms-usage/', 'key-reference/', 'user-secret/'];
+/** The last uses of keys, references for session keys, a password after C_SetPIN, and logins. */
+const REPLICA_PREFIXES = ['kms-usage/', 'key-reference/', 'user-secret/', KEYSPACE.machineLogins];
 
 /** @throws KeyspanError KeyspanRefused if a replica has no business writing these keys */
 function check(part: CommitPart): CommitPart {

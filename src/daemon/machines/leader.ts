@@ -1,6 +1,8 @@
 import { once } from 'node:events';
 import { Secrets } from '../../cluster/records/secrets.js';
 import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { LoginSessions } from '../../front/hsm-users/login-sessions.js';
 import { snapshotHandlers } from '../../front/operator/snapshot-actions.js';
 import { LeadingHost } from '../../machines/hsms/leading-host.js';
 import { removeMachine, tendMachines } from '../../machines/hsms/placement.js';
@@ -9,11 +11,13 @@ import { Admission } from '../../machines/joining/admission.js';
 import { Barrier } from '../../machines/leases/barrier.js';
 import { Fitness } from '../../machines/leases/fitness.js';
 import type { Term } from '../../machines/leases/term.js';
+import { StoredLogins } from '../../machines/logins/stored-logins.js';
 import { Cleanup } from '../cleanup.js';
 import type { DaemonContext, DaemonState } from '../context.js';
 import { OperatorClock } from '../operator-clock.js';
 import { startJobs, startServices, type Services } from '../services.js';
 import { WRITE_USAGE } from './calls.js';
+import { tendLogins } from './hsm-users.js';
 import { locateEni } from './locate-eni.js';
 import type { Machine } from './machine.js';
 import { describeMachines } from './status.js';
@@ -48,7 +52,10 @@ export async function lead(
       state: () => state,
       describeMachines: (status) => describeMachines(status, machine, fitness.warnings),
     });
-    const services = await startServices(context, undefined);
+    const stored = cleanup.use(await StoredLogins.open(term.store));
+    const logins = new LoginSessions(LIMITS.cli_session_idle_ms, stored);
+    const services = await startServices(context, undefined, logins);
+    tendLogins(context, stored, services.hsms);
     const leadership = await takeOver(term, machine, context, services);
     state = 'READY';
     startJobs(context, services);

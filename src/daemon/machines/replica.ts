@@ -22,9 +22,10 @@ import { collectStatus } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
 import { auditHandlers } from './audit-files.js';
 import { WRITE_USAGE } from './calls.js';
-import * as forward from './forward-calls.js';
+import { FORWARDED_COMPLETIONS, forwardKms } from './forward-calls.js';
 import { forwardHttp } from './forward-http.js';
 import { forwardOperator } from './forward-operator.js';
+import { serveHsmUsers } from './hsm-users.js';
 import { locateEni } from './locate-eni.js';
 import type { Machine } from './machine.js';
 import { followClusters } from './replica-clusters.js';
@@ -53,7 +54,7 @@ export async function startReplica(
   const hsms = await followClusters(context, machine);
   const { clusters } = hsms;
   await publishCertificates(context.secrets, config.home, hsms.account);
-  const enis = prepareEnis(context, hsms, forward.forwardHsmUsers(machine));
+  const enis = prepareEnis(context, hsms, await serveHsmUsers(context, machine, hsms));
   const xks = cleanup.use(await XksEndpoint.open(context, clusters));
   await hsms.start();
 
@@ -66,7 +67,7 @@ export async function startReplica(
   await listenForOperator(context, admin, clusters);
   const pkcs11 = await serveApplications(context, hsms, admin);
 
-  const { kms, callers } = await openKms(context, hsms, forward.forwardKms(machine));
+  const { kms, callers } = await openKms(context, hsms, forwardKms(machine));
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
   // caches that were being opened took no part in the leader's waits
   await machine.reach(await currentRevision(machine.store));
@@ -79,7 +80,7 @@ export async function startReplica(
     },
   );
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, completions: forward.FORWARDED_COMPLETIONS }, pkcs11);
+  enis.admit({ kms, callers, completions: FORWARDED_COMPLETIONS }, pkcs11);
   return { hsms, status, open: () => openListeners(enis, xks) };
 }
 

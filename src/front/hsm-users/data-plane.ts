@@ -25,6 +25,7 @@ import type { HsmSessionHandlers, UserContext } from './user-context.js';
 
 export interface DataPlaneOptions extends Omit<UserContext, 'sessions' | 'events'> {
   readonly events: Pick<Events, 'loginEvent' | 'operatorEvent' | 'requestEvent'>;
+  readonly sessions?: LoginSessions | undefined;
 }
 
 /** The caller of a request that arrived at an ENI. */
@@ -46,6 +47,13 @@ export type OperatorHandlers = {
 
 /** What the ENIs use of the data plane, which may be another daemon's. */
 export type EniDataPlane = Pick<DataPlane, 'perform' | 'getUser'>;
+
+/** The fields by which a request uses logins. */
+interface LoginUse {
+  readonly session?: string;
+  readonly destination?: string;
+  readonly sessionKey?: boolean;
+}
 
 const OPERATOR: LoginOwner = {
   name: 'operator',
@@ -73,13 +81,14 @@ const REFERENCE_CHARS = 18;
 export class DataPlane {
   readonly #events: DataPlaneOptions['events'];
   readonly #findCluster: DataPlaneOptions['findCluster'];
-  readonly #sessions = new LoginSessions();
+  readonly #sessions: LoginSessions;
   readonly #handlers: HsmSessionHandlers;
 
   /** @param handlers replacements for the default handlers, for tests */
   constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
     this.#events = options.events;
     this.#findCluster = options.findCluster;
+    this.#sessions = options.sessions ?? new LoginSessions();
     const shared = { ...options, sessions: this.#sessions };
     this.#handlers = handlers ?? {
       ...userActions(shared),
@@ -154,16 +163,26 @@ export class DataPlane {
     owner: LoginOwner,
   ): Promise<HsmSessionResults[A]> {
     const { action, params, call } = request;
-    const { session, destination } = params as { session?: string; destination?: string };
+    const { session, destination, sessionKey } = params as LoginUse;
     for (const token of [session, destination]) {
-      if (token !== undefined) this.#sessions.check(token, owner);
+      if (token === undefined) continue;
+      const resuming = this.#sessions.resume(token, owner, this.#findCluster);
+      if (resuming) return resuming.then(() => this.#perform(request, owner));
+      this.#sessions.check(token, owner);
     }
     this.#requireAdmitted(action, params, owner);
     const work = (): Promise<HsmSessionResults[A]> =>
       this.#handlers[action](params, call, owner.chain);
+    // session keys belong to this daemon's connection to an HSM
+    if (session && sessionKey) return this.#sessions.unshare(session).then(work);
     if (action !== 'UserLogin') return work();
     type Login = () => Promise<HsmSessionResults[A] & HsmSessionResults['UserLogin']>;
-    return this.#sessions.admit(owner, work as Login);
+    const { password, mfa } = params as HsmSessionParams<'UserLogin'>;
+    return this.#sessions.admit(owner, work as Login).then(async (login) => {
+      // a second factor is valid only once
+      if (!mfa) await this.#sessions.share(login.session, password);
+      return login;
+    });
   }
 
   /**

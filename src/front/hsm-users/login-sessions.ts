@@ -1,8 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
+import { isRefusedLogin } from '../../cluster/sessions/logins.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
+import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 
@@ -21,12 +23,27 @@ export interface LoginOwner {
   readonly chain?: ClientChain | undefined;
 }
 
+type SharedLogin = Readonly<Record<'cluster' | 'username' | 'owner' | 'password', string>>;
+
+/** Where the daemons of several machines find each other's logins. */
+export interface SharedLogins {
+  find(token: string): Omit<SharedLogin, 'password'> | undefined;
+  reveal(token: string): SharedLogin | undefined;
+  save(token: string, login: SharedLogin): Promise<void>;
+  /** reports that the login is in use */
+  touch(token: string): void;
+  withdraw(token: string): Promise<void>;
+  withdrawUser(cluster: string, username: string): Promise<void>;
+}
+
 interface Login {
   readonly cluster: LoginCluster;
   readonly session: ClusterSession;
   readonly idle: NodeJS.Timeout;
   /** undefined until the login is returned to its owner */
   owner: LoginOwner | undefined;
+  /** when its use was last reported to other daemons */
+  touchedAt: number;
 }
 
 const TOKEN_BYTES = 24;
@@ -40,9 +57,12 @@ export class LoginSessions {
   readonly #logins = new Map<string, Login>();
   /** the number of pending logins in each quota group */
   readonly #pending = new Map<string, number>();
+  readonly #shared: SharedLogins | undefined;
+  readonly #resuming = new Map<string, Promise<void>>();
 
-  constructor(idleMs: number = LIMITS.cli_session_idle_ms) {
+  constructor(idleMs: number = LIMITS.cli_session_idle_ms, shared?: SharedLogins) {
     this.#idleMs = idleMs;
+    this.#shared = shared;
   }
 
   get size(): number {
@@ -105,15 +125,72 @@ export class LoginSessions {
   ): Promise<string> {
     const session = await cluster.login(user.username, user.password, user.mfa);
     const token = randomBytes(TOKEN_BYTES).toString('base64url');
-    const idle = setTimeout(() => this.#end(token), this.#idleMs).unref();
-    this.#logins.set(token, { cluster, session, idle, owner: undefined });
+    this.#add(token, { cluster, session, owner: undefined, touchedAt: monotonic() });
     return token;
+  }
+
+  #add(token: string, login: Omit<Login, 'idle'>): void {
+    const idle = setTimeout(() => this.release(token), this.#idleMs).unref();
+    this.#logins.set(token, { ...login, idle });
+  }
+
+  /** Lets other daemons repeat a login that has been admitted. */
+  async share(token: string, password: string): Promise<void> {
+    const { cluster, session, owner } = this.#logins.get(token) ?? {};
+    if (!cluster || !session || !owner) return;
+    const { username } = session;
+    await this.#shared?.save(token, { cluster: cluster.id, username, owner: owner.name, password });
+    // a new password may have ended the login before its record could be withdrawn
+    if (session.isLoggedOut) await this.unshare(token);
+  }
+
+  /** Makes this the only daemon that serves a login. */
+  async unshare(token: string): Promise<void> {
+    await this.#shared?.withdraw(token);
+  }
+
+  /**
+   * Repeats a login that another daemon has made.
+   * @returns undefined if there is nothing to repeat
+   */
+  resume(
+    token: string,
+    owner: LoginOwner,
+    findCluster: (id: string) => LoginCluster,
+  ): Promise<void> | undefined {
+    const shared = this.#shared;
+    if (!shared || this.#logins.has(token) || shared.find(token)?.owner !== owner.name)
+      return undefined;
+    const resuming =
+      this.#resuming.get(token) ??
+      this.#repeat(token, owner, findCluster).finally(() => this.#resuming.delete(token));
+    this.#resuming.set(token, resuming);
+    return resuming;
+  }
+
+  async #repeat(
+    ...[token, owner, findCluster]: Parameters<LoginSessions['resume']>
+  ): Promise<void> {
+    const { cluster: id, username, password } = this.#shared?.reveal(token) as SharedLogin;
+    const cluster = findCluster(id);
+    try {
+      const session = await cluster.login(username, password);
+      this.#add(token, { cluster, session, owner, touchedAt: -Infinity });
+      if (!this.#shared?.find(token)) this.release(token);
+    } catch (error) {
+      if (!isRefusedLogin(error)) throw error;
+      // each further attempt would count as a wrong password
+      await this.#shared?.withdrawUser(id, username);
+      throw new KeyspanError('HsmNotLoggedIn');
+    }
   }
 
   /** The HSM user of a login, as `cluster/user`. */
   getUser(token: string): string | undefined {
     const login = this.#logins.get(token);
-    return login && `${login.cluster.id}/${login.session.username}`;
+    if (login) return `${login.cluster.id}/${login.session.username}`;
+    const shared = this.#shared?.find(token);
+    return shared && `${shared.cluster}/${shared.username}`;
   }
 
   /**
@@ -124,12 +201,16 @@ export class LoginSessions {
     const login = this.#logins.get(token);
     if (!login) throw new KeyspanError('HsmNotLoggedIn');
     login.idle.refresh();
+    if (this.#shared && monotonic() - login.touchedAt > LIMITS.login_touch_interval_ms) {
+      login.touchedAt = monotonic();
+      this.#shared.touch(token);
+    }
     return login;
   }
 
   /** @throws KeyspanError HsmNotLoggedIn if the login has already ended */
   close(token: string): void {
-    if (!this.#end(token)) throw new KeyspanError('HsmNotLoggedIn');
+    if (!this.release(token)) throw new KeyspanError('HsmNotLoggedIn');
   }
 
   /** Counts the logins in a quota group, including pending ones. */
@@ -139,7 +220,11 @@ export class LoginSessions {
     return count;
   }
 
-  #end(token: string): boolean {
+  /**
+   * Logs this daemon's connections out. A shared login can be repeated afterwards.
+   * @returns false if this daemon did not have the login
+   */
+  release(token: string): boolean {
     const login = this.#logins.get(token);
     if (!login) return false;
     this.#logins.delete(token);

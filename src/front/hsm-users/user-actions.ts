@@ -55,6 +55,7 @@ export function userActions(options: UserContext): UserActions {
       }
     },
     UserLogout: async ({ session }) => {
+      await sessions.unshare(session);
       sessions.close(session);
       return {};
     },
