@@ -12,6 +12,7 @@ import {
   waitForOtherClusters,
   type HsmServices,
 } from './clusters/startup.js';
+import type { ServiceViews } from './console/console-parts.js';
 import { prepareConsole } from './console/startup.js';
 import type { DaemonContext } from './context.js';
 import { prepareEnis } from './enis/enis.js';
@@ -32,6 +33,7 @@ export interface Services {
   readonly admin: AdminServer;
   readonly aws: AwsServer;
   readonly seedTarget: SeedTarget;
+  readonly loadViews: () => Promise<ServiceViews>;
 }
 
 /**
@@ -82,8 +84,11 @@ export async function startServices(
   await enis.open();
   await xks.listen();
   await others;
-  await prepareConsole({ ...context, ...served, hsms, admin, dataPlane, status });
-  return { status, hsms, served, dataPlane, admin, aws, seedTarget };
+  const parts = { ...context, ...served, hsms, admin, dataPlane, status };
+  const loadViews = async (): Promise<ServiceViews> =>
+    (await import('./console/views.js')).createViews(parts);
+  if (!context.isUnlisted) await prepareConsole({ ...parts, loadViews });
+  return { status, hsms, served, dataPlane, admin, aws, seedTarget, loadViews };
 }
 
 export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {

@@ -29,7 +29,7 @@ export const Machines = ({ frame: { machine, machines, warnings = [] } }: { fram
           {warning}
         </Notice>
       ))}
-      <Panel title="Machines" aside={`Traffic is shown only for machine ${machine}`} flush>
+      <Panel title="Machines" aside={`This page is served by machine ${machine}`} flush>
         <Table label="Machines" columns={COLUMNS} rows={machines} rowKey={({ name }) => name} />
       </Panel>
     </>

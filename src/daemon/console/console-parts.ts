@@ -1,11 +1,21 @@
-import type { DataPlane } from '../../front/hsm-users/data-plane.js';
+import type { ViewHandlers } from '../../front/console/page-actions.js';
+import type { TrafficReading } from '../../front/console/traffic-meter.js';
 import type { AdminServer } from '../../front/operator/admin.js';
+import type { Kms } from '../../kms/kms.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
-import type { AwsOptions } from '../aws/services.js';
+import type { ServedClusters } from '../clusters/startup.js';
+import type { DaemonContext } from '../context.js';
+
+/** The views that need the services of the daemon that makes the changes. */
+export type ServiceViews = Omit<ViewHandlers, 'AuditSearch'>;
 
 /** The services of the daemon that the console shows and acts on. */
-export interface ConsoleParts extends AwsOptions {
+export interface ConsoleParts extends DaemonContext {
+  readonly kms: Kms;
+  readonly hsms: ServedClusters;
   readonly admin: AdminServer;
-  readonly dataPlane: DataPlane;
   readonly status: () => Promise<InstallationStatus>;
+  readonly loadViews: () => Promise<ServiceViews>;
+  /** by default, this daemon's traffic */
+  readonly readTraffic?: () => TrafficReading;
 }

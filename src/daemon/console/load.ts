@@ -7,7 +7,7 @@ import { parsePrincipal } from '../../iam/principal.js';
 import type { CONSOLE_ACTIONS } from '../../protocol/keyspan/console-actions.js';
 import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
 import type { Infer } from '../../protocol/schema.js';
-import type { AwsOptions } from '../aws/services.js';
+import type { ConsoleParts } from './console-parts.js';
 
 const BYTES = 32;
 
@@ -17,7 +17,7 @@ const BYTES = 32;
  * @throws KeyspanError that request's error
  */
 export async function startLoad(
-  { kms, hsms: { clusters, ...own } }: AwsOptions,
+  { kms, hsms: { clusters, ...own } }: ConsoleParts,
   { key: given, rate, seconds }: Infer<typeof CONSOLE_ACTIONS.LoadStart>,
 ): Promise<LoadGenerator> {
   const found =

@@ -12,8 +12,9 @@ export async function prepareConsole(parts: ConsoleParts): Promise<void> {
   const { admin, cleanup, config, log } = parts;
   const load = addLoadActions(parts);
   let loaded: Promise<WebConsole> | undefined;
-  const getConsole = (): Promise<WebConsole> =>
-    (loaded ??= import('./web-console.js').then(({ WebConsole }) => new WebConsole(parts, load)));
+  const create = async (): Promise<WebConsole> =>
+    new (await import('./web-console.js')).WebConsole(parts, await parts.loadViews(), load);
+  const getConsole = (): Promise<WebConsole> => (loaded ??= create());
   cleanup.defer(async () => await (await loaded)?.[Symbol.asyncDispose]());
   admin.add({
     ConsoleOpen: async (where) => ({ url: await (await getConsole()).open(where) }),

@@ -5,21 +5,24 @@ import { deadlineIn, within } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { searchAudit } from '../../front/console/audit-search.js';
 import { inspectClaim, verifyHsmIdentity } from '../../front/console/certificate-report.js';
 import type { ViewHandlers } from '../../front/console/page-actions.js';
+import type { DataPlane } from '../../front/hsm-users/data-plane.js';
 import { parsePrincipal } from '../../iam/principal.js';
 import { connectionState } from '../../kms/records/key-store-records.js';
-import { createAwsServices } from '../aws/services.js';
+import { createAwsServices, type AwsOptions } from '../aws/services.js';
 import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
-import type { ConsoleParts } from './console-parts.js';
+import type { ServiceViews } from './console-parts.js';
+
+interface ViewParts extends AwsOptions {
+  readonly dataPlane: DataPlane;
+}
 
 /** The console's own actions (src/protocol/keyspan/console-api.ts). */
-export const createViews = (parts: ConsoleParts): ViewHandlers => ({
+export const createViews = (parts: ViewParts): ServiceViews => ({
   ...certificateViews(parts),
   ...objectViews(parts.s3),
-  AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),
   KeyStoreList: async () => ({
@@ -54,7 +57,7 @@ const newCall = (): Call => ({
   deadline: deadlineIn(LIMITS.request_timeout_ms),
 });
 
-function callCloudHsm(parts: ConsoleParts): ViewHandlers['CloudHsmCall'] {
+function callCloudHsm(parts: ViewParts): ViewHandlers['CloudHsmCall'] {
   const service = createAwsServices(parts).services.find((one) => one.signingName === 'cloudhsm');
   assert(service, 'the AWS endpoint serves CloudHSM');
   return async (
@@ -72,7 +75,7 @@ function certificateViews({
   hsms: { control },
   secrets,
   simulated,
-}: ConsoleParts): Pick<ViewHandlers, 'VerifyHsmIdentity' | 'InspectClaim'> {
+}: ViewParts): Pick<ViewHandlers, 'VerifyHsmIdentity' | 'InspectClaim'> {
   const noCsr = (id: string): Error =>
     new KeyspanError('KeyspanRefused', `${id} has no certificate signing request.`);
   return {

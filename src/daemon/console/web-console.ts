@@ -5,9 +5,11 @@ import { KeyspanError } from '../../core/errors.js';
 import { isLoopback, isWildcardAddress, originAt } from '../../core/system/server.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { readAssets } from '../../front/console/assets.js';
+import { searchAudit } from '../../front/console/audit-search.js';
 import { LiveFeed } from '../../front/console/live-feed.js';
-import { listPageActions } from '../../front/console/page-actions.js';
+import { listPageActions, type ViewHandlers } from '../../front/console/page-actions.js';
 import { ConsoleServer, type PageAction } from '../../front/console/server.js';
+import { TrafficMeter, type TrafficReading } from '../../front/console/traffic-meter.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import {
   forgetConsole,
@@ -15,8 +17,7 @@ import {
   saveConsole,
   type SavedConsole,
 } from './saved-console.js';
-import type { ConsoleParts } from './console-parts.js';
-import { createViews } from './views.js';
+import type { ConsoleParts, ServiceViews } from './console-parts.js';
 
 const LOOPBACK = '127.0.0.1';
 const SECRET_BYTES = 32;
@@ -36,16 +37,19 @@ interface Listening {
 export class WebConsole implements AsyncDisposable {
   readonly #parts: ConsoleParts;
   readonly #load: () => LoadStatus | undefined;
+  readonly #readTraffic: () => TrafficReading;
   readonly #actions: Map<string, PageAction>;
   readonly #turns = new KeyedQueue();
   #listening: Listening | undefined;
   /** load that a page switched on ends when the last page is closed */
   #ownsLoad = false;
 
-  constructor(parts: ConsoleParts, load: () => LoadStatus | undefined) {
+  constructor(parts: ConsoleParts, serviceViews: ServiceViews, load: () => LoadStatus | undefined) {
     const { admin, events, hsms } = parts;
     this.#parts = parts;
     this.#load = load;
+    const meter = new TrafficMeter(events, hsms.clusters);
+    this.#readTraffic = parts.readTraffic ?? (() => meter.read());
     hsms.changes.on('hsm', (_, hsm, state) =>
       this.#listening?.feed.noteChange(hsm, state ?? 'REMOVED'),
     );
@@ -58,7 +62,11 @@ export class WebConsole implements AsyncDisposable {
       if (action === 'LoadStart') this.#ownsLoad = true;
       this.#listening?.feed.hurry();
     };
-    this.#actions = listPageActions({ admin, views: createViews(parts), events, pressed });
+    const views: ViewHandlers = {
+      ...serviceViews,
+      AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
+    };
+    this.#actions = listPageActions({ admin, views, events, pressed });
   }
 
   /**
@@ -135,6 +143,7 @@ export class WebConsole implements AsyncDisposable {
     const feed = new LiveFeed({
       ...this.#parts,
       clusters: hsms.clusters,
+      readTraffic: this.#readTraffic,
       load: this.#load,
       watched,
     });

@@ -8,6 +8,7 @@ import type { KmsCall } from '../../kms/following.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import type { AdminAction, SeedResult } from '../../protocol/keyspan/admin.js';
+import type { ServiceViews } from '../console/console-parts.js';
 import type { Seed } from '../seed/seed-file.js';
 
 /** What a replica forwards to the leader. */
@@ -49,6 +50,11 @@ export const HSM_USER: Method<
 /** `file` names a file in the shared directory, which takes the place of `params.path`. */
 export const OPERATOR: Method<{ action: AdminAction; params: object; file?: string }, object> = {
   name: 'operator',
+};
+
+/** One of the console's views, for the page at the address `peer`. */
+export const VIEW: Method<{ name: keyof ServiceViews; params: object; peer: string }, object> = {
+  name: 'view',
 };
 
 export const SEED: Method<Seed, SeedResult> = { name: 'seed' };

@@ -23,24 +23,11 @@ export function forwardOperator(machine: Machine): AdminHandlers {
     machine.shared ? exchangeFile(machine, action, params) : forward(action)(params);
   return {
     ...all,
-    ConsoleOpen: (params: object) => {
-      requireLeader(machine);
-      return forward('ConsoleOpen')(params);
-    },
     BackupExport: withFile('BackupExport'),
     BackupImport: withFile('BackupImport'),
     Seed: async ({ path }: { path: string }) =>
       forwardSeed(machine, await (await import('../seed/seed-file.js')).readSeed(path)),
   } as unknown as AdminHandlers;
-}
-
-/** The console listens on the leader's machine, so its address would mean nothing on another. */
-function requireLeader({ roster, record }: Machine): void {
-  const leader = roster.leader?.machine;
-  if (leader === record.id) return;
-  const advice =
-    leader === undefined ? 'There is none at the moment.' : `Run this on ${roster.label(leader)}.`;
-  throw new KeyspanError('KeyspanRefused', `The leader serves the console. ${advice}`);
 }
 
 export async function forwardSeed({ leader }: Machine, seed: Seed): Promise<SeedResult> {

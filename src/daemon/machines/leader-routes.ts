@@ -113,6 +113,9 @@ export class LeaderRoutes {
       // the status must answer quickly while a machine is failing
       ({ action }) => action !== 'Status',
     );
+    this.#route(calls.VIEW, async ({ name, params, peer }, { loadViews }) =>
+      (await loadViews())[name](params as never, peer),
+    );
     this.#route(calls.SEED, (seed, { seedTarget }) => applySeed(seed, seedTarget));
     this.#route(calls.CONFIRM, () => Promise.resolve());
     this.#tunnel(calls.AWS, (stream, { remoteAddress, tlsVersion }, { aws }) => {

@@ -121,8 +121,6 @@ async function takeOver(
   const admission = new Admission({ store: term.store, roster, authority, shared, leader, real });
   const placement = { term, roster, clusters, log };
   void tendMachines(placement);
-  // the console calls the actions directly
-  services.admin.beforeAnswer = async (name) => (name === 'Status' ? undefined : await confirm());
   services.admin.add({
     ...snapshotHandlers(refuseSnapshots),
     FaultAdd: refuseFaults,

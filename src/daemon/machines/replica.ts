@@ -11,6 +11,7 @@ import { createAwsServer, listenForAws } from '../aws/endpoint.js';
 import { createKmsService } from '../aws/services.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
+import { prepareConsole } from '../console/startup.js';
 import type { DaemonContext } from '../context.js';
 import { prepareEnis, type Enis } from '../enis/enis.js';
 import { publishCertificates } from '../home/installation.js';
@@ -22,6 +23,7 @@ import { collectStatus } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
 import { auditHandlers } from './audit-files.js';
 import { WRITE_USAGE } from './calls.js';
+import { connectConsole } from './console.js';
 import { FORWARDED_COMPLETIONS, forwardKms } from './forward-calls.js';
 import { forwardHttp } from './forward-http.js';
 import { forwardOperator } from './forward-operator.js';
@@ -81,6 +83,8 @@ export async function startReplica(
   );
   await listenForAws(aws, { ...context, callers, store: local });
   enis.admit({ kms, callers, completions: FORWARDED_COMPLETIONS }, pkcs11);
+  const shown = { ...context, kms, hsms, admin, status };
+  await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) });
   return { hsms, status, open: () => openListeners(enis, xks) };
 }
 

@@ -107,7 +107,6 @@ export class LiveFeed implements Disposable {
 
   #stopWatching(): void {
     clearTimeout(this.#next);
-    this.#view?.[Symbol.dispose]();
     this.#view = undefined;
   }
 }

@@ -88,10 +88,6 @@ export class RequestSampler {
     return this.#hsmDurations.get(hsm)?.read();
   }
 
-  forget(hsm: string): void {
-    this.#hsmDurations.delete(hsm);
-  }
-
   #findDurations(hsm: string): Durations {
     let durations = this.#hsmDurations.get(hsm);
     if (!durations) this.#hsmDurations.set(hsm, (durations = new Durations()));

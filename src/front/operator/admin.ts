@@ -29,8 +29,6 @@ export class AdminServer {
   readonly #log: Logger;
   readonly #metrics: Metrics;
   readonly #server: Server;
-  /** holds back the answers of `perform`, for example until other machines have the change */
-  beforeAnswer: ((name: AdminAction) => Promise<void>) | undefined;
 
   constructor(options: { handlers: Partial<AdminHandlers>; metrics: Metrics; log: Logger }) {
     this.#handlers = { ...options.handlers };
@@ -66,12 +64,7 @@ export class AdminServer {
    * @throws KeyspanError ValidationException, or the action's error
    */
   async perform(name: AdminAction, given: unknown): Promise<object> {
-    const params = readParams(name, ADMIN_ACTIONS[name], given);
-    try {
-      return await this.run(name, params);
-    } finally {
-      await this.beforeAnswer?.(name);
-    }
+    return await this.run(name, readParams(name, ADMIN_ACTIONS[name], given));
   }
 
   /** Runs an action whose parameters have been validated. */

@@ -38,6 +38,11 @@ export class FollowingLink extends HsmLink {
     return this.#lease.isHeld && super.isExpected;
   }
 
+  /** Applications call only their own machine's HSMs directly, so that machine counts the calls. */
+  override noteDirect(...counted: Parameters<HsmLink['noteDirect']>): void {
+    if (!this.isFar) super.noteDirect(...counted);
+  }
+
   /** Applies the leader's latest view of the HSM, or a change of the lease. */
   follow(view: HsmView | undefined): void {
     // each new view may stand for a revocation that the HSM has not read yet

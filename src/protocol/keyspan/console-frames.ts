@@ -42,7 +42,7 @@ export interface Latency {
   readonly p99Ms: number;
 }
 
-/** All requests of all endpoints. The counts start when the first page opens. */
+/** All requests of all endpoints and machines. The counts start when the first page opens. */
 export interface Traffic {
   /** requests per second */
   readonly rate: number;

@@ -349,7 +349,6 @@ describe('every daemon serves every endpoint', () => {
     );
     const fault = b.operate('FaultAdd', { hsm: 'next', rule: {} });
     await expect(fault).rejects.toThrow('faults are not available with etcd');
-    await expect(b.operate('ConsoleOpen')).rejects.toThrow('Run this on a.');
     await expect(b.operate('MachineRemove', { name: 'c' })).rejects.toThrow('Stop it first');
   });
 });
