@@ -158,21 +158,23 @@ export class LoginSessions {
     owner: LoginOwner,
     findCluster: (id: string) => LoginCluster,
   ): Promise<void> | undefined {
-    const shared = this.#shared;
-    if (!shared || this.#logins.has(token) || shared.find(token)?.owner !== owner.name)
-      return undefined;
+    if (!this.#shared || this.#logins.has(token)) return undefined;
+    const login = this.#shared.reveal(token);
+    if (login?.owner !== owner.name) return undefined;
     const resuming =
       this.#resuming.get(token) ??
-      this.#repeat(token, owner, findCluster).finally(() => this.#resuming.delete(token));
+      this.#repeat(token, login, { owner, cluster: findCluster(login.cluster) }).finally(() =>
+        this.#resuming.delete(token),
+      );
     this.#resuming.set(token, resuming);
     return resuming;
   }
 
   async #repeat(
-    ...[token, owner, findCluster]: Parameters<LoginSessions['resume']>
+    token: string,
+    { username, password }: SharedLogin,
+    { cluster, owner }: Pick<Login, 'cluster' | 'owner'>,
   ): Promise<void> {
-    const { cluster: id, username, password } = this.#shared?.reveal(token) as SharedLogin;
-    const cluster = findCluster(id);
     try {
       const session = await cluster.login(username, password);
       this.#add(token, { cluster, session, owner, touchedAt: -Infinity });
@@ -180,7 +182,7 @@ export class LoginSessions {
     } catch (error) {
       if (!isRefusedLogin(error)) throw error;
       // each further attempt would count as a wrong password
-      await this.#shared?.withdrawUser(id, username);
+      await this.#shared?.withdrawUser(cluster.id, username);
       throw new KeyspanError('HsmNotLoggedIn');
     }
   }

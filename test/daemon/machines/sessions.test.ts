@@ -164,7 +164,7 @@ describe('tokens of the softhsm profile', () => {
   });
 });
 
-/** A WebSocket client of one machine's ENI. Unlike the library's sessions, it never logs in again. */
+/** A WebSocket client of one machine's ENI. It never logs in again by itself. */
 async function connectUser(on: Machine) {
   const { clientCertificate, clientKey, customerCa } = findHome(on.home);
   const [certificate, privateKey, ca] = [clientCertificate, clientKey, customerCa].map((one) =>
