@@ -54,6 +54,7 @@ export async function lead(
     });
     const stored = cleanup.use(await StoredLogins.open(term.store));
     const logins = new LoginSessions(LIMITS.cli_session_idle_ms, stored);
+    cleanup.defer(() => logins[Symbol.dispose]());
     const services = await startServices(context, undefined, logins);
     tendLogins(context, stored, services.hsms);
     const leadership = await takeOver(term, machine, context, services);

@@ -52,7 +52,7 @@ const TOKEN_BYTES = 24;
  * The logins of HSM users, which outlive requests and connections. Each is identified by a secret
  * token and expires when idle.
  */
-export class LoginSessions {
+export class LoginSessions implements Disposable {
   readonly #idleMs: number;
   readonly #logins = new Map<string, Login>();
   /** the number of pending logins in each quota group */
@@ -233,5 +233,10 @@ export class LoginSessions {
     clearTimeout(login.idle);
     login.cluster.logout(login.session);
     return true;
+  }
+
+  /** Releases all logins. Their timers would keep a former leader's services in memory. */
+  [Symbol.dispose](): void {
+    for (const token of this.#logins.keys()) this.release(token);
   }
 }

@@ -46,6 +46,13 @@ test('a login has an unguessable token and can be closed only once', async () =>
   expect(cluster.present).toEqual(new Set([sessions.use(other).session]));
 });
 
+test('a leader whose term ends leaves no login and no timer behind', async () => {
+  const sessions = new LoginSessions();
+  await sessions.open(cluster, user());
+  sessions[Symbol.dispose]();
+  expect([cluster.present.size, vi.getTimerCount()]).toEqual([0, 0]);
+});
+
 test('a login expires when idle', async () => {
   const sessions = new LoginSessions(1_000);
   const token = await sessions.open(cluster, user());
