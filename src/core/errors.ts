@@ -138,7 +138,7 @@ export const ERRORS = {
   StoreConflict: 'a value changed between reading and writing; read it again',
   StoreCorrupt: 'a stored value cannot be read or decrypted',
   StoreFailed: 'the store could not read or write its files',
-  StoreFenced: 'this daemon no longer has the right to change the store',
+  StoreFenced: 'the leader changed during the request, which may or may not have taken effect',
   StoreFull: 'etcd has used up its space quota and refuses changes',
   StoreInUse: 'another daemon uses this store',
   StoreOutcomeUnknown: 'etcd stopped answering during a change, which may or may not have happened',
