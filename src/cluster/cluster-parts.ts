@@ -223,12 +223,13 @@ export abstract class ClusterParts {
   }
 
   async #prepare(member: Member, channel: Channel): Promise<void> {
-    const attach = async (): Promise<void> => {
-      await Promise.all([this.mtls.read(member), this.logins.attach(member, channel)]);
-    };
     const { follower, secrets } = this.options;
-    if (!follower) return await this.#startup.start(member, channel, attach);
-    await enterAsFollower(member, channel, { id: this.id, secrets, users: this.users });
-    await attach();
+    if (follower) {
+      await enterAsFollower(member, channel, { id: this.id, secrets, users: this.users });
+      return await this.logins.attach(member, channel);
+    }
+    await this.#startup.start(member, channel, async () => {
+      await Promise.all([this.mtls.read(member), this.logins.attach(member, channel)]);
+    });
   }
 }

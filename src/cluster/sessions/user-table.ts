@@ -110,8 +110,6 @@ export class UserTable {
 
   /** Reads the table again after another daemon has changed these users. */
   async reload(usernames: readonly (string | undefined)[]): Promise<void> {
-    // first, because it must take effect even if the store cannot be read
-    if (usernames.length > 0) await this.#options.mtls.refresh();
     await this.#read();
     for (const name of usernames) for (const listener of this.#listeners) listener(name);
   }

@@ -98,6 +98,11 @@ export class Mtls {
   #adoptNewest(): void {
     const known = this.#members().flatMap(({ id }) => this.#policies.get(id) ?? []);
     const [newest = NO_MTLS] = known.sort((a, b) => b.revision - a.revision);
+    this.adopt(newest);
+  }
+
+  /** A follower gets the policy from the leader, because the HSMs that it reaches may be behind. */
+  adopt(newest: MtlsPolicy): void {
     if (JSON.stringify(newest) === JSON.stringify(this.#policy)) return;
     this.#policy = newest;
     // of a chain, this parses the first certificate: the CA that was registered

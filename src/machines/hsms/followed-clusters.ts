@@ -1,5 +1,6 @@
 import { Clusters, type ClustersOptions } from '../../cluster/clusters.js';
 import type { ClusterRecord } from '../../cluster/records/cluster.js';
+import { USERS } from '../../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { ClusterFollower } from '../../cluster/following.js';
 import type { HsmHost } from '../../cluster/startup/hsm-host.js';
@@ -176,6 +177,7 @@ export class FollowedClusters implements AsyncDisposable {
       ([id, hsm]) => [id as HsmId, hsm.missing as HsmKeyId[]] as const,
     );
     cluster.missingCopies.replace(missing);
+    cluster.mtls.adopt(view.mtls);
     if (!before) return;
     const isNext = before.term === view.term && before.serial + 1 === view.serial;
     const keys = isNext ? (view.changedKeys as HsmKeyId[]) : listUserObjects(cluster);
@@ -183,7 +185,7 @@ export class FollowedClusters implements AsyncDisposable {
     const users = Object.entries(view.changedUsers);
     for (const [name, endsLogins] of users) if (endsLogins) cluster.logins.end(name);
     const names = users.map(([name]) => name || undefined);
-    // an HSM that has caught up may bring a policy for mutual TLS that no other could tell
+    // an HSM that has caught up no longer lacks the changes that the table of users listed for it
     const hasCaughtUp = Object.entries(view.hsms).some(
       ([id, { isCurrent }]) => isCurrent && before.hsms[id]?.isCurrent === false,
     );
@@ -193,7 +195,13 @@ export class FollowedClusters implements AsyncDisposable {
 
   #reloadUsers(cluster: RunningCluster, names: readonly (string | undefined)[]): void {
     if (this.#isClosed || this.clusters.get(cluster.id) !== cluster) return;
-    this.#track(cluster.users.reload(names), () => this.#reloadUsers(cluster, names));
+    const reload = async (): Promise<void> => {
+      await cluster.users.reload(names);
+      // the leader repeats a key store's password on an HSM that missed it, after its return
+      if (!names.includes(USERS.kms)) return;
+      for (const member of cluster.members) cluster.logins.attachLate(member);
+    };
+    this.#track(reload(), () => this.#reloadUsers(cluster, names));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -9,6 +9,7 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { SharedRead } from '../../core/tasks/shared-read.js';
+import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Term } from '../leases/term.js';
 import { CLUSTER_VIEW, type ClusterView, type HsmView } from '../records/records.js';
@@ -83,13 +84,16 @@ export class ViewPublisher implements Disposable {
     const hsms = describeHsms(cluster, before);
     const { keys, users } = this.#watch(cluster);
     const term = this.#term.number;
-    const isSame = before?.term === term && JSON.stringify(before.hsms) === JSON.stringify(hsms);
+    const mtls = findPolicy(cluster, before);
+    const isSame =
+      before?.term === term &&
+      JSON.stringify([before.hsms, before.mtls]) === JSON.stringify([hsms, mtls]);
     if (isSame && keys.size + users.size === 0) return;
     // a gap in the numbers makes the followers read all objects again
     const isTooMany = keys.size > LIMITS.view_changed_keys_max;
     const serial = (before?.serial ?? 0) + (isTooMany ? 2 : 1);
     const changed = { changedKeys: [...keys], changedUsers: Object.fromEntries(users) };
-    const view = { term, serial, hsms, ...changed, ...(isTooMany && { changedKeys: [] }) };
+    const view = { term, serial, hsms, mtls, ...changed, ...(isTooMany && { changedKeys: [] }) };
     keys.clear();
     users.clear();
     try {
@@ -123,6 +127,12 @@ export class ViewPublisher implements Disposable {
 
 function noteUser(users: Map<string, boolean>, name: string, endsLogins: boolean): void {
   users.set(name, endsLogins || users.get(name) === true);
+}
+
+/** A leader that has not reached an HSM knows no policy, and leaves the earlier one in force. */
+function findPolicy({ mtls, isServing }: RunningCluster, before?: ClusterView): MtlsPolicy {
+  const isUnknown = !isServing && mtls.policy.revision === 0;
+  return isUnknown && before ? before.mtls : mtls.policy;
 }
 
 function describeHsms(cluster: RunningCluster, before?: ClusterView): Record<string, HsmView> {

@@ -1,0 +1,114 @@
+import { createConnection } from 'node:net';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { USERS } from '../../../src/cluster/records/new-cluster.js';
+import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
+import { getHsmSocket } from '../../../src/cluster/startup/launch.js';
+import { deregisterAnchor, registerAnchor } from '../../../src/cluster/users/mtls-changes.js';
+import { changePassword } from '../../../src/cluster/users/user-changes.js';
+import { ClusterCatalog } from '../../../src/machines/hsms/cluster-catalog.js';
+import { FollowedClusters } from '../../../src/machines/hsms/followed-clusters.js';
+import { ViewPublisher } from '../../../src/machines/hsms/view-publisher.js';
+import { currentRevision } from '../../../src/store/revision.js';
+import { waitForAllCaches } from '../../../src/store/watch-cache.js';
+import { ClusterFixture } from '../../support/cluster-fixture.js';
+import { BLOCK } from '../../support/empty-clusters.js';
+import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
+import { silentLog } from '../../support/silent-log.js';
+
+/** A leader's cluster and a follower's in one process, over the same store and real HSMs. */
+
+const log = silentLog();
+let fixture: ClusterFixture;
+let views: ViewPublisher;
+let admin: ClusterSession;
+
+function publishViews(number: number, cluster: object): Promise<ViewPublisher> {
+  const term = { number, store: fixture.store, ending: new AbortController() };
+  return ViewPublisher.start(term, { all: [cluster] }, log);
+}
+
+beforeAll(async () => {
+  fixture = await ClusterFixture.start(2);
+  const { cluster, secrets } = fixture;
+  admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
+  views = await publishViews(1, cluster);
+  await views.publish();
+});
+
+afterAll(async () => {
+  views[Symbol.dispose]();
+  await fixture[Symbol.asyncDispose]();
+});
+
+async function follow({ reachesHsms }: { readonly reachesHsms: boolean }) {
+  const { home, store, secrets } = fixture;
+  const catalog = await ClusterCatalog.open(store);
+  const followed = await FollowedClusters.open({
+    ...{ home, store, secrets, log, catalog, block: BLOCK },
+    roster: { placement: () => 'other', presence: () => ({}) },
+    access: {
+      isHere: () => false,
+      isLate: () => false,
+      status: async () => (reachesHsms ? { state: 'ACTIVE', failures: 0 } : undefined),
+      connect: async (_machine, { hsm }) => createConnection(getHsmSocket(home, hsm)),
+    },
+    lease: { isHeld: true, validUntil: Infinity },
+    leader: { call: async () => undefined },
+    changed: () => undefined,
+  });
+  onTestFinished(async () => {
+    for (const part of [catalog, followed]) await part[Symbol.asyncDispose]();
+  });
+  await followed.start();
+  /** What the leader waits for before it answers. */
+  const confirm = async (publisher = views) => {
+    await publisher.publish();
+    await waitForAllCaches(store, await currentRevision(store));
+    await followed.idle();
+  };
+  return { follower: followed.clusters.own ?? expect.unreachable(), confirm };
+}
+
+test('KMS logs in on an HSM once the leader has repeated the password that it missed', async () => {
+  const { cluster, secrets } = fixture;
+  const [late = expect.unreachable()] = cluster.members;
+  const password = await secrets.getPassword(cluster.id, USERS.kms);
+  const change = () =>
+    changePassword(admin, { username: USERS.kms, role: 'crypto-user', password });
+  await cluster.setIntent(late.id, 'stop');
+  await expect.poll(() => admin.size).toBe(1);
+  await change();
+  await cluster.setIntent(late.id, 'run');
+  await expect.poll(() => admin.size).toBe(2);
+  const { follower, confirm } = await follow({ reachesHsms: true });
+  await expect.poll(() => follower.members.every(({ channel }) => channel)).toBe(true);
+  const session = await follower.login(USERS.kms, password);
+  expect(session.size).toBe(1);
+  await change();
+  await confirm();
+  await expect.poll(() => session.size).toBe(2);
+});
+
+test('a policy for mutual TLS binds on a follower that reaches no current HSM', async () => {
+  const { cluster } = fixture;
+  using authorities = new OpensslAuthorities();
+  const pem = authorities.certify('root', { key: 'P-256', extensions: CA });
+  const { follower, confirm } = await follow({ reachesHsms: false });
+  const register = () => registerAnchor({ cluster, session: admin }, { pem });
+  await register();
+  await confirm();
+  expect(follower.mtls.policy.anchors).toHaveLength(1);
+  await deregisterAnchor({ cluster, session: admin }, { reference: 1 });
+  await confirm();
+  expect(follower.mtls.policy.anchors).toEqual([]);
+
+  await register();
+  await confirm();
+  // a next leader that has not reached an HSM knows no policy
+  views[Symbol.dispose]();
+  const { follower: unaware } = await follow({ reachesHsms: false });
+  unaware.mtls.adopt({ revision: 0, level: 'none', anchors: [] });
+  views = await publishViews(2, unaware);
+  await confirm();
+  expect(follower.mtls.policy.anchors).toHaveLength(1);
+});
