@@ -44,7 +44,12 @@ async function follow({ reachesHsms }: { readonly reachesHsms: boolean }) {
   const { home, store, secrets } = fixture;
   const catalog = await ClusterCatalog.open(store);
   const followed = await FollowedClusters.open({
-    home, store, secrets, log, catalog, block: BLOCK,
+    home,
+    store,
+    secrets,
+    log,
+    catalog,
+    block: BLOCK,
     roster: { placement: () => 'other', presence: () => ({}) },
     access: {
       isHere: () => false,
