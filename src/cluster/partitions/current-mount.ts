@@ -5,6 +5,9 @@ import type { StoredPartition } from './catalog.js';
 import type { Hosts } from './hosts.js';
 import type { Mount } from './mount.js';
 
+/** The mount was lost while a change is being committed, and cannot be replaced until that ends. */
+export class CommitPending extends Error {}
+
 /** Keeps a partition mounted with its committed files, for as long as it is in use. */
 export class CurrentMount {
   /** held shared to use the mount, and exclusively to change its files or close it */
@@ -15,6 +18,7 @@ export class CurrentMount {
   #opening: Promise<Mount> | undefined;
   /** whether another machine may have changed the files since the mount was last updated */
   #isOutdated = false;
+  #isCommitting = false;
   #users = 0;
   #idle: NodeJS.Timeout | undefined;
 
@@ -31,6 +35,7 @@ export class CurrentMount {
   /**
    * Returns the mount, after opening or updating it if necessary. The caller must hold the lock.
    * @throws KeyspanError VaultKeyMissing if the partition has been deleted; VaultUnavailable
+   * @throws CommitPending
    */
   open(): Mount | Promise<Mount> {
     const { mount } = this;
@@ -47,9 +52,23 @@ export class CurrentMount {
     if (!info) throw new KeyspanError('VaultKeyMissing', 'the token was deleted');
     const files = new Map(stored);
     await this.mount?.update(files);
+    // the writer's handles belong to the old mount
+    if (!this.mount && this.#isCommitting) throw new CommitPending();
     const mount = (this.#mount = this.mount ?? (await this.#hosts.mount(serial, files)));
     // a call that has begun to wait in the meantime must see the latest change too
     return (this.#isOutdated as boolean) ? await this.#catchUp() : mount;
+  }
+
+  /** Lets shared calls run while the holder of the exclusive lock waits for the leader's commit. */
+  async whileCommitting<T>(commit: Promise<T>): Promise<T> {
+    this.#isCommitting = true;
+    try {
+      return await this.lock.suspend(commit);
+    } finally {
+      this.#isCommitting = false;
+      // those calls may have applied later changes, which the writer is about to overwrite
+      this.#isOutdated = true;
+    }
   }
 
   /** Closes the mount, and uses this one from now on. The caller must hold the exclusive lock. */

@@ -2,13 +2,14 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKR } from '../../core/pkcs11.js';
+import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import {
   TOKEN_FILE,
   TOKEN_LABEL_BYTES,
   type FileChanges,
 } from '../../protocol/hsm/partition-frames.js';
 import type { PartitionCatalog, TokenInfo } from './catalog.js';
-import { CurrentMount } from './current-mount.js';
+import { CommitPending, CurrentMount } from './current-mount.js';
 import {
   commitFiles,
   commitPrepared,
@@ -58,6 +59,8 @@ export class Partition {
   wrongPinFlags = 0;
   readonly #options: PartitionOptions;
   readonly #current: CurrentMount;
+  /** keeps writers and searches waiting until a change is committed */
+  readonly #turns = new ReadWriteLock();
   #incarnation = 0;
 
   constructor(serial: string, options: PartitionOptions) {
@@ -114,21 +117,33 @@ export class Partition {
 
   /** Runs a task under the exclusive lock, without mounting the partition on an HSM. */
   alone<T>(task: () => Promise<T>): Promise<T> {
-    return this.#current.lock.exclusive(task);
+    return this.#turns.exclusive(() => this.#current.lock.exclusive(task));
   }
 
   /**
    * Runs `work` on the HSM that serves the partition, and retries on another HSM if that one is
    * lost.
+   * @param access a search is shared, but must not find objects that are not committed yet
    * @throws KeyspanError VaultKeyMissing if the partition has been deleted; HsmDeviceError if the
    * HSM crashed during the work
    */
-  run<T>(access: 'shared' | 'exclusive', work: (mount: Mount) => Promise<T>): Promise<T> {
+  run<T>(
+    access: 'shared' | 'search' | 'exclusive',
+    work: (mount: Mount) => Promise<T>,
+  ): Promise<T> {
     const open = (): Mount | Promise<Mount> => {
       this.#options.requireCurrent?.();
       return this.#current.open();
     };
-    return this.#current.lock[access](() => withFailover(open, work));
+    const attempt = (): Promise<T> => withFailover(open, work);
+    if (access === 'exclusive') return this.alone(attempt);
+    const shared = (): Promise<T> => this.#current.lock.shared(attempt);
+    // only a follower lets calls run during a commit
+    if (!this.#options.leader) return shared();
+    if (access === 'search') return this.#turns.shared(shared);
+    return shared().catch((error: unknown) =>
+      error instanceof CommitPending ? this.#turns.shared(shared) : Promise.reject(error),
+    );
   }
 
   /** Commits the files that a call changed. The caller must hold the exclusive lock. */
@@ -144,19 +159,27 @@ export class Partition {
   }
 
   async #commit(mount: Mount, change: WrittenCommit): Promise<void> {
-    const ids = await (this.#options.leader?.commit(change, mount.seal) ??
-      commitFiles(this.#options, change, mount.seal));
+    const { leader } = this.#options;
+    const ids = await (leader
+      ? this.#current.whileCommitting(leader.commit(change, mount.seal))
+      : commitFiles(this.#options, change, mount.seal));
     for (const [at, id] of ids.entries()) mount.files.set(change.written.files[at] as string, id);
   }
 
   /**
    * Commits the files that a call on a follower changed.
+   * @param earlier the ledger entries of an attempt whose outcome the follower does not know
    * @throws KeyspanError StoreConflict if another machine has changed its files meanwhile
    */
-  commitFor(change: WrittenCommit, seal: SealFile): Promise<HsmKeyId[]> {
+  commitFor(
+    change: WrittenCommit,
+    seal: SealFile,
+    earlier: readonly HsmKeyId[],
+  ): Promise<readonly HsmKeyId[]> {
     return this.alone(async () => {
       const { written, obsolete, unchanged = [] } = change;
       const isLive = (id: HsmKeyId): boolean => this.#options.ledger.get(id)?.state === 'live';
+      if (earlier.some(isLive)) return earlier;
       const count = this.objectCount + written.files.length - obsolete.length;
       if (!obsolete.concat(unchanged).every(isLive) || count > LIMITS.partition_objects_max) {
         throw new KeyspanError('StoreConflict');

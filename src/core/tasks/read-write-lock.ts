@@ -15,16 +15,35 @@ export class ReadWriteLock {
     return this.#run({ isExclusive: true }, task);
   }
 
-  async #run<T>({ isExclusive }: { isExclusive: boolean }, task: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length > 0 || !this.#enter({ isExclusive })) {
-      await new Promise<void>((start) => this.#waiting.push({ isExclusive, start }));
+  /** Lets other tasks run while the exclusive task that calls this waits for `work`. */
+  async suspend<T>(work: Promise<T>): Promise<T> {
+    this.#release();
+    try {
+      return await work;
+    } finally {
+      await this.#acquire({ isExclusive: true });
     }
+  }
+
+  async #run<T>(access: { isExclusive: boolean }, task: () => Promise<T>): Promise<T> {
+    const waiting = this.#acquire(access);
+    if (waiting) await waiting;
     try {
       return await task();
     } finally {
-      this.#running -= 1;
-      while (this.#waiting[0] && this.#enter(this.#waiting[0])) this.#waiting.shift()?.start();
+      this.#release();
     }
+  }
+
+  /** @returns undefined if the lock was free */
+  #acquire(access: { isExclusive: boolean }): Promise<void> | undefined {
+    if (this.#waiting.length === 0 && this.#enter(access)) return undefined;
+    return new Promise((start) => this.#waiting.push({ ...access, start }));
+  }
+
+  #release(): void {
+    this.#running -= 1;
+    while (this.#waiting[0] && this.#enter(this.#waiting[0])) this.#waiting.shift()?.start();
   }
 
   #enter({ isExclusive }: { isExclusive: boolean }): boolean {

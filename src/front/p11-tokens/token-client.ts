@@ -135,7 +135,8 @@ export class TokenClient {
     const writes = mayWrite(call, args, this.objects.isTokenObject(objects[0] ?? 0));
     const isExclusive = writes || effect === 'session' || call.startsWith('C_GenerateKey');
     const relay = { session, request, effect, objects, writes };
-    return this.partition.run(isExclusive ? 'exclusive' : 'shared', async (mount) => {
+    const reading = call === 'C_FindObjectsInit' ? 'search' : 'shared';
+    return this.partition.run(isExclusive ? 'exclusive' : reading, async (mount) => {
       this.#requireOpen(session);
       if (this.#instance && this.#instance.mount !== mount) await this.#checkDirectCrash(request);
       if (this.#needsNewPins(request)) await this.#stopInstance();

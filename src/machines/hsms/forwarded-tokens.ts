@@ -17,38 +17,55 @@ type SealCallback = Callback<Parameters<SealFile>[0], Awaited<ReturnType<SealFil
 type TokenChange = { readonly cluster: ClusterId } & (
   | { readonly name: 'create'; readonly settings: TokenSettings }
   | { readonly name: 'initialize'; readonly serial: string; readonly settings: TokenSettings }
-  | { readonly name: 'commit'; readonly commit: WrittenCommit; readonly seal: SealCallback }
+  | {
+      readonly name: 'commit';
+      readonly commit: WrittenCommit;
+      readonly seal: SealCallback;
+      readonly earlier: readonly HsmKeyId[];
+    }
 );
 
 export const CHANGE_TOKEN: Method<TokenChange, unknown> = { name: 'change-token' };
 
-export function forwardTokens(
-  cluster: ClusterId,
-  { leader, callbacks }: Forwarding,
-): PartitionLeader {
-  // it may have to wait for an election first
-  const send = <T>(change: TokenChange): Promise<T> =>
-    leader.call(CHANGE_TOKEN, change, deadlineIn(2 * LIMITS.request_timeout_ms)) as Promise<T>;
-  return {
-    create: (settings) => send<string>({ cluster, name: 'create', settings }).catch(translate),
-    initialize: (serial, settings) =>
-      send<number>({ cluster, name: 'initialize', serial, settings }).catch(translate),
-    commit: (commit, sealFile) => {
-      let isUnsealed = false;
-      const offered: SealFile = (fields) =>
-        sealFile(fields).catch((error: unknown) => {
-          isUnsealed = true;
-          throw error;
-        });
-      return callbacks
-        .during(offered, (seal) => send<HsmKeyId[]>({ cluster, name: 'commit', commit, seal }))
-        .catch((error: unknown) => {
-          // nothing was committed, so the call may be repeated on another HSM
-          if (isUnsealed) throw error;
-          return translate(error);
-        });
-    },
+/** After these errors, the leader may or may not have made the change. */
+const UNCERTAIN = ['KeyspanConnection', 'StoreFenced', 'StoreOutcomeUnknown'] as const;
+
+// it may have to wait for an election first
+const send = <T>({ leader }: Forwarding, change: TokenChange): Promise<T> =>
+  leader.call(CHANGE_TOKEN, change, deadlineIn(2 * LIMITS.request_timeout_ms)) as Promise<T>;
+
+export const forwardTokens = (cluster: ClusterId, to: Forwarding): PartitionLeader => ({
+  create: (settings) => send<string>(to, { cluster, name: 'create', settings }).catch(translate),
+  initialize: (serial, settings) =>
+    send<number>(to, { cluster, name: 'initialize', serial, settings }).catch(translate),
+  commit: (commit, seal) => forwardCommit(to, { cluster, commit }, seal),
+});
+
+/** Repeats a commit whose leader was lost. The ids of its sealed files show if it took effect. */
+async function forwardCommit(
+  to: Forwarding,
+  change: { readonly cluster: ClusterId; readonly commit: WrittenCommit },
+  sealFile: SealFile,
+): Promise<HsmKeyId[]> {
+  const sealed = new Map<string, HsmKeyId>();
+  let sealFailure: unknown;
+  const offered: SealFile = (fields) => {
+    sealed.set(fields.file, fields.keyId);
+    return sealFile(fields).catch((error: unknown) => Promise.reject((sealFailure = error)));
   };
+  for (let attempt = 1; ; attempt += 1) {
+    const earlier = change.commit.written.files.flatMap((file) => sealed.get(file) ?? []);
+    try {
+      return await to.callbacks.during(offered, (seal) =>
+        send<HsmKeyId[]>(to, { ...change, name: 'commit', seal, earlier }),
+      );
+    } catch (error) {
+      // nothing was committed, so the call may be repeated on another HSM
+      if (sealFailure !== undefined) throw error;
+      const isUncertain = UNCERTAIN.some((code) => isKeyspanError(error, code));
+      if (!isUncertain || attempt >= LIMITS.partition_attempts_max) translate(error);
+    }
+  }
 }
 
 /** A lost leader must not look like a lost HSM, after which a call is repeated. */
@@ -72,5 +89,6 @@ export async function changeToken(
   }
   const seal: SealFile = (fields) =>
     callBack(peers, change.seal, fields, deadlineIn(LIMITS.request_timeout_ms));
-  return await partitions.require(change.commit.written.serial).commitFor(change.commit, seal);
+  const { commit, earlier } = change;
+  return await partitions.require(commit.written.serial).commitFor(commit, seal, earlier);
 }

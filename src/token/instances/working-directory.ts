@@ -129,7 +129,7 @@ export class WorkingDirectory {
     removed: readonly string[],
   ): void {
     for (const name of removed)
-      for (const suffix of [SUFFIX, LOCK]) rmSync(this.#path(name, suffix));
+      for (const suffix of [SUFFIX, LOCK]) rmSync(this.#path(name, suffix), { force: true });
     this.scan();
     for (const [name, content] of written) {
       if (!existsSync(this.#path(name))) this.#add(name, content);

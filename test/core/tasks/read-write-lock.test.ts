@@ -15,3 +15,17 @@ test('shared tasks overlap, and an exclusive one keeps its turn even if it fails
   await Promise.allSettled([...first, lock.exclusive(task('w')), lock.shared(task('c'))]);
   expect(events.join(' ')).toBe('+a +b -a -b +w -w +c -c');
 });
+
+test('a suspended task lets others run, and goes on alone after them', async () => {
+  const lock = new ReadWriteLock();
+  const events: string[] = [];
+  const writer = lock.exclusive(async () => {
+    await lock.suspend(Promise.reject(new Error('failed'))).catch(() => events.push('resumed'));
+  });
+  const reader = lock.shared(async () => {
+    await setImmediate();
+    events.push('read');
+  });
+  await Promise.all([writer, reader]);
+  expect(events).toEqual(['read', 'resumed']);
+});

@@ -273,14 +273,21 @@ test('a follower keeps its sessions, logins and console when the leader dies', a
     await c.kms.send(new kms.ListAliasesCommand({}));
     return (await tab.page.getByText('ListAliases').count()) > 0 || undefined;
   }, "the page shows another machine's request");
+  const writer = await open(b, token.slot);
 
   await a.kill();
-  for (const one of keys) await encrypt(token, one);
+  // the write waits for the next leader, and must not hold up cryptography
+  let isMade = false;
+  const waiting = writer.client
+    .create(writer.session, dataObject('later'))
+    .then(() => (isMade = true));
+  for (const one of [...keys, ...keys]) await encrypt(token, one);
+  expect(isMade).toBe(false);
   await user.sign(session, key);
   await tab.sees('DOWN', row('a'));
 
   await machines.leader(b, a);
-  await token.client.create(token.session, dataObject('later'));
+  await waiting;
   expect(await listLabels(token)).toEqual(['', '', 'later']);
   await user.sign(session, await user.generate(session));
   await tab.go('clock');
