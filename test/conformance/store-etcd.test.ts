@@ -230,13 +230,18 @@ describe('opening', () => {
     const store = await open(url('server', 'client'));
     await write(store, putOp('a', '', (await store.session(60_000)).id));
     const wrong = [
-      url('server', 'stranger'),
-      url('stranger', 'client'),
-      url('server', 'client', 'localhost'),
-      server.url('tls'),
-    ];
-    const refusals = wrong.map((one) => openEtcdStore(one, { timeoutMs: 500 }));
-    await Promise.all(refusals.map((refusal) => expectCode(refusal, 'StoreUnavailable')));
+      [url('server', 'stranger'), 'check cert and key'],
+      [url('stranger', 'client'), 'check cacert'],
+      [url('server', 'client', 'localhost'), "does not match certificate's altnames"],
+      [server.url('tls'), 'needs etcds://'],
+    ] as const;
+    const expectRefusal = async ([one, reason]: (typeof wrong)[number]) => {
+      const open = () => openEtcdStore(one, { timeoutMs: 500 }).catch((error) => error);
+      // on a busy machine, the handshake may not get as far as the refusal
+      const message = expect.stringContaining(reason);
+      await expect.poll(open).toMatchObject({ code: 'StoreUnavailable', message });
+    };
+    await Promise.all(wrong.map(expectRefusal));
     await expect(openEtcdStore(url('server', 'missing'))).rejects.toThrow('missing.key');
   });
 });

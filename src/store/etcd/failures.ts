@@ -38,6 +38,29 @@ export function translateFailure(error: ServiceError, endpoint: string): Error {
   if (code === status.INVALID_ARGUMENT || code === status.OUT_OF_RANGE) {
     return new KeyspanError('StoreFailed', `etcd refuses a request (${said}).`);
   }
-  const reason = code === status.DEADLINE_EXCEEDED ? `${endpoint}: no answer` : said;
-  return new TransientFailure(reason, { mayHaveApplied: !NOT_PROPOSED.test(details) });
+  const reason = code === status.DEADLINE_EXCEEDED ? 'no answer' : explainConnection(details);
+  const mayHaveApplied = !NOT_PROPOSED.test(details);
+  return new TransientFailure(`${endpoint}: ${reason}`, { mayHaveApplied });
+}
+
+const NOT_CONNECTED =
+  /^No connection established\. Last error: (?:Error: )?([^]*?)\. Resolution note/;
+
+const CONNECTION_PROBLEMS: readonly (readonly [RegExp, string])[] = [
+  [
+    /alert.*(?:certificate|unknown ca)/,
+    'it wants a client certificate that it trusts; check cert and key in the URL',
+  ],
+  [
+    /unable to verify|self.signed|issuer/,
+    'its certificate is not trusted; check cacert in the URL',
+  ],
+  [/^Failed to connect/, 'it closed the connection; if it uses TLS, the URL needs etcds://'],
+];
+
+/** gRPC wraps the reason for a failed connection in text of its own, and OpenSSL's is cryptic. */
+function explainConnection(details: string): string {
+  const cause = NOT_CONNECTED.exec(details)?.[1];
+  if (cause === undefined) return details;
+  return CONNECTION_PROBLEMS.find(([pattern]) => pattern.test(cause))?.[1] ?? cause;
 }
