@@ -2,11 +2,12 @@ import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { isLoopback } from '../../core/system/server.js';
 import type { HsmStatus } from '../../protocol/keyspan/admin.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
 import type { HsmSupervisor } from '../../hsm/supervision/supervisor.js';
-import type { HsmRecord } from './cluster.js';
+import { getEniIp, type HsmRecord } from './cluster.js';
 
 /** A user's login on one HSM. */
 export interface HsmLogin {
@@ -136,12 +137,18 @@ export async function fetchHsmStatus(member: Member): Promise<HsmStatus> {
     id: member.id,
     az: record.az,
     state: supervisor.state,
-    eniIp: record.eniIp,
-    ...(record.privateIp !== undefined && { privateIp: record.privateIp }),
+    ...describeAddresses(member),
     pid: supervisor.pid ?? null,
     keys: info?.keys ?? null,
     ...(supervisor.reason === undefined ? {} : { reason: supervisor.reason }),
   };
+}
+
+/** With several machines, a record has the first one's `bind` address, wherever its HSM runs. */
+function describeAddresses({ record, supervisor }: Member): Pick<HsmStatus, 'eniIp' | 'privateIp'> {
+  const eniIp = isLoopback(record.eniIp) ? record.eniIp : (supervisor.host ?? record.eniIp);
+  const isShown = record.privateIp !== undefined || eniIp !== record.eniIp;
+  return { eniIp, ...(isShown && { privateIp: getEniIp(record) }) };
 }
 
 /** Describes in one line why the HSMs are not active. */

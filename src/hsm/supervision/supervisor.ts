@@ -38,6 +38,8 @@ export interface SupervisorOptions {
 export interface HsmSupervisor extends Omit<Supervisor, 'id'> {
   /** the id of the HSM's machine, if there are several */
   readonly machine?: string | undefined;
+  /** that machine's address, while it is up */
+  readonly host?: string | undefined;
   /** whether the HSM is on another machine, in which case those on this one are preferred */
   readonly isFar?: boolean;
   /**

@@ -125,6 +125,10 @@ export abstract class HsmLink implements HsmSupervisor {
     return !isDown && this.failures === 0;
   }
 
+  get host(): string | undefined {
+    return this.options.roster.presence(this.machine ?? '')?.host;
+  }
+
   get isLate(): boolean {
     const { machine } = this;
     return machine === undefined || this.options.access.isLate(machine);

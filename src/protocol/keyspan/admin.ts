@@ -39,7 +39,7 @@ export interface HsmStatus {
   readonly state: HsmState;
   /** the address on which it listens */
   readonly eniIp: string;
-  /** its address in its subnet, which the CloudHSM API then shows as `EniIp` */
+  /** the `EniIp` in the CloudHSM API if that is another address, such as one of its subnet */
   readonly privateIp?: string;
   readonly pid: number | null;
   /** HSM keys on the token; null while the HSM does not respond */
