@@ -23,6 +23,15 @@ describe.runIf(process.platform === 'linux')('three machines', () => {
     PATIENCE_MS,
   );
 
+  test(
+    "keep their keys through the manual's restart, restore, replacement and move",
+    async () => {
+      const { passed } = await runScenario('recovery', { etcd });
+      expect(passed).toEqual(['restart', 'restore', 'replace', 'move']);
+    },
+    PATIENCE_MS,
+  );
+
   // `scripts/lab/run history` injects every fault, with the default lease
   test(
     'return no lost, resurrected or stale record under pauses and partitions',
