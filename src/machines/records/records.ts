@@ -1,6 +1,16 @@
 import { LIMITS } from '../../core/limits.js';
-import { mtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
-import { flag, int, list, mapOf, object, oneOf, text, type Infer } from '../../protocol/schema.js';
+import { mtlsPolicy, NO_MTLS } from '../../protocol/hsm/mtls-frames.js';
+import {
+  flag,
+  int,
+  list,
+  mapOf,
+  object,
+  oneOf,
+  orElse,
+  text,
+  type Infer,
+} from '../../protocol/schema.js';
 import type { Entry } from '../../store/store.js';
 import { decodeValue, encodeValue, type Schema } from '../../store/value.js';
 
@@ -79,7 +89,7 @@ const clusterView = object({
   term: int({ min: 1 }),
   serial: int({ min: 1 }),
   hsms: mapOf(hsmView),
-  mtls: mtlsPolicy,
+  mtls: orElse(mtlsPolicy, NO_MTLS),
   /** the HSM users' keys that the HSMs have in a new state since the previous view */
   changedKeys: list(name, { max: LIMITS.view_changed_keys_max }),
   /** the users that were changed since the previous view, and whether that ended their logins */
