@@ -79,6 +79,9 @@ function forwardHsmUsers({ leader }: Machine): EniDataPlane {
 }
 
 function asVaultError(cause: unknown): never {
+  if (isKeyspanError(cause, 'KeyspanDeadlineExceeded')) {
+    throw new KeyspanError('VaultTimeout', cause.message, { cause });
+  }
   const codes = ['KeyspanUnavailable', 'KeyspanConnection', 'StoreFenced'] as const;
   if (!codes.some((code) => isKeyspanError(cause, code))) throw cause;
   throw new KeyspanError('VaultUnavailable', (cause as Error).message, { cause });

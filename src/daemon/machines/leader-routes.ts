@@ -53,7 +53,10 @@ export class LeaderRoutes {
 
   #require(): Leadership {
     if (this.#leadership?.term.isValid) return this.#leadership;
-    throw new KeyspanError('KeyspanUnavailable', 'The new leader is not ready yet.');
+    const why = this.#machine.lease.isHeld
+      ? 'The new leader is not ready yet.'
+      : 'The leader has lost its lease in etcd.';
+    throw new KeyspanError('KeyspanUnavailable', why);
   }
 
   /** Errors are confirmed too: "not found" may be the answer to a repeated revocation. */
