@@ -30,9 +30,9 @@ export async function listMachines(options: SharedOptions): Promise<number> {
 }
 
 export async function removeMachine(
-  options: SharedOptions & { readonly name: string },
+  options: SharedOptions & { readonly name: string; readonly force?: boolean },
 ): Promise<number> {
-  const { name } = options;
-  const removed = await callLongRunning(findHome(options.home), 'MachineRemove', { name });
+  const { name, force } = options;
+  const removed = await callLongRunning(findHome(options.home), 'MachineRemove', { name, force });
   return printResult(options, removed, `Machine ${name} was removed. Delete its home.`);
 }

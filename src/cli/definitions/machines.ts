@@ -22,6 +22,7 @@ export function addMachines(program: Command, act: Act): void {
   withShared(machine.command('remove'))
     .description('remove a machine that is down, and its HSMs')
     .argument('<name>', 'from machine list')
+    .option('--force', 'give up keys that are only on this machine and in no backup')
     .action(async (name: string, _: unknown, command: Command) => {
       await act(async () => (await load()).removeMachine({ ...command.optsWithGlobals(), name }));
     });

@@ -1,5 +1,5 @@
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import { isBackupId } from '../../core/ids.js';
+import { isBackupId, type BackupId, type HsmKeyId } from '../../core/ids.js';
 import {
   DELETION_GRACE_MS,
   isComplete,
@@ -36,6 +36,11 @@ export class BackupRequests {
 
   find(id: string): BackupRecord | undefined {
     return isBackupId(id) ? this.present().find((record) => record.id === id) : undefined;
+  }
+
+  /** The HSM keys that a backup contains. */
+  async readKeys(id: BackupId): Promise<ReadonlyMap<HsmKeyId, unknown>> {
+    return (await this.#options.backups.read(id)).keys;
   }
 
   /**

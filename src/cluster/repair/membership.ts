@@ -143,6 +143,17 @@ export class Membership {
     });
   }
 
+  /** Gives up HSMs that are lost for good. The next HSM will be restored from the backup. */
+  abandonAll(restoreFrom: BackupId | null): Promise<void> {
+    return this.#turns.run(async () => {
+      const { members } = this.#options;
+      const also = (record: ClusterRecord): ClusterRecord => ({ ...record, restoreFrom });
+      for (const leave of members()) {
+        await this.#change({ leave, lost: true, ...(members().length === 1 && { also }) });
+      }
+    });
+  }
+
   /**
    * @param together the HSMs that are removed with it, which therefore need not hold anything
    * @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user

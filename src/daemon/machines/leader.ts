@@ -5,7 +5,8 @@ import { LIMITS } from '../../core/limits.js';
 import { LoginSessions } from '../../front/hsm-users/login-sessions.js';
 import { snapshotHandlers } from '../../front/operator/snapshot-actions.js';
 import { LeadingHost } from '../../machines/hsms/leading-host.js';
-import { removeMachine, tendMachines } from '../../machines/hsms/placement.js';
+import { removeMachine } from '../../machines/hsms/machine-removal.js';
+import { tendMachines } from '../../machines/hsms/placement.js';
 import { ViewPublisher } from '../../machines/hsms/view-publisher.js';
 import { Admission } from '../../machines/joining/admission.js';
 import { Barrier } from '../../machines/leases/barrier.js';
@@ -108,7 +109,7 @@ async function takeOver(
   services: Services,
 ): Promise<Leadership> {
   const { roster, peers, authority, shared, record } = machine;
-  const { clusters } = services.hsms;
+  const { clusters, backups } = services.hsms;
   const views = await ViewPublisher.start(term, clusters, log);
   cleanup.defer(() => views[Symbol.dispose]());
   await views.publish();
@@ -132,8 +133,8 @@ async function takeOver(
       events.operatorEvent({ action: 'invite' });
       return invitation;
     },
-    MachineRemove: async ({ name }) => {
-      await removeMachine(name, placement);
+    MachineRemove: async ({ name, force }) => {
+      await removeMachine({ name, force }, { ...placement, backups });
       events.operatorEvent({ action: 'machine remove', target: name });
       return { name };
     },

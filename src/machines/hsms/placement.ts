@@ -2,7 +2,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { changeValue } from '../../store/change.js';
@@ -11,7 +11,7 @@ import type { Term } from '../leases/term.js';
 import { MACHINE, type MachineRecord } from '../records/records.js';
 import type { Roster } from '../records/roster.js';
 
-/** How the leader changes the clusters when machines join, return and leave. */
+/** How the leader changes the clusters when machines join and return. */
 
 export interface PlacementOptions {
   readonly term: Term;
@@ -69,34 +69,4 @@ async function moveHsms(
   }
   if (cluster.members.some(({ supervisor }) => supervisor.machine === id)) return;
   await cluster.membership.add(`${cluster.record.region}${zone}`);
-}
-
-/**
- * Removes a machine that is down, with its HSMs.
- * @throws KeyspanError KeyspanUsage; KeyspanRefused if it runs, or has the only copy of something
- */
-export async function removeMachine(name: string, options: PlacementOptions): Promise<void> {
-  const { term, roster, clusters } = options;
-  const id = roster.machines.find((one) => one.name === name)?.id;
-  if (id === undefined) throw new KeyspanError('KeyspanUsage', `There is no machine ${name}.`);
-  if (roster.presence(id)) {
-    const message = `Machine ${name} is running. Stop it first, with keyspan down on that machine.`;
-    throw new KeyspanError('KeyspanRefused', message);
-  }
-  for (const cluster of clusters.all) {
-    const hosted = cluster.members.filter(({ supervisor }) => supervisor.machine === id);
-    for (const hsm of hosted) {
-      await cluster.membership.remove(hsm.id, hosted).catch((cause: unknown) => {
-        if (!isKeyspanError(cause, 'KeyspanRefused')) throw cause;
-        const why = `because ${cluster.id} still needs ${hsm.id}. ${cause.message}`;
-        throw new KeyspanError('KeyspanRefused', `Machine ${name} cannot be removed, ${why}`);
-      });
-    }
-  }
-  const revision = await term.store.commit({
-    compares: [{ key: KEYSPACE.machinePresence(id), modRevision: null }],
-    writes: [{ op: 'delete', key: KEYSPACE.machineRecord(id) }],
-  });
-  await roster.waitFor(revision);
-  for (const cluster of clusters.all) await cluster.membership.finishRemovals();
 }

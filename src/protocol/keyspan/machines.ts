@@ -1,5 +1,5 @@
 import { isHsmId } from '../../core/ids.js';
-import { id, int, mapOf, object, optional, orElse, text, type Infer } from '../schema.js';
+import { flag, id, int, mapOf, object, optional, orElse, text, type Infer } from '../schema.js';
 
 /** The operator's view of an installation on several machines. */
 
@@ -33,7 +33,7 @@ export interface AuditChunk {
 
 export const MACHINE_ACTIONS = {
   MachineInvite: object({}),
-  MachineRemove: object({ name: text({ max: 256 }) }),
+  MachineRemove: object({ name: text({ max: 256 }), force: orElse(flag, false) }),
   /** the audit logs of the other machines' daemons, or of an HSM; `from` is by machine */
   MachineAudit: object({ hsm: optional(id(isHsmId)), from: orElse(mapOf(position), {}) }),
 } as const;
