@@ -13,20 +13,21 @@ function forward(losses: number) {
     return [keyId];
   });
   const callbacks = { during: (offered, request) => request(offered) };
-  const { commit } = forwardTokens('cluster-a' as never, { leader: { call }, callbacks } as never);
+  const tokens = forwardTokens('cluster-a' as never, { leader: { call }, callbacks } as never);
+  const commit = (seal) => tokens.commit(COMMIT, seal);
   return { commit, sent: () => call.mock.calls.map(([, { earlier }]) => earlier) };
 }
 
 test('the next leader is told which entries the lost one may have committed', async () => {
   const { commit, sent } = forward(2);
-  expect(await commit(COMMIT, vi.fn().mockResolvedValue({}))).toEqual(['id-3']);
+  expect(await commit(vi.fn().mockResolvedValue({}))).toEqual(['id-3']);
   expect(sent()).toEqual([[], ['id-1'], ['id-2']]);
 });
 
 test('only a lost HSM is reported as a lost connection', async () => {
   const lost = new KeyspanError('KeyspanConnection');
-  await expect(forward(0).commit(COMMIT, vi.fn().mockRejectedValue(lost))).rejects.toBe(lost);
-  await expect(forward(99).commit(COMMIT, vi.fn().mockResolvedValue({}))).rejects.toMatchObject({
+  await expect(forward(0).commit(vi.fn().mockRejectedValue(lost))).rejects.toBe(lost);
+  await expect(forward(99).commit(vi.fn().mockResolvedValue({}))).rejects.toMatchObject({
     code: 'VaultTimeout',
   });
 });
