@@ -88,16 +88,14 @@ async function describeCpu(roles, encrypt) {
 /** Repeats a call until `isOver`. Returns the longest time without a success, and the errors. */
 async function findLongestGap(machine, call, isOver) {
   const client = new AwsClient(machine, { timeoutMs: 30_000 });
-  let [longest, failed] = [0, 0];
+  const errors = [];
+  let longest = 0;
   for (let last = performance.now(); ; await pause(10)) {
     const began = performance.now();
-    if (!(await call(client).catch(() => undefined))) {
-      failed += 1;
-      continue;
-    }
+    if (!(await call(client).catch((error) => void errors.push(error.message)))) continue;
     longest = Math.max(longest, performance.now() - last);
     last = performance.now();
-    if (isOver(began)) return { longest, failed };
+    if (isOver(began)) return { longest, errors };
   }
 }
 
@@ -109,7 +107,7 @@ async function measureOutage(lab, name, victim) {
   const watch = async (call) => {
     const all = await Promise.all(others.map((one) => findLongestGap(one, call, (at) => at > end)));
     const value = Math.max(...all.map(({ longest }) => longest));
-    return { value, errors: all.reduce((sum, { failed }) => sum + failed, 0) };
+    return { value, errors: all.flatMap(({ errors }) => errors) };
   };
   const encrypts = watch((client) => client.kms('Encrypt', { KeyId, Plaintext }));
   const creates = watch((client) => client.kms('CreateKey', {}));
@@ -119,9 +117,10 @@ async function measureOutage(lab, name, victim) {
   const [encrypt, create] = [await encrypts, await creates];
   await lab.restart(victim);
   await lab.awaitHealth();
-  const describe = ({ value, errors }) => `${value.toFixed(0)} ms, ${errors} errors`;
+  const describe = ({ value, errors }) => `${value.toFixed(0)} ms, ${errors.length} errors`;
   const pauses = `Encrypt ${describe(encrypt)}; CreateKey ${describe(create)}`;
-  return { name, encrypt, create, lines: [`${name}, longest pause: ${pauses}`] };
+  const reasons = [...new Set([...encrypt.errors, ...create.errors])].map((one) => `  ${one}`);
+  return { name, encrypt, create, lines: [`${name}, longest pause: ${pauses}`, ...reasons] };
 }
 
 async function measureOutages(lab) {
