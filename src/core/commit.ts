@@ -30,8 +30,8 @@ export interface CommitPart {
   readonly compares: readonly Compare[];
   readonly writes: readonly Write[];
   /**
-   * Lifts the limits on the size of a commit; only for rare changes that cannot be divided. etcd
-   * cannot do so, and refuses a bulk commit that exceeds them.
+   * Skips the store's check of the commit's size, for a change that cannot be divided. etcd still
+   * enforces its own limits, which leave room for only one more write.
    */
   readonly isBulk?: boolean;
   /**

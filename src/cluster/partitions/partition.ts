@@ -48,7 +48,7 @@ const WRONG_PIN_FLAGS = CKF.USER_PIN_COUNT_LOW | CKF.SO_PIN_COUNT_LOW;
 /** As in SoftHSM2, a token's slot id is the lowest 31 bits of its serial number. */
 export const slotOfSerial = (serial: string): number => parseInt(serial.slice(-8), 16) % 2 ** 31;
 
-/** One token of the `softhsm` profile. For one daemon, one HSM at a time serves it. */
+/** One token of the `softhsm` profile. Each daemon mounts it on one HSM at a time. */
 export class Partition {
   readonly serial: string;
   readonly slot: number;

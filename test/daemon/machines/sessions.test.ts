@@ -294,3 +294,20 @@ test('a follower keeps its sessions, logins and console when the leader dies', a
   await tab.sees('Daily backup');
   expect(tab.problems).toEqual([]);
 }, 120_000);
+
+test('a machine without a lease serves no token, and keeps its sessions for later', async () => {
+  const token = await open(b, (await createToken()).slot);
+  const key = await createAes(token, 1, { [CKA.TOKEN]: false });
+  const before = await encrypt(token, key);
+  const awaitPing = (status: number) =>
+    eventually(async () => (await b.ping()) === status || undefined, `/ping answers ${status}`);
+  process.kill(machines.etcd.pid, 'SIGSTOP');
+  try {
+    await awaitPing(503);
+    expect(await refusal(encrypt(token, key))).toBe(CKR.DEVICE_REMOVED);
+  } finally {
+    process.kill(machines.etcd.pid, 'SIGCONT');
+  }
+  await awaitPing(200);
+  expect(await encrypt(token, key)).toEqual(before);
+}, 120_000);
