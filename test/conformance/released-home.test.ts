@@ -1,15 +1,15 @@
 import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { spawnSync } from 'node:child_process';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { CKA, CKO } from '../../src/core/pkcs11.js';
 import { awsRequest } from '../support/aws-request.js';
 import { keyspan } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import type { DaemonFixture } from '../support/daemon-fixture.js';
 import { requireBytes, P11Client } from '../support/p11-client.js';
+import { unpackHome } from '../support/released-home.js';
 
 /**
  * Every later release must be able to read what the first release wrote: homes, backups, files and
@@ -35,17 +35,14 @@ const ALICE = { username: 'alice', password: 'Passw0rd-1' };
 let daemon: DaemonFixture;
 let client: KeyspanClient;
 
-async function openHome(fixture: DaemonFixture, archive: string): Promise<void> {
-  const { root } = fixture.home;
-  const unpacked = spawnSync('tar', ['-xzf', archive, '-C', root, '--strip-components=1']);
-  expect(unpacked.status).toBe(0);
+async function start(fixture: DaemonFixture): Promise<void> {
   await fixture.up({ port: 0, env: { KEYSPAN_PASSWORD_COST: '4' } });
   await fixture.allActive();
 }
 
 beforeAll(async () => {
-  daemon = DaemonFixture.prepare();
-  await openHome(daemon, join(FOLDER, 'home.tar.gz'));
+  daemon = unpackHome(join(FOLDER, 'home.tar.gz'));
+  await start(daemon);
   client = await daemon.client();
 });
 afterAll(async () => {
@@ -164,8 +161,9 @@ test('an encrypted file, a backup, the audit log and the cluster itself', async 
 });
 
 test('users from a release without password costs can log in, and keep their keys', async () => {
-  const older = DaemonFixture.ofTest();
-  await openHome(older, join(FOLDER, '../home-users-v2.tar.gz'));
+  const older = unpackHome(join(FOLDER, '../home-users-v2.tar.gz'));
+  onTestFinished(() => older[Symbol.asyncDispose]());
+  await start(older);
   const { home } = older;
   const before = await callAdmin(home, 'UserList');
   // bob has a record of version 2, alice of version 1

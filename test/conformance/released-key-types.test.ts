@@ -1,10 +1,10 @@
-import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { awsRequest } from '../support/aws-request.js';
 import { keyspan } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import type { DaemonFixture } from '../support/daemon-fixture.js';
+import { unpackHome } from '../support/released-home.js';
 
 /** A home of 0.2.0, which added records for every key type and for key stores. */
 const FOLDER = join(import.meta.dirname, '../vectors/home-0.2.0');
@@ -15,16 +15,7 @@ let daemon: DaemonFixture;
 let endpoint: string;
 
 beforeAll(async () => {
-  daemon = DaemonFixture.prepare();
-  const archive = join(FOLDER, 'home.tar.gz');
-  const unpacked = spawnSync('tar', [
-    '-xzf',
-    archive,
-    '-C',
-    daemon.home.root,
-    '--strip-components=1',
-  ]);
-  expect(unpacked.status).toBe(0);
+  daemon = unpackHome(join(FOLDER, 'home.tar.gz'));
   endpoint = (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws;
   await daemon.allActive();
 });
