@@ -65,7 +65,13 @@ async function relay(
   answer.on('error', () => response.destroy());
   await peers.call(leader, CONFIRM, undefined, deadlineIn(LIMITS.request_timeout_ms));
   response.writeHead(answer.statusCode ?? 502, withoutConnectionHeaders(answer.rawHeaders));
-  answer.pipe(response);
+  // the leader may answer before the upload is complete, and the next request comes after its rest
+  answer.once('end', () => discardBody(request, response)).pipe(response);
+}
+
+function discardBody(request: IncomingMessage, response: ServerResponse): void {
+  request.unpipe().resume();
+  if (!request.complete) limitBodyTime(request, response);
 }
 
 /** These describe the tunnel, not the client's connection. */
@@ -83,7 +89,7 @@ function refuse(request: IncomingMessage, response: ServerResponse, message: str
   const error = `<Error><Code>ServiceUnavailable</Code><Message>${message}</Message></Error>`;
   const xml = isQuery ? `<ErrorResponse>${error}</ErrorResponse>` : error;
   const body = isJson ? JSON.stringify({ __type: 'ServiceUnavailableException', message }) : xml;
-  limitBodyTime(request.unpipe().resume(), response);
+  discardBody(request, response);
   const type = isJson ? 'application/x-amz-json-1.1' : 'text/xml';
   response.writeHead(503, { 'content-type': type, 'content-length': Buffer.byteLength(body) });
   response.end(body);

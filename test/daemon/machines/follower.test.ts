@@ -1,5 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -93,6 +94,18 @@ test('a custom key id is given out once, whichever machines are asked at the sam
     );
   const outcomes = await Promise.all(machines.all.map(create));
   expect(new Set(outcomes)).toEqual(new Set(['AlreadyExistsException', 'created']));
+});
+
+test('a connection stays usable after an upload that was refused early', async () => {
+  const socket = connect(Number(new URL(follower.url).port), '127.0.0.1');
+  onTestFinished(() => void socket.destroy());
+  let received = '';
+  socket.on('data', (chunk) => (received += chunk.toString()));
+  const receive = (text: string) => eventually(() => received.includes(text) || undefined, text);
+  socket.write('PUT /bucket/key HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 500000\r\n\r\nx');
+  await receive('</Error>');
+  socket.write(`${'x'.repeat(499_999)}GET /ping HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`);
+  await receive('HTTP/1.1 200');
 });
 
 test('commands say what they cannot do across machines', async () => {
