@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { status, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { monotonic } from '../../src/core/clock.js';
 import { pause } from '../../src/core/deadline.js';
@@ -7,6 +8,7 @@ import { isKeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { changeValue } from '../../src/store/change.js';
 import type { EtcdOptions, EtcdStore } from '../../src/store/etcd/etcd-store.js';
+import { TransientFailure, translateFailure } from '../../src/store/etcd/failures.js';
 import { currentRevision } from '../../src/store/revision.js';
 import { WatchCache } from '../../src/store/watch-cache.js';
 import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';
@@ -136,6 +138,35 @@ describe('a watch', () => {
     await cache.waitFor(last);
     expect(cache.entries().map(({ key }) => key)).toEqual(['a']);
   });
+
+  test('sees a deletion if etcd was compacted at the first revision that it missed', async () => {
+    const { near, far, link } = await openPair();
+    await write(near, putOp('warm'));
+    const cache = await openCache(far);
+    await cache.waitFor(await write(near, putOp('a')));
+    link.hold('answers');
+    const last = await write(near, calls.deleteOp('warm'));
+    await etcd.ctl('compact', '--physical', String(await etcd.revision()));
+    link.reset();
+    await cache.waitFor(last);
+    expect(cache.entries().map(({ key }) => key)).toEqual(['a']);
+  });
+
+  test('delivers no revision twice when it resumes', async () => {
+    const { near, far, link } = await openPair();
+    const watch = await far.watch('', await currentRevision(far));
+    const first = await write(far, putOp('a'));
+    await (await openCache(far)).waitFor(first);
+    link.reset();
+    const last = await write(near, putOp('b'));
+    expect(brief(await readThrough(watch, last))).toEqual([`${first}+a`, `${last}+b`]);
+  });
+});
+
+test("a change of etcd's users during a request is retried", () => {
+  const details = 'etcdserver: revision of auth store is old';
+  const error = { code: status.INVALID_ARGUMENT, details } as ServiceError;
+  expect(translateFailure(error, 'etcd:2379')).toBeInstanceOf(TransientFailure);
 });
 
 describe('a session', () => {

@@ -19,6 +19,8 @@ const FULL =
 
 /** etcd refuses these before it proposes the request to its members. */
 const NOT_PROPOSED = /etcdserver: (?:no leader|too many requests)/;
+/** etcd's users or roles changed while the request was under way. */
+const OLD_AUTH = 'revision of auth store is old';
 const REFUSED_ACCESS = /etcdserver: (?:permission denied|user name is empty|invalid auth token)/;
 
 /** Translates the error of a call. What is not known to be final counts as transient. */
@@ -31,6 +33,7 @@ export function translateFailure(error: ServiceError, endpoint: string): Error {
   if (/too large|too many operations|larger than max/.test(details)) {
     return new KeyspanError('StoreTooLarge', `The change is too large for etcd (${said}).`);
   }
+  if (details.includes(OLD_AUTH)) return new TransientFailure(said, { mayHaveApplied: true });
   if (REFUSED_ACCESS.test(details) || code === status.PERMISSION_DENIED) {
     const advice = "The client certificate's common name must be a user who may write /keyspan/.";
     return new KeyspanError('StoreFailed', `etcd refuses access (${said}). ${advice}`);

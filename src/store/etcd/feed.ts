@@ -88,7 +88,9 @@ export class Feed {
   #watch(): Promise<Next> {
     const { connection, layout } = this.#options;
     const { endpoint } = connection;
-    const stream = endpoint.watch({ create: { ...layout.all, startRevision: this.#revision + 1 } });
+    // etcd before 3.4.36 and 3.5.18 silently drops the deletions of a first revision at which it
+    // was compacted, so the watch begins with a revision that is already known
+    const stream = endpoint.watch({ create: { ...layout.all, startRevision: this.#revision } });
     return new Promise((resolve) => {
       let isOpen = true;
       const end = (next: Next): void => {
@@ -108,7 +110,8 @@ export class Feed {
   }
 
   /** One answer holds whole revisions. Its header may be ahead of its events, so it is ignored. */
-  #deliver(events: readonly EtcdEvent[]): void {
+  #deliver(all: readonly EtcdEvent[]): void {
+    const events = all.filter(({ kv }) => Number(kv.modRevision) > this.#revision);
     let first = 0;
     for (const [at, { kv }] of events.entries()) {
       if (events[at + 1]?.kv.modRevision === kv.modRevision) continue;
