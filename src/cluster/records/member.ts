@@ -54,6 +54,10 @@ export class Member {
     return this.supervisor.channel;
   }
 
+  get machine(): string | undefined {
+    return this.supervisor.machine;
+  }
+
   get boot(): BootId | undefined {
     return this.appliance?.channel.peer.boot;
   }
@@ -114,13 +118,18 @@ export async function requestFromAnyHsm<Op extends HsmOperation>(
   throw failure;
 }
 
+/** An HSM, with its machine if the installation has several. */
+export interface Placed {
+  readonly machine?: string | undefined;
+}
+
 /**
  * Counts copies for the key-availability rule. If the cluster spans several machines, the copies on
  * one machine count as one.
  */
-export function countCopies(holders: readonly Member[], members: readonly Member[]): number {
-  const countMachines = (some: readonly Member[]): number =>
-    new Set(some.map(({ supervisor }) => supervisor.machine)).size;
+export function countCopies(holders: readonly Placed[], members: readonly Placed[]): number {
+  const countMachines = (some: readonly Placed[]): number =>
+    new Set(some.map(({ machine }) => machine)).size;
   return countMachines(members) > 1 ? countMachines(holders) : holders.length;
 }
 

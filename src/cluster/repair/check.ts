@@ -3,10 +3,11 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/admin.js';
 import { isPartitionPurpose } from '../partitions/catalog.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
+import { countCopies, type Placed } from '../records/member.js';
 import type { Difference, Differences } from './reconcile.js';
 
 /** The state of one HSM. `held` and `differences` are undefined if it did not respond. */
-export interface MemberInspection {
+export interface MemberInspection extends Placed {
   readonly id: string;
   readonly state: string;
   readonly held: ReadonlySet<HsmKeyId> | undefined;
@@ -66,9 +67,9 @@ export function summarize(
     else if (state !== 'live') counts.buried += 1;
     else if (purpose !== OBJECT_PURPOSE && !isPartitionPurpose(purpose)) counts.live += 1;
     if (state !== 'live') continue;
-    const holders = examined.filter(({ held }) => held?.has(key)).length;
-    if (holders === 0) counts.lost += 1;
-    else if (holders < needed) counts.scarce += 1;
+    const holders = examined.filter(({ held }) => held?.has(key));
+    if (holders.length === 0) counts.lost += 1;
+    else if (countCopies(holders, examined) < needed) counts.scarce += 1;
   }
   const hsms = examined.map((one) => hsmCheck(one));
   const clean =

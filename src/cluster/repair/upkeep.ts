@@ -178,9 +178,9 @@ export class Upkeep implements AsyncDisposable {
   }
 
   async #inspectMember(member: Member): Promise<MemberInspection> {
-    const { id } = member;
+    const { id, machine } = member;
     const { state } = member.supervisor;
-    const nothing = { id, state, held: undefined, differences: undefined };
+    const nothing = { id, machine, state, held: undefined, differences: undefined };
     if (!member.channel) return nothing;
     const { startup, tokens } = this.#options;
     // separately, because the damage may keep the HSM from listing its keys

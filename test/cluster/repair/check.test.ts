@@ -152,3 +152,15 @@ test('certificates and data are checked, but not counted as keys', () => {
   const inspection = { ledger, members: [hsm('a', [k1])] };
   expect(summarize(inspection, 1)).toMatchObject({ live: 1, lost: 1, clean: false });
 });
+
+test('copies on one machine count as one if the cluster spans several', () => {
+  const ledger = buildLedger({ [k1]: 'live', [k2]: 'live' });
+  const countScarce = (...machines: string[]): number => {
+    const all = [hsm('a', [k1, k2]), hsm('b', [k1, k2]), hsm('c', [k2])];
+    const members = all.map((one, at) => ({ ...one, machine: machines[at] }));
+    return summarize({ ledger, members }, 2).scarce;
+  };
+  expect(countScarce('x', 'x', 'y')).toBe(1);
+  expect(countScarce('x', 'y', 'y')).toBe(0);
+  expect(countScarce('x', 'x', 'x')).toBe(0);
+});
