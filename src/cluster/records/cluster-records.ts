@@ -4,6 +4,7 @@ import { isHsmId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { readAll } from '../../store/scan.js';
 import type { Store } from '../../store/store.js';
 import {
   decodeCluster,
@@ -16,7 +17,7 @@ import {
 
 /** The records of all clusters in the store. */
 export async function listClusterRecords(store: Store): Promise<ClusterRecord[]> {
-  const { entries } = await store.range(KEYSPACE.clusters);
+  const entries = await readAll(store, KEYSPACE.clusters);
   return entries.map(({ value }) => decodeCluster(value));
 }
 
@@ -46,7 +47,7 @@ export class ClusterRecords {
   }
 
   async hsms(): Promise<HsmRecord[]> {
-    const { entries } = await this.#store.range(KEYSPACE.hsms(this.#id));
+    const entries = await readAll(this.#store, KEYSPACE.hsms(this.#id));
     const hsms = entries.map(({ value }) => decodeHsm(value));
     // avoid localeCompare, whose first use takes 10 ms
     return hsms.sort((a, b) =>
@@ -131,7 +132,7 @@ export class ClusterRecords {
   /** HSMs that left and whose directories may still exist. */
   async removed(): Promise<HsmId[]> {
     const prefix = KEYSPACE.removedHsms(this.#id);
-    const { entries } = await this.#store.range(prefix);
+    const entries = await readAll(this.#store, prefix);
     return entries.map(({ key }) => key.slice(prefix.length)).filter(isHsmId);
   }
 

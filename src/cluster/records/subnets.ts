@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 import { named, nullable, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { readAll } from '../../store/scan.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import { newVpcId } from './new-cluster.js';
@@ -64,7 +65,7 @@ export class Subnets {
   }
 
   async #prefixes(): Promise<string[]> {
-    const { entries } = await this.#store.range(KEYSPACE.allSubnets);
+    const entries = await readAll(this.#store, KEYSPACE.allSubnets);
     return entries.flatMap(({ value }) => decode(value).prefix ?? []);
   }
 
@@ -73,7 +74,7 @@ export class Subnets {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async of(place: AccountRegion, ids: readonly string[]): Promise<Subnet[]> {
-    const { entries } = await this.#store.range(KEYSPACE.subnets(place.account, place.region));
+    const entries = await readAll(this.#store, KEYSPACE.subnets(place.account, place.region));
     const known = new Map(entries.map(({ value }) => [decode(value).id, decode(value)]));
     const named = ids.flatMap((id) => known.get(id) ?? []);
     requireCompatible(ids, named);

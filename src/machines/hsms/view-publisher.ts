@@ -11,6 +11,7 @@ import type { Logger } from '../../core/system/log.js';
 import { SharedRead } from '../../core/tasks/shared-read.js';
 import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { readAll } from '../../store/scan.js';
 import type { Term } from '../leases/term.js';
 import { CLUSTER_VIEW, type ClusterView, type HsmView } from '../records/records.js';
 
@@ -56,7 +57,7 @@ export class ViewPublisher implements Disposable {
    * so that followers keep using their HSMs.
    */
   static async start(term: Term, clusters: Clusters, log: Logger): Promise<ViewPublisher> {
-    const { entries } = await term.store.range(KEYSPACE.machineViews);
+    const entries = await readAll(term.store, KEYSPACE.machineViews);
     const views = new Map(entries.map((entry) => [entry.key, CLUSTER_VIEW.decode(entry)]));
     return new ViewPublisher(term, clusters, views, log);
   }

@@ -1,10 +1,11 @@
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { scan } from '../../store/scan.js';
 import type { Entry } from '../../store/store.js';
 import { decodeValue } from '../../store/value.js';
 import { decodeManifest, getContentId } from '../records/manifest.js';
-import { removeAll, scan, type RecordStore } from '../records/record-store.js';
+import { removeAll, type RecordStore } from '../records/record-store.js';
 import { partSchema, versionSchema } from '../records/schemas.js';
 import type { ObjectFiles } from './object-files.js';
 

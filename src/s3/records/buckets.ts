@@ -3,10 +3,11 @@ import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { scan } from '../../store/scan.js';
 import type { Entry } from '../../store/store.js';
 import { decodeValue } from '../../store/value.js';
 import { S3Error, s3Error } from '../errors.js';
-import { put, remove, scan, unchanged, type RecordStore } from './record-store.js';
+import { put, remove, unchanged, type RecordStore } from './record-store.js';
 import { bucketSchema, type BucketRecord } from './schemas.js';
 
 export interface Bucket extends BucketRecord {

@@ -1,7 +1,7 @@
 import type { Compare, Write } from '../../core/commit.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Entry, Store } from '../../store/store.js';
+import type { Store } from '../../store/store.js';
 import { encodeValue } from '../../store/value.js';
 
 export type RecordStore = Pick<Store, 'get' | 'range' | 'commit' | 'watch'>;
@@ -16,15 +16,6 @@ export function withDeadlines(store: RecordStore): RecordStore {
     commit: (part) => limit(store.commit(part)),
     watch: (prefix, revision) => limit(store.watch(prefix, revision)),
   };
-}
-
-/** Reads all entries under a prefix, page by page. */
-export async function* scan(store: RecordStore, prefix: string, from = ''): AsyncGenerator<Entry> {
-  for (let after: string | undefined = from; after !== undefined;) {
-    const { entries, more } = await store.range(prefix, { after });
-    yield* entries;
-    after = more ? entries.at(-1)?.key : undefined;
-  }
 }
 
 export const put = (key: string, record: object): Write => ({

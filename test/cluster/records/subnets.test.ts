@@ -3,7 +3,10 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Block } from '../../../src/cluster/records/eni-addresses.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
+import { encodeValue } from '../../../src/store/value.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const HERE = { account: '111122223333', region: 'us-west-2' };
@@ -35,6 +38,17 @@ describe('subnets', () => {
     expect(known).toMatchObject(made[0] ?? {});
     expect(later).toMatchObject({ id: C, vpcId: made[0]?.vpcId });
     expect(later?.az).not.toBe('us-west-2a');
+  });
+
+  test('are found beyond the first page of the store', async () => {
+    const store = new MemoryStore();
+    const [made] = await subnetsOn(store).of(HERE, [A]);
+    const other = encodeValue(1, { ...made, id: B, prefix: null });
+    const before = (at: number): string => KEYSPACE.subnet(HERE.account, HERE.region, String(at));
+    for (let at = 0; at < LIMITS.store_range_max; at += 1) {
+      await store.commit({ compares: [], writes: [{ op: 'put', key: before(at), value: other }] });
+    }
+    expect(await subnetsOn(store).of(HERE, [A])).toMatchObject([made ?? {}]);
   });
 
   test('are different in another region or account', async () => {
