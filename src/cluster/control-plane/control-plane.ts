@@ -7,6 +7,7 @@ import {
   type HsmId,
 } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { TaskQueue } from '../../core/tasks/queue.js';
 import type { Logger } from '../../core/system/log.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { Store } from '../../store/store.js';
@@ -75,7 +76,11 @@ export class ControlPlane implements AsyncDisposable {
   /** HSM and cluster removals that are in progress */
   readonly #work = new Map<string, Promise<void>>();
   /** serializes changes that check quotas */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.changes_waiting_max,
+    refusal: 'ThrottlingException',
+  });
 
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
@@ -176,7 +181,7 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException */
   create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    return this.#serialize(() => this.#create(wanted));
+    return this.#turns.run(() => this.#create(wanted));
   }
 
   async #create(wanted: NewClusterRequest): Promise<RunningCluster> {
@@ -257,7 +262,7 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
-    return this.#serialize(() => this.#createHsm(cluster, az, ip));
+    return this.#turns.run(() => this.#createHsm(cluster, az, ip));
   }
 
   async #createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
@@ -321,7 +326,7 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
-    return this.#serialize(() => this.#deleteHsm(cluster, member));
+    return this.#turns.run(() => this.#deleteHsm(cluster, member));
   }
 
   async #deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
@@ -347,7 +352,7 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException while the cluster has HSMs */
   delete(cluster: RunningCluster): Promise<void> {
-    return this.#serialize(() => this.#delete(cluster));
+    return this.#turns.run(() => this.#delete(cluster));
   }
 
   async #delete(cluster: RunningCluster): Promise<void> {
@@ -379,12 +384,6 @@ export class ControlPlane implements AsyncDisposable {
     this.#begin(id, () => removeHsmWhenDue(cluster, id, { ...this.#options, signal }));
   }
 
-  #serialize<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#turn.then(work);
-    this.#turn = turn.catch(() => undefined);
-    return turn;
-  }
-
   #begin(id: string, work: () => Promise<void>): void {
     if (this.#work.has(id) || this.#closing.signal.aborted) return;
     const running = work()
@@ -395,7 +394,7 @@ export class ControlPlane implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    await Promise.all([this.#turn, ...this.#work.values()]);
+    await Promise.all([this.#turns.drain(), ...this.#work.values()]);
   }
 }
 

@@ -139,12 +139,12 @@ export class Placement {
   }
 }
 
-/** @returns undefined if EC2 knows none of the subnets */
+/** @returns undefined if EC2 issued none of the ids */
 function findSubnets(
   network: Network,
   { subnetIds, networkType }: ClusterSubnets,
 ): { id: string; az: string; vpcId: string }[] | undefined {
-  if (!subnetIds.some((id) => network.find('subnet', id))) return undefined;
+  if (!subnetIds.some((id) => network.hasIssuedSubnet(id))) return undefined;
   if (networkType === 'DUALSTACK') {
     throw refused("DUALSTACK needs IPv6 addresses, which Keyspan's subnets do not have.");
   }

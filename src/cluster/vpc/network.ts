@@ -1,9 +1,12 @@
+import { createHash, randomBytes } from 'node:crypto';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { WatchCache } from '../../store/watch-cache.js';
 import { findKind, KINDS, type Kind } from './kinds.js';
 import { encodeResource, type Resource } from './records.js';
+
+const CHECKSUM_DIGITS = 8;
 
 /** The owner of a network. */
 export interface Scope {
@@ -20,12 +23,18 @@ export class Network implements Scope {
   readonly region: string;
   readonly #stored: Pick<WatchCache<Resource>, 'get' | 'entries'>;
   readonly #prefix: string;
+  readonly #storeId: string;
   /** null for a deleted resource */
   readonly #changes = new Map<string, Resource | null>();
   /** resources by the value of a field, so that describing many resources takes linear time */
   readonly #indexes = new Map<string, Map<unknown, Resource[]>>();
 
-  constructor({ account, region }: Scope, stored: Pick<WatchCache<Resource>, 'get' | 'entries'>) {
+  constructor(
+    { account, region }: Scope,
+    stored: Pick<WatchCache<Resource>, 'get' | 'entries'>,
+    storeId: string,
+  ) {
+    this.#storeId = storeId;
     this.account = account;
     this.region = region;
     this.#stored = stored;
@@ -48,6 +57,24 @@ export class Network implements Scope {
     if (findKind(id) === kind)
       throw new KeyspanError(notFound, `The ${noun} '${id}' does not exist`);
     throw new KeyspanError(malformed, `Invalid id: "${id}" (expecting "${prefix}-...")`);
+  }
+
+  /** A subnet's id ends in a checksum, so that it is recognized even after its record is gone. */
+  newSubnetId(): string {
+    return this.#addChecksum(`subnet-0${randomBytes(4).toString('hex')}`);
+  }
+
+  /** Whether this installation's EC2 has ever issued a subnet id, in any account or region. */
+  hasIssuedSubnet(id: string): boolean {
+    if (id === this.#addChecksum(id.slice(0, -CHECKSUM_DIGITS))) return true;
+    // ids from 0.3.0 have no checksum
+    const all = this.#stored.entries(KEYSPACE.networks);
+    return findKind(id) === 'subnet' && all.some(({ value }) => value.id === id);
+  }
+
+  #addChecksum(start: string): string {
+    const digest = createHash('sha256').update(`${this.#storeId} ${start}`).digest('hex');
+    return start + digest.slice(0, CHECKSUM_DIGITS);
   }
 
   /** The stored resources by id, followed by those that this request changed. */

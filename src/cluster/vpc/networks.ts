@@ -1,6 +1,7 @@
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { TaskQueue } from '../../core/tasks/queue.js';
 import { retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';
@@ -27,8 +28,11 @@ export const guardPart = (modRevision: number | null): CommitPart => ({
 export class Networks implements AsyncDisposable {
   readonly #store: Store;
   readonly #cache: WatchCache<Resource>;
-  /** resolves when the last transaction that has been requested ends */
-  #last: Promise<void> = Promise.resolve();
+  readonly #turns = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.changes_waiting_max,
+    refusal: 'ThrottlingException',
+  });
 
   private constructor(store: Store, cache: WatchCache<Resource>) {
     this.#store = store;
@@ -43,7 +47,7 @@ export class Networks implements AsyncDisposable {
   async read(scope: Scope): Promise<Network> {
     const caughtUp = this.#cache.waitFor(await currentRevision(this.#store));
     await within(caughtUp, deadlineIn(LIMITS.request_timeout_ms), 'reading the network');
-    return new Network(scope, this.#cache);
+    return new Network(scope, this.#cache, this.#store.id);
   }
 
   /** Applies the changes that `work` makes in one commit. It may be called again. */
@@ -76,12 +80,10 @@ export class Networks implements AsyncDisposable {
   }
 
   /** @returns the function that ends the turn */
-  async #waitForTurn(): Promise<() => void> {
-    const previous = this.#last;
-    let end = (): void => undefined;
-    this.#last = new Promise((resolve) => (end = resolve));
-    await previous;
-    return end;
+  #waitForTurn(): Promise<() => void> {
+    return new Promise((begin, refuse) => {
+      this.#turns.run(() => new Promise<void>((end) => begin(end))).catch(refuse);
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -7,6 +7,8 @@ export const ENDPOINT_LIMITS = {
   daemon_inflight_max: 8_192,
   /** tasks that may wait for one key of a KeyedQueue by default */
   keyed_queue_waiting_max: 16_384,
+  /** changes that may wait for their turn in each of IAM, EC2 and the CloudHSM API */
+  changes_waiting_max: 1_024,
   connections_max: 2_048,
   handshake_timeout_ms: 10_000,
   ping_interval_ms: 15_000,

@@ -9,6 +9,7 @@ export class TaskQueue {
   readonly #waitingMax: number;
   readonly #refusal: ErrorCode;
   readonly #waiting: (() => void)[] = [];
+  readonly #draining: (() => void)[] = [];
   #running = 0;
 
   constructor(options: { concurrent: number; waiting: number; refusal: ErrorCode }) {
@@ -36,6 +37,13 @@ export class TaskQueue {
       const next = this.#waiting.shift();
       if (next) next();
       else this.#running -= 1;
+      if (this.#running === 0) while (this.#draining.length > 0) this.#draining.pop()?.();
     }
+  }
+
+  /** Resolves once no task is running or waiting. */
+  async drain(): Promise<void> {
+    if (this.#running === 0) return;
+    await new Promise<void>((resolve) => this.#draining.push(resolve));
   }
 }

@@ -38,7 +38,7 @@ export function createSubnet(
   }
   requireRoom(others, LIMITS.vpc_subnets_max, { code: 'SubnetLimitExceeded', what: 'subnets' });
   return network.put<Subnet>({
-    id: newId('subnet'),
+    id: network.newSubnetId(),
     vpcId: vpc.id,
     tags,
     cidr: block.text,

@@ -2,6 +2,7 @@ import { parseArn, lastPart } from '../../core/arn.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { TaskQueue } from '../../core/tasks/queue.js';
 import { retryOnConflict } from '../../store/change.js';
 import { Quotas } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -63,8 +64,11 @@ export class Directory implements Identities, AsyncDisposable {
   /** counts changes, to invalidate cached results */
   readonly #changes: { count: number };
   readonly #known = new WeakMap<Principal, CachedPrincipal>();
-  /** resolved when the last queued change has finished */
-  #turn: Promise<void> = Promise.resolve();
+  readonly #turns = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.changes_waiting_max,
+    refusal: 'ThrottlingException',
+  });
 
   private constructor(parts: {
     keys: StoredAccessKeys;
@@ -183,13 +187,11 @@ export class Directory implements Identities, AsyncDisposable {
   change(decide: () => CommitPart): Promise<void> {
     // this daemon's changes run one at a time, because tools often make many concurrent changes to
     // one role
-    const turn = this.#turn.then(() => this.#change(decide));
-    this.#turn = turn.catch(() => undefined);
-    return turn;
+    return this.#turns.run(() => this.#change(decide));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#turn;
+    await this.#turns.drain();
     await this.#cache[Symbol.asyncDispose]();
   }
 

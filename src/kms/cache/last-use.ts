@@ -4,6 +4,7 @@ import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { SharedRead } from '../../core/tasks/shared-read.js';
 import type { Logger } from '../../core/system/log.js';
 import { number, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -52,7 +53,8 @@ export class KeyUsage implements AsyncDisposable {
   /** uses that are not stored yet, by the key's path */
   readonly #tracked = new Map<string, KeyUse>();
   #timer: NodeJS.Timeout | undefined;
-  #writing: Promise<void> = Promise.resolve();
+  /** callers that arrive during a write share the next one */
+  readonly #writes = new SharedRead<void>();
   #closed = false;
 
   /** @param since when tracking started: see `trackingStart` */
@@ -147,8 +149,7 @@ export class KeyUsage implements AsyncDisposable {
 
   /** Stores new uses. Failed writes are retried later. */
   async write(): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#writeAll());
-    await this.#writing;
+    await this.#writes.run(() => this.#writeAll());
   }
 
   async #writeAll(): Promise<void> {

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
 import { Directory } from '../../../src/iam/directory/directory.js';
 import { evaluate, ownPolicies } from '../../../src/iam/policies/evaluate.js';
 import { parsePrincipal, type Principal } from '../../../src/iam/principal.js';
@@ -177,4 +178,12 @@ describe('two daemons on one store', () => {
     await expect.poll(() => other.user(ACCOUNT, 'alice')?.policies.length).toBe(10);
     expect(directory.user(ACCOUNT, 'alice')?.policies).toHaveLength(10);
   });
+});
+
+test('changes are throttled when too many are waiting', async () => {
+  const change = (): Promise<void> =>
+    fixture.directory.change(() => ({ compares: [], writes: [] }));
+  const admitted = Array.from({ length: LIMITS.changes_waiting_max + 1 }, change);
+  await expect(change()).rejects.toMatchObject({ code: 'ThrottlingException' });
+  await Promise.all(admitted);
 });
