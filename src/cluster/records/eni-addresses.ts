@@ -52,11 +52,18 @@ export function eniAt(block: Block, index: number): Eni {
  * @throws KeyspanError KeyspanRefused when none is free
  */
 export async function freeEni(block: Block, taken: readonly Eni[]): Promise<Eni> {
-  const isTaken = (eni: Eni): boolean =>
-    taken.some(({ ip, port }) => ip === eni.ip && port === eni.port);
-  for (const eni of allEnis(block)) if (!isTaken(eni) && (await canListen(eni))) return eni;
-  throw new KeyspanError('KeyspanRefused', 'No free address is left for another HSM.');
+  for (const eni of unusedEnis(block, taken)) if (await canListen(eni)) return eni;
+  throw noFreeAddress();
 }
+
+export const noFreeAddress = (): KeyspanError =>
+  new KeyspanError('KeyspanRefused', 'No free address is left for another HSM.');
+
+export const isSameEni = (a: Eni, b: Eni): boolean => a.ip === b.ip && a.port === b.port;
+
+/** The ENIs of a block that no HSM has. */
+export const unusedEnis = (block: Block, taken: readonly Eni[]): Eni[] =>
+  allEnis(block).filter((eni) => !taken.some((one) => isSameEni(one, eni)));
 
 /** All ENIs of a block. */
 export const allEnis = (block: Block): Eni[] =>

@@ -16,7 +16,7 @@ import {
   type ClusterRecord,
   type HsmRecord,
 } from './cluster.js';
-import { eniAt, type Block } from './eni-addresses.js';
+import { noFreeAddress, unusedEnis, type Block, type Eni } from './eni-addresses.js';
 import type { Secrets } from './secrets.js';
 
 /** The users of the installation's own cluster. */
@@ -41,6 +41,8 @@ export interface NewCluster {
   readonly region: string;
   readonly hsms: number;
   readonly block: Block;
+  /** where the HSMs of other clusters listen */
+  readonly taken?: readonly Eni[];
   /** simulated time */
   readonly nowMs: number;
 }
@@ -137,13 +139,15 @@ export const create = (key: string, value: Uint8Array): CommitPart => ({
 export const newSubnetId = (): string => awsId('subnet');
 export const newVpcId = (): string => awsId('vpc');
 
-function newHsms({ hsms, region, block }: NewCluster): HsmRecord[] {
+function newHsms({ hsms, region, block, taken = [] }: NewCluster): HsmRecord[] {
+  const enis = unusedEnis(block, taken);
   const subnets = new Map<string, string>();
   return Array.from({ length: hsms }, (_, index) => {
     const az = pickZone(region, index);
     const subnetId = subnets.get(az) ?? newSubnetId();
     subnets.set(az, subnetId);
-    const eni = eniAt(block, index);
+    const eni = enis[index];
+    if (!eni) throw noFreeAddress();
     return {
       id: newHsmId(),
       az,

@@ -4,7 +4,7 @@ import { Backups } from '../../cluster/backups/backups.js';
 import { Clusters, type ClustersOptions } from '../../cluster/clusters.js';
 import { ControlPlane } from '../../cluster/control-plane/control-plane.js';
 import { createCluster } from '../../cluster/records/new-cluster.js';
-import type { Block } from '../../cluster/records/eni-addresses.js';
+import { freeEni, isSameEni, type Block } from '../../cluster/records/eni-addresses.js';
 import { Reservations } from '../../cluster/records/address-reservations.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
@@ -123,8 +123,33 @@ async function ensureOwn(
       'the cluster already exists, so its number of HSMs is left unchanged',
     );
   }
+  if (own) await separateAddresses(own, clusters, block, log);
   if (own || !ownCluster) return;
   clusters.checkCapacity(hsms);
-  const wanted = { account, region, hsms, block, nowMs: simulated() };
+  const wanted = { account, region, hsms, block, taken: clusters.takenEnis(), nowMs: simulated() };
   await clusters.openCluster(await createCluster(store, secrets, wanted));
+}
+
+/**
+ * Keyspan 0.3.0 could give the default cluster the addresses of existing HSMs. It is the default
+ * cluster that moves, because clients of the others keep the addresses in their configuration.
+ */
+async function separateAddresses(
+  own: RunningCluster,
+  clusters: Clusters,
+  block: Block,
+  log: Logger,
+): Promise<void> {
+  for (const member of own.members) {
+    const from = { ip: member.record.eniIp, port: member.record.eniPort };
+    const taken = clusters.takenEnis();
+    if (taken.filter((eni) => isSameEni(eni, from)).length < 2) continue;
+    const to = await freeEni(block, taken);
+    member.record = await own.clusterRecords.changeHsm(member.id, (hsm) => ({
+      ...hsm,
+      eniIp: to.ip,
+      eniPort: to.port,
+    }));
+    log.warn({ hsm: member.id, from, to }, 'an HSM was moved because another has its address');
+  }
 }

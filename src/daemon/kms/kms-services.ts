@@ -94,7 +94,10 @@ function createVaultDirectory(clusters: Clusters, { regions }: DaemonConfig): Va
   const own = (region: string): Vault => {
     const id = regions[region] ?? clusters.own?.id;
     if (id !== undefined) return byId(id);
-    throw new KeyspanError('VaultUnavailable', 'this installation has no cluster of its own');
+    const message =
+      'KMS needs the default cluster, which this installation does not have. ' +
+      'Restart Keyspan without --no-cluster.';
+    throw new KeyspanError('UnsupportedOperationException', message);
   };
   return { own, byId };
 }
