@@ -111,7 +111,9 @@ test.each([
 test('env and the commands that call KMS connect to its HSMs', async () => {
   const env = await json(`env --cluster ${id}`);
   expect(env).toMatchObject({ AWS_REGION: 'eu-west-1', KEYSPAN_P11_TOKEN: id });
-  expect(await text(`env --cluster ${id}`)).toMatch(/^unset .* CLOUDHSM_PIN KEYSPAN_P11_PIN\n/);
+  expect(await text(`env --cluster ${id}`)).toMatch(
+    /^unset .* CLOUDHSM_ROLE CLOUDHSM_PIN .*KEYSPAN_P11_PIN\n/,
+  );
   expect(await json(`pkcs11 env --cluster ${id}`)).toMatchObject({ KEYSPAN_P11_TOKEN: id });
   const tls = { ...daemon.pems(), ca: readFileSync(env.KEYSPAN_CA, 'utf8') };
   const endpoints = env.KEYSPAN_ENDPOINTS.split(',');
@@ -126,6 +128,22 @@ test('env and the commands that call KMS connect to its HSMs', async () => {
   await text('key create --alias far-sign --usage sign --region eu-west-1');
   await text(`sign ${plain} -o ${sealed} --key far-sign --cluster ${id}`);
   await text(`verify ${plain} --signature ${sealed} --key far-sign --cluster ${id}`);
+});
+
+test('the login from env works, and commands that need none work on other clusters', async () => {
+  const env = await json('env');
+  expect(await text('cloudhsm-cli key list', env)).toContain('matched_keys');
+  for (const command of [
+    'user list',
+    'cluster hsm-info',
+    'cluster mtls get-enforcement',
+    'cluster mtls list-trust-anchors',
+    'quorum token-sign list',
+    'quorum token-sign list-quorum-values',
+  ]) {
+    const said = await text(`cloudhsm-cli ${command} --cluster-id ${id}`, env);
+    expect(JSON.parse(said)).toMatchObject({ error_code: 0 });
+  }
 });
 
 const hsmUser = (role: string, name: string) => async (line: string) => {

@@ -94,7 +94,7 @@ export class ConsoleScene {
   async run(commands: string): Promise<string> {
     // Debian's AWS CLI is too old to read AWS_ENDPOINT_URL, so `keyspan aws` passes it on
     const script = `aws() { keyspan aws "$@"; }\n${commands}`;
-    const { CLOUDHSM_PIN: _, ...variables } = this.#variables;
+    const { CLOUDHSM_ROLE: _role, CLOUDHSM_PIN: _pin, ...variables } = this.#variables;
     const env = { ...process.env, ...variables, AWS_EC2_METADATA_DISABLED: 'true' };
     const words = ['-euo', 'pipefail', '-c', script];
     return (await promisify(execFile)('bash', words, { env, cwd: this.folder })).stdout;

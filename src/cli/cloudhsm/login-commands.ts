@@ -43,7 +43,7 @@ export async function logout({ session }: Context, options: ClusterOptions): Pro
 
 /**
  * Logs in the user specified by CLOUDHSM_ROLE and CLOUDHSM_PIN, if any. CLOUDHSM_PIN alone does not
- * trigger a login, because `keyspan env` sets it for programs that need no role.
+ * trigger a login, because other programs read it without a role.
  * @throws KeyspanError KeyspanUsage if the PIN is missing or a variable is malformed
  */
 export async function loginByEnvironment(
@@ -53,6 +53,15 @@ export async function loginByEnvironment(
 ): Promise<void> {
   const user = credentialsIn(env, 'CLOUDHSM');
   if (user) await session.logIn(user, options.clusterId);
+}
+
+/**
+ * Whether the credentials are still those from `keyspan env`. They may be wrong for another
+ * cluster, where trying them would fail the command and count toward a lockout.
+ */
+export function hasDefaultLogin(env: NodeJS.ProcessEnv = process.env): boolean {
+  const { CLOUDHSM_ROLE: role, CLOUDHSM_PIN: pin, KEYSPAN_DEFAULT_PIN: given } = env;
+  return role === 'crypto-user' && Boolean(given) && (!pin || pin === given);
 }
 
 /**

@@ -13,14 +13,15 @@ import { readApprovalParam } from './user-commands.js';
 type ChangeOptions<Own> = ClusterOptions & { readonly approval?: string } & Readonly<Own>;
 
 /** `cluster mtls ...` */
-export function addMtls(cluster: Command, { context, run }: Tree): void {
+export function addMtls(cluster: Command, { context, run, runPublic }: Tree): void {
   const mtls = group(cluster, 'mtls', 'manage mutual TLS between clients and HSMs');
   const action =
     <Options extends ClusterOptions>(
       work: (context: Context, options: Options) => Promise<unknown>,
+      runner = run,
     ) =>
     (options: Options): Promise<void> =>
-      run(options, () => work(context, options));
+      runner(options, () => work(context, options));
   const change = (name: string, description: string): Command =>
     withApproval(clusterCommand(mtls, name, description));
   change('register-trust-anchor', 'trust the client certificates of a CA (admin)')
@@ -29,8 +30,12 @@ export function addMtls(cluster: Command, { context, run }: Tree): void {
   change('deregister-trust-anchor', 'stop trusting a CA, and disconnect its clients (admin)')
     .requiredOption('--certificate-reference <reference>', 'hexadecimal (0x01) or decimal')
     .action(action(deregister));
-  clusterCommand(mtls, 'list-trust-anchors', 'list the trust anchors').action(action(list));
-  clusterCommand(mtls, 'get-enforcement', 'show the enforcement level').action(action(getLevel));
+  clusterCommand(mtls, 'list-trust-anchors', 'list the trust anchors').action(
+    action(list, runPublic),
+  );
+  clusterCommand(mtls, 'get-enforcement', 'show the enforcement level').action(
+    action(getLevel, runPublic),
+  );
   change('set-enforcement', 'require client certificates, or stop (the user admin, over mtls)')
     .addOption(choiceOption('--level <level>', 'cluster: require them', MTLS_LEVELS))
     .action(action(setLevel));

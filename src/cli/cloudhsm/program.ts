@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { ClusterOptions, Context } from './context.js';
 import { addCrypto } from './crypto-tree.js';
 import { addKeys } from './key-tree.js';
-import { loginByEnvironment, explainMissingRole } from './login-commands.js';
+import { hasDefaultLogin, loginByEnvironment, explainMissingRole } from './login-commands.js';
 import { addQuorum } from './quorum-tree.js';
 import { OperatorTransport } from './transport.js';
 import { addVersion, clusterCommand, type Outcome, type Tree } from './tree.js';
@@ -88,6 +88,7 @@ export function buildProgram({ context, single }: ProgramOptions, found: Found):
   const tree: Tree = {
     context,
     runOpen,
+    runPublic: (options, work) => (hasDefaultLogin() ? runOpen(work) : tree.run(options, work)),
     run: async (options, work) => {
       if (!single) return await runOpen(work);
       await loginByEnvironment(context, options);

@@ -18,7 +18,7 @@ import {
 } from './tree.js';
 
 /** `quorum token-sign ...` */
-export function addQuorum(program: Command, { context, run }: Tree): void {
+export function addQuorum(program: Command, { context, run, runPublic }: Tree): void {
   const quorum = group(program, 'quorum', 'manage quorum approvals (M of N)');
   const sign = group(quorum, 'token-sign', 'manage tokens and approvals');
   withAvailabilityCheck(clusterCommand(sign, 'generate', 'write a token for others to sign'))
@@ -31,13 +31,13 @@ export function addQuorum(program: Command, { context, run }: Tree): void {
       run(options, () => generateToken(context, options)),
     );
   clusterCommand(sign, 'list', 'list the tokens').action((options: ClusterOptions) =>
-    run(options, () => listTokens(context, options)),
+    runPublic(options, () => listTokens(context, options)),
   );
   clusterCommand(
     sign,
     'list-quorum-values',
     'list the number of approvals that each service needs',
-  ).action((options: ClusterOptions) => run(options, () => listValues(context, options)));
+  ).action((options: ClusterOptions) => runPublic(options, () => listValues(context, options)));
   withApproval(
     clusterCommand(
       sign,

@@ -18,6 +18,8 @@ export interface Tree {
    * environment
    */
   readonly run: (options: ClusterOptions, work: () => Promise<unknown>) => Promise<void>;
+  /** like `run`, for a command that needs no login: it leaves out the one from `keyspan env` */
+  readonly runPublic: Tree['run'];
   /** like `run`, but never logs in */
   readonly runOpen: (work: () => Promise<unknown>) => Promise<void>;
 }

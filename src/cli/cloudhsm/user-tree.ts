@@ -37,7 +37,7 @@ export function addLogin(program: Command, { context, run, runOpen }: Tree): voi
 
 /** `cluster ...` */
 export function addCluster(program: Command, tree: Tree): void {
-  const { context, run, runOpen } = tree;
+  const { context, runOpen, runPublic } = tree;
   const cluster = group(program, 'cluster', 'manage the cluster');
   clusterCommand(cluster, 'activate', "set the admin's first password (once, without login)")
     .option('--password <password>', 'new password; prompted for by default')
@@ -45,7 +45,7 @@ export function addCluster(program: Command, tree: Tree): void {
       runOpen(() => activate(context, options)),
     );
   clusterCommand(cluster, 'hsm-info', 'list the active HSMs').action((options: ClusterOptions) =>
-    run(options, () => hsmInfo(context, options)),
+    runPublic(options, () => hsmInfo(context, options)),
   );
   addMtls(cluster, tree);
 }
@@ -54,13 +54,13 @@ const password = ['--password <password>', 'new password; prompted for by defaul
 
 /** `user ...` */
 export function addUsers(program: Command, tree: Tree): void {
-  const { context, run } = tree;
+  const { context, run, runPublic } = tree;
   const user = group(program, 'user', 'manage HSM users');
   clusterCommand(
     user,
     'list',
     'list all users with their roles, and whether the HSMs agree on them',
-  ).action((options: ClusterOptions) => run(options, () => userList(context, options)));
+  ).action((options: ClusterOptions) => runPublic(options, () => userList(context, options)));
   const about = (name: string, description: string): Command =>
     withApproval(withUser(clusterCommand(user, name, description)));
   about('create', 'create a user on every active HSM (admin)')

@@ -28,7 +28,9 @@ export const VARIABLES = [
   'AWS_DEFAULT_REGION',
   'AWS_ACCESS_KEY_ID',
   'AWS_SECRET_ACCESS_KEY',
+  'CLOUDHSM_ROLE',
   'CLOUDHSM_PIN',
+  'KEYSPAN_DEFAULT_PIN',
   'P11_KIT_SERVER_ADDRESS',
   'KEYSPAN_PKCS11_SOCKET',
   'KEYSPAN_PKCS11_MODULE',
@@ -50,7 +52,7 @@ export const CALLER_VARIABLES = [
 /** The caller variables, plus the one that would switch off the endpoint variables. */
 export const LEFTOVER_VARIABLES = [...CALLER_VARIABLES, 'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'];
 
-const PINS = ['CLOUDHSM_PIN', 'KEYSPAN_P11_PIN'];
+const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
 
 export interface EnvOptions extends ClusterOptions, RoutingOptions {
   readonly github?: boolean;
@@ -73,7 +75,8 @@ export async function env(options: EnvOptions): Promise<number> {
   const all = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
   const { variables, unset: endpoints } = routeServices(all, options, process.env);
   // a PIN of another cluster would count towards the lockout of this one's users
-  const stale = options.cluster === undefined ? [] : PINS.filter((name) => !(name in variables));
+  const stale =
+    options.cluster === undefined ? [] : LOGIN_VARIABLES.filter((name) => !(name in variables));
   const unset = [...LEFTOVER_VARIABLES, ...endpoints, ...stale];
   if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
   else if (options.github)
@@ -173,7 +176,12 @@ export function clientVariables({
     ...endpointVariables(status),
     ...credentialVariables(credentials.rootAccessKey),
     // the HSM user for programs that use the HSMs directly
-    ...(cryptoUser && { CLOUDHSM_PIN: formatPin(cryptoUser) }),
+    ...(cryptoUser && {
+      CLOUDHSM_ROLE: 'crypto-user',
+      CLOUDHSM_PIN: formatPin(cryptoUser),
+      // tells cloudhsm-cli that the user did not choose this login
+      KEYSPAN_DEFAULT_PIN: formatPin(cryptoUser),
+    }),
     ...pkcs11Variables(applicationSocket(home), module, credentials, token),
   };
 }

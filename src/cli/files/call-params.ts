@@ -41,7 +41,7 @@ function readValue(value: unknown, shape: Shape | undefined, path: string): unkn
   // KMS's only maps are encryption contexts. Like tag values they may well hold URLs, and they are
   // not secret: a file's content would end up in the audit log.
   if (shape?.kind === 'map' || path.endsWith('.TagValue')) return value;
-  if (typeof value === 'string') return readString(value, path);
+  if (typeof value === 'string') return readString(value, shape, path);
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) {
     const item = shape?.kind === 'list' ? shape.of : undefined;
@@ -56,11 +56,12 @@ function readValue(value: unknown, shape: Shape | undefined, path: string): unkn
   );
 }
 
-/** `fileb://` reads a file as a blob, `file://` as text. */
-function readString(value: string, path: string): string {
+/** `fileb://` reads a file as a blob, `file://` as text, which for a blob is base64. */
+function readString(value: string, shape: Shape | undefined, path: string): string {
   if (value.startsWith('fileb://')) return readNamed(value, formatBase64);
   const isFile = value.startsWith('file://');
   const text = isFile ? readNamed(value, decodeText) : value;
+  if (isFile && shape?.kind === 'blob') return text.replaceAll(/\s/g, '');
   if (path.endsWith('.Policy') && text !== '') {
     checkPolicySyntax(text, isFile ? urlPath(value) : undefined);
   }

@@ -42,6 +42,12 @@ test.each([
   expect(read(action, params)).toEqual(params);
 });
 
+test('white space is dropped from a file with base64, and only from that', () => {
+  const url = `file://${write(' aG\r\nk=\n')}`;
+  expect(read('Encrypt', { Plaintext: url })).toEqual({ Plaintext: 'aGk=' });
+  expect(read('CreateKey', { Description: url })).toEqual({ Description: ' aG\r\nk=\n' });
+});
+
 test('other fields read files at any depth', () => {
   const path = write('hi');
   const fields = (text: string, blob: string): object => ({
