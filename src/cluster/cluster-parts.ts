@@ -97,7 +97,10 @@ export abstract class ClusterParts {
   readonly keys: UserKeys;
   readonly keyCreator: KeyCreator;
   readonly users: UserTable;
-  readonly mtls = new Mtls(() => this.members);
+  readonly mtls: Mtls = new Mtls(
+    () => this.members,
+    () => this.users,
+  );
   readonly logins: Logins;
   readonly objects: UserObjects;
   readonly partitions: Partitions;

@@ -45,7 +45,6 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   const { cluster, path, sealing, log } = options;
   const sources = cluster.members
     .filter((member) => member.isReachable)
-    .sort((a, b) => cluster.mtls.newestFirst(a.id, b.id))
     .sort((a, b) => Number(b.channel !== undefined) - Number(a.channel !== undefined));
   const head = await buildHead(options, sources);
   await using writer = await BackupWriter.open(path, sealing, head);
@@ -75,7 +74,7 @@ async function buildHead(
   { cluster, backupKey, secrets, store, nowMs }: TakeBackupOptions,
   sources: readonly Member[],
 ): Promise<BackupHead> {
-  const given = await requestHandover(sources, await backupKey.certificates());
+  const given = await requestHandover(cluster, sources, await backupKey.certificates());
   const { record } = cluster;
   const { clusterKey, certificate, trustAnchor, founder } = record;
   if (clusterKey === null || certificate === null || trustAnchor === null || founder === null) {
@@ -104,13 +103,15 @@ async function buildHead(
 
 /** Requests the handover from each HSM in turn until one succeeds. */
 async function requestHandover(
+  { users }: RunningCluster,
   sources: readonly Member[],
   certificates: readonly string[],
 ): Promise<MaskingHandover> {
   let failure: unknown = new KeyspanError('VaultUnavailable');
   for (const source of sources) {
     try {
-      return await source.ask('backup', { certificates }, deadlineIn(STEP_MS));
+      const given = await source.ask('backup', { certificates }, deadlineIn(STEP_MS));
+      return { ...given, users: (await users.completeUsers(source.id)) ?? given.users };
     } catch (error) {
       failure = error;
     }

@@ -14,6 +14,7 @@ import { newSubnetId } from '../records/new-cluster.js';
 import { countCopies, type Member } from '../records/member.js';
 import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
+import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
 import type { MemberStartup } from './member-startup.js';
 import type { TokenRepair } from './token-repair.js';
@@ -23,6 +24,7 @@ export interface MembershipOptions extends ClusterState {
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
   readonly tokens: TokenRepair;
+  readonly users: UserTable;
   readonly progress: Condition;
   /** finds a free ENI */
   readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
@@ -228,13 +230,14 @@ export class Membership {
     change: () => Promise<void>,
     together: readonly Member[] = [],
   ): Promise<void> {
-    const { members, tokens, step } = this.#options;
+    const { members, tokens, users, step } = this.#options;
     this.#requireSource(member);
     await this.#withoutCreates(member, async () => {
       const staying = members().filter((one) => one !== member && !together.includes(one));
       const sound = await this.#repairTokens(staying);
       await this.#proveAllHeld(staying, sound);
       await tokens.requireUsersOn(sound, member);
+      users.requirePoliciesOn(sound, member);
       await step?.('leave.proved');
       await change();
     });

@@ -10,7 +10,8 @@ import { waitWhileExpected } from './wait-for-hsm.js';
 import { Member } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
-import type { ChangeOutcome, AffectedUser } from './user-table.js';
+import type { AffectedUser } from './stored-users.js';
+import type { ChangeOutcome } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 import { SessionLogins, type SessionLoginsOptions } from './session-logins.js';
@@ -61,6 +62,12 @@ function isApproved(fields: object): boolean {
 /** Errors that indicate a defective HSM. */
 const REPORTED = new Set(['HsmDeviceError', 'HsmKeyUnproven']);
 
+const POLICY_CHANGES: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
+  'quorum-set',
+  'mtls-register',
+  'mtls-deregister',
+  'mtls-enforce',
+]);
 /** Operations that change users or policies. */
 const USER_CHANGES: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'user-create',
@@ -69,10 +76,7 @@ const USER_CHANGES: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'user-change-mfa',
   'user-change-quorum',
   'user-insert',
-  'quorum-set',
-  'mtls-register',
-  'mtls-deregister',
-  'mtls-enforce',
+  ...POLICY_CHANGES,
 ]);
 /** Operations that end the user's other logins. */
 const ENDS_LOGINS: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
@@ -276,7 +280,7 @@ export class ClusterSession extends SessionLogins {
       const outcomes = await changeUser(change).finally(() => (this.#changesSent -= 1));
       return outcomes as PromiseSettledResult<HsmResults[Op]>[];
     }
-    const affected: AffectedUser = {};
+    const affected: AffectedUser = { isPolicy: POLICY_CHANGES.has(operation) };
     const push = (): Promise<ChangeOutcome<Op>[]> =>
       this.#runOnActive(operation, fieldsOrFactory, affected);
     const { users } = this.#options;
@@ -309,8 +313,12 @@ export class ClusterSession extends SessionLogins {
       });
     });
     const outcomes = await Promise.allSettled(requests);
-    const isDone = outcomes.some(({ status }) => status === 'fulfilled');
-    affected.endsLogins = isDone && ENDS_LOGINS.has(operation);
+    const done = outcomes.find((outcome) => outcome.status === 'fulfilled');
+    // the request names the user only in encrypted form
+    if (done && operation === 'user-insert') {
+      affected.username = (done.value as HsmResults['user-insert']).username;
+    }
+    affected.endsLogins = done !== undefined && ENDS_LOGINS.has(operation);
     if (affected.endsLogins) this.#endOthers(affected);
     return outcomes.map((outcome, at) => {
       const login = logins[at] as MemberLogin;

@@ -1,17 +1,28 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import { int, list, mapOf, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import { sealedUsers } from '../../protocol/hsm/quorum-frames.js';
+import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
+import type { Policies } from '../../protocol/hsm/quorum-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { decodeValue, encodeValue } from '../../store/value.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
-import type { Mtls } from '../trust/mtls.js';
+import {
+  decodeTable,
+  encodeTable,
+  expectedState,
+  stateAfter,
+  upToDate,
+  type AffectedUser,
+  type Change,
+  type MemberState,
+  type Table,
+} from './stored-users.js';
+import { isSameMtls, type Mtls } from '../trust/mtls.js';
 import type { Member } from '../records/member.js';
 
 /** The result of a change on one HSM. */
@@ -22,56 +33,17 @@ export interface ChangeOutcome<Op extends HsmOperation> {
   readonly isHung: boolean;
 }
 
-/** The user whom a change affects, if any. */
-export interface AffectedUser {
-  username?: string;
-  /** whether the change ends the user's other logins */
-  endsLogins?: boolean;
-}
-
-const VERSION = 1;
-/**
- * an HSM that misses changes to more users than this gets a full copy of all users when it restarts
- */
-const MISSED_MAX = 1_024;
-const name = text({ max: LIMITS.hsm_user_name_max_chars });
-const tableSchema = object({
-  v: oneOf(VERSION),
-  /** the store's watermark at the last change */
-  stamp: int({ min: 1 }),
-  /** all users after the change, encrypted by an HSM with the mask-seal key */
-  sealed: sealedUsers,
-  /** by HSM id */
-  hsms: mapOf(
-    object({
-      /**
-       * the watermark that the HSM's token must have; otherwise it gets a full copy of all users
-       */
-      stamp: int({ min: 0 }),
-      /** users whose changes this HSM missed, listed until their next change reaches it */
-      missed: list(name, { max: MISSED_MAX }),
-    }),
-  ),
-});
-type Table = Omit<Infer<typeof tableSchema>, 'v'>;
-type MemberState = Table['hsms'][string];
-
-/** The result of a change. */
-interface Change extends Readonly<AffectedUser> {
-  /** HSMs that have the change; the one that has missed the fewest changes supplies the users */
-  readonly having: readonly HsmId[];
-  /** HSMs that refused or failed the change */
-  readonly failed?: readonly HsmId[];
-  /** an earlier set of users to restore on all HSMs */
-  readonly taken?: Pick<HsmFields<'users-extract'>, 'earlier' | 'unchanged'>;
-}
-
 export interface UserTableOptions extends ClusterState {
   /** the table carries the policy for mutual TLS, which it must take from an HSM that is current */
-  readonly mtls: Pick<Mtls, 'newestFirst' | 'refresh'>;
+  readonly mtls: Pick<Mtls, 'isOutdatedOn' | 'refresh'>;
 }
 
 type UserListener = (username: string | undefined, endsLogins?: boolean) => void;
+
+type Extracted = HsmResults['users-extract'];
+
+/** The lowest watermark, for a copy of the users that is not going to be the stored one. */
+const ANY_STAMP = 1;
 
 type Commit = (part: CommitPart) => Promise<void>;
 
@@ -127,10 +99,68 @@ export class UserTable {
     return this.#table?.hsms[hsm]?.missed ?? [];
   }
 
-  /** The stored users, and the state that an HSM should have. Undefined if none are stored. */
-  async expectedOn(hsm: HsmId): Promise<(MemberState & Pick<Table, 'sealed'>) | undefined> {
+  /** Whether the store lists an HSM as having missed a change to quorum values or mutual TLS. */
+  hasMissedPolicies(hsm: HsmId): boolean {
+    return this.#table?.hsms[hsm]?.missedPolicies ?? false;
+  }
+
+  /** Tables of version 1 list no such HSM, but an outdated policy of mutual TLS reveals it. */
+  #lacksPolicies(hsm: HsmId): boolean {
+    return this.hasMissedPolicies(hsm) || this.#options.mtls.isOutdatedOn(hsm);
+  }
+
+  /** @throws KeyspanError KeyspanRefused if only the leaving HSM has the current policies */
+  requirePoliciesOn(staying: readonly Member[], leaving: Member): void {
+    if (this.#lacksPolicies(leaving.id)) return;
+    if (staying.length === 0 || staying.some(({ id }) => !this.#lacksPolicies(id))) return;
+    const message =
+      'The other HSMs lack a change to the quorum values or mutual TLS. ' +
+      'Repeat the command that changed them, or start or add an HSM.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+
+  /**
+   * Reads the stored policy of mutual TLS. Undefined if there is none, or the store is an old copy.
+   * @param reader decrypts the table
+   */
+  async readMtls(reader: HsmId): Promise<MtlsPolicy | undefined> {
     const { table } = await this.#read();
-    return table && { sealed: table.sealed, ...expectedState(table, hsm) };
+    if (!table || this.#options.age.isBehind) return undefined;
+    const fields = { stamp: ANY_STAMP, earlier: table.sealed };
+    return (await this.#seal([reader], () => fields)).policies.mtls;
+  }
+
+  /** Exports an HSM's users with the changes that it has missed. Undefined if it missed none. */
+  async completeUsers(hsm: HsmId): Promise<Uint8Array | undefined> {
+    const { table } = await this.#read();
+    const fields = this.#fillGaps(table, hsm);
+    if (!fields || this.#options.age.isBehind) return undefined;
+    return (await this.#seal([hsm], () => ({ stamp: ANY_STAMP, ...fields }))).sealed;
+  }
+
+  /**
+   * Makes an export take what its source has missed from the stored table.
+   * @param changed a user whose change the source has just made
+   */
+  #fillGaps(
+    table: Table | undefined,
+    source: HsmId,
+    changed?: string,
+  ): Omit<HsmFields<'users-extract'>, 'stamp'> | undefined {
+    const missed = this.missedOn(source).filter((user) => user !== changed);
+    const missedPolicies = this.#lacksPolicies(source);
+    if (!table || (missed.length === 0 && !missedPolicies)) return undefined;
+    return { earlier: table.sealed, missed, missedPolicies };
+  }
+
+  /** The stored users, and the state that an HSM should have. Undefined if none are stored. */
+  async expectedOn(
+    hsm: HsmId,
+  ): Promise<(Omit<MemberState, 'missedPolicies'> & Pick<Table, 'sealed'>) | undefined> {
+    const { table } = await this.#read();
+    if (!table) return undefined;
+    const { stamp, missed } = expectedState(table, hsm);
+    return { sealed: table.sealed, stamp, missed };
   }
 
   /** Runs `work` while no user is being changed. */
@@ -142,13 +172,15 @@ export class UserTable {
    * @param run makes the change on each active HSM
    * @param affected filled in by `run`
    * @returns the results, omitting hung HSMs if another HSM made the change
-   * @throws KeyspanError KeyspanRefused if an HSM may come back without the change
+   * @throws KeyspanError KeyspanRefused if an HSM may come back without the change, or if all
+   * active HSMs have outdated policies, which might let them accept it without approvals
    */
   change<Op extends HsmOperation>(
     run: () => Promise<readonly ChangeOutcome<Op>[]>,
     affected: AffectedUser,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     return this.#turns.run(async () => {
+      this.#requireCurrentPolicies();
       const outcomes = await run();
       await this.#options.step?.('users.changed');
       const isDone = outcomes.some(({ outcome }) => outcome.status === 'fulfilled');
@@ -172,6 +204,15 @@ export class UserTable {
     });
   }
 
+  #requireCurrentPolicies(): void {
+    const serving = this.#serving();
+    if (serving.length === 0 || serving.some((id) => !this.#lacksPolicies(id))) return;
+    const message =
+      'The HSMs in service missed a change to the quorum values or mutual TLS. ' +
+      'Start an HSM that has it, or add an HSM.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+
   /**
    * Stores and distributes a change that these HSMs already have.
    * @throws the same errors as `change`
@@ -185,7 +226,11 @@ export class UserTable {
     return this.#turns.run(async () => {
       const { table } = await this.#read();
       const stamp = await this.#options.age.now();
-      return await this.#seal(this.#rank(table, this.#serving()), () => ({ stamp }));
+      const how = (source: HsmId): HsmFields<'users-extract'> => ({
+        stamp,
+        ...this.#fillGaps(table, source),
+      });
+      return (await this.#seal(this.#rank(this.#serving()), how)).sealed;
     });
   }
 
@@ -207,8 +252,10 @@ export class UserTable {
   }
 
   /** Sorts HSMs as sources of the users, best first. */
-  #rank(table: Table | undefined, hsms: readonly HsmId[]): HsmId[] {
-    return leastMissed(table, hsms).sort(this.#options.mtls.newestFirst);
+  #rank(hsms: readonly HsmId[]): HsmId[] {
+    return hsms
+      .toSorted((a, b) => this.missedOn(a).length - this.missedOn(b).length)
+      .sort((a, b) => Number(this.#lacksPolicies(a)) - Number(this.#lacksPolicies(b)));
   }
 
   #serving(): HsmId[] {
@@ -217,18 +264,20 @@ export class UserTable {
 
   /**
    * Called after the HSMs refused a password. If they locked the user, stores the lock for HSMs
-   * that return or lose the user's record.
+   * that return or lose the user's record, and keeps the user off HSMs that were stopped.
    */
-  async syncLock(username: string): Promise<void> {
+  async syncLock(name: string): Promise<void> {
+    const username = name.toLowerCase();
     const { members, log } = this.#options;
     const serving = members().filter(({ channel }) => channel);
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);
     try {
       const answers = await queryAllHsms(serving, 'user-list', {});
-      const locking = answers.filter(isLocked);
-      if (locking.length === 0) return;
-      await this.storeChange([...locking, ...answers].map(({ member }) => member.id));
+      const on = answers.filter(isLocked).map(({ member }) => member.id);
+      if (on.length === 0) return;
+      const having = answers.map(({ member }) => member.id);
+      await this.#turns.run(() => this.#storeAndDistribute({ having, lock: { username, on } }));
     } catch (error) {
       log.warn({ err: error }, 'a locked user may not be locked everywhere');
     }
@@ -240,23 +289,23 @@ export class UserTable {
     if (this.#options.age.isBehind) return;
     const table = (await this.#read()).table;
     if (!table) return;
-    const { stamp, missed } = expectedState(table, member.id);
+    const { stamp, missed, missedPolicies } = expectedState(table, member.id);
     const isTaken = await this.#apply(member, table, stamp);
-    if (isTaken && missed.length > 0) await this.#turns.run(() => this.#clearMissed(member.id));
+    if (isTaken && (missed.length > 0 || missedPolicies))
+      await this.#turns.run(() => this.#clearMissed(member.id));
   }
 
   async #read(): Promise<{ table: Table | undefined; modRevision: number | null }> {
     const { store, record } = this.#options;
     const entry = await store.get(KEYSPACE.userTable(record().id));
-    this.#table = entry && decodeValue(entry.value, tableSchema);
+    this.#table = entry && decodeTable(entry.value);
     return { table: this.#table, modRevision: entry?.modRevision ?? null };
   }
 
   async #write(table: Table, modRevision: number | null, commit?: Commit): Promise<void> {
     const { store, record } = this.#options;
     const key = KEYSPACE.userTable(record().id);
-    const { stamp, sealed, hsms } = table;
-    const value = encodeValue(VERSION, { stamp, sealed, hsms });
+    const value = encodeTable(table);
     const compares = [{ key, modRevision }];
     const part: CommitPart = { compares, writes: [{ op: 'put', key, value }] };
     await (commit ? commit(part) : store.commit(part));
@@ -268,7 +317,7 @@ export class UserTable {
     const { table, modRevision } = await this.#read();
     const known = table?.hsms[id];
     if (!known) return;
-    const hsms = { ...table.hsms, [id]: { ...known, missed: [] } };
+    const hsms = { ...table.hsms, [id]: upToDate(known.stamp) };
     await this.#write({ ...table, hsms }, modRevision);
   }
 
@@ -304,18 +353,20 @@ export class UserTable {
       const { table: before, modRevision } = await this.#read();
       // the commit will have a higher revision than the current one
       const stamp = (await age.now()) + 1;
-      const { having, taken } = change;
-      const sources = this.#rank(before, taken ? this.#serving() : having);
-      const sealed = await this.#seal(sources, (source) => {
-        // the stored users repair other HSMs, so they must not lose what the source has missed
-        const missed = this.missedOn(source).filter((user) => user !== change.username);
-        if (taken || !before || missed.length === 0) return { stamp, ...taken };
-        return { stamp, earlier: before.sealed, missed };
-      });
-      const hsms = members().map((member): [HsmId, MemberState] => [
-        member.id,
-        stateAfter(before?.hsms[member.id], { ...change, stamp, member }),
-      ]);
+      const { having, lock, taken } = change;
+      const sources = this.#rank(taken ? this.#serving() : (lock?.on ?? having));
+      // the stored users repair other HSMs, so they must not lose what the source has missed
+      const { sealed, policies } = await this.#seal(sources, (source) => ({
+        stamp,
+        ...(taken ?? this.#fillGaps(before, source, change.username)),
+      }));
+      const hsms = await Promise.all(
+        members().map(async (member): Promise<[HsmId, MemberState]> => {
+          const differs = await this.#differsAfter(change, member, policies);
+          const state = stateAfter(before?.hsms[member.id], change, { stamp, member, differs });
+          return [member.id, state];
+        }),
+      );
       const table = { stamp, sealed, hsms: Object.fromEntries(hsms) };
       try {
         await this.#write(table, modRevision, commit);
@@ -327,17 +378,26 @@ export class UserTable {
     throw new KeyspanError('StoreConflict');
   }
 
+  /** Whether an HSM's policies differ from those that a change is about to store. */
+  async #differsAfter(change: Change, member: Member, stored: Policies): Promise<boolean> {
+    const { having, isPolicy = false } = change;
+    const didDiffer = this.#lacksPolicies(member.id);
+    if (having.includes(member.id)) return didDiffer && !(await hasPolicies(member, stored));
+    // a change that only outdated HSMs have made is not stored
+    return didDiffer || (isPolicy && having.some((id) => !this.#lacksPolicies(id)));
+  }
+
   async #seal(
     sources: readonly HsmId[],
     how: (source: HsmId) => HsmFields<'users-extract'>,
-  ): Promise<Uint8Array> {
+  ): Promise<Extracted> {
     let failure: unknown = new KeyspanError('VaultUnavailable');
     for (const id of sources) {
       const member = this.#options.members().find((one) => one.id === id);
       if (!member) continue;
       try {
         const deadline = deadlineIn(LIMITS.request_timeout_ms);
-        return (await member.ask('users-extract', how(id), deadline)).sealed;
+        return await member.ask('users-extract', how(id), deadline);
       } catch (error) {
         failure = error;
       }
@@ -390,31 +450,13 @@ export class UserTable {
   }
 }
 
-/** A new HSM needs the stored users, because its source may have missed changes. */
-const expectedState = (table: Table, hsm: HsmId): MemberState =>
-  table.hsms[hsm] ?? { stamp: table.stamp, missed: [] };
-
-/** Sorts HSMs by how many changes they missed, fewest first. */
-const leastMissed = (table: Table | undefined, hsms: readonly HsmId[]): HsmId[] => {
-  const missedBy = (id: HsmId): number => table?.hsms[id]?.missed.length ?? 0;
-  return [...hsms].sort((a, b) => missedBy(a) - missedBy(b));
-};
-
-/** Whether the operator wants the HSM to run. */
-const shouldServe = ({ supervisor }: Member): boolean => supervisor.intent === 'run';
-
-/** Computes an HSM's state after a change. */
-function stateAfter(
-  before: MemberState | undefined,
-  { username, having, failed, taken, stamp, member }: Change & { stamp: number; member: Member },
-): MemberState {
-  if (taken) return { stamp, missed: [] };
-  const { missed = [] } = before ?? {};
-  const others = missed.filter((one) => one !== username);
-  if (having.includes(member.id)) return { stamp, missed: others };
-  const isOwed = !failed?.includes(member.id) && shouldServe(member);
-  if (isOwed || others.length >= MISSED_MAX) return { stamp, missed: [] };
-  return { stamp: before?.stamp ?? 0, missed: username ? [...others, username] : others };
+/** Also false if the HSM does not answer. */
+function hasPolicies(member: Member, { quorum, mtls }: Policies): Promise<boolean> {
+  const deadline = deadlineIn(LIMITS.request_timeout_ms);
+  return member.ask('users-extract', { stamp: ANY_STAMP }, deadline).then(
+    ({ policies: own }) => isDeepStrictEqual(own.quorum, quorum) && isSameMtls(own.mtls, mtls),
+    () => false,
+  );
 }
 
 /** Whether an HSM failed only because it already had the change. */

@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
@@ -17,21 +18,35 @@ interface Member {
   ): Promise<MtlsPolicy>;
 }
 
+/** The stored user table, which has the last acknowledged policy even if its HSMs are gone. */
+interface StoredPolicy {
+  /** @param reader decrypts the table */
+  readMtls(reader: HsmId): Promise<MtlsPolicy | undefined>;
+  hasMissedPolicies(hsm: HsmId): boolean;
+}
+
+/** Whether two policies admit the same clients, however many changes led to each. */
+export const isSameMtls = (a: MtlsPolicy, b: MtlsPolicy): boolean =>
+  isDeepStrictEqual([a.level, a.anchors], [b.level, b.anchors]);
+
 /**
  * Decides which clients may use a cluster (src/cluster/DESIGN.md, "Mutual TLS"). The HSMs keep the
  * policy, but TLS ends in the daemon, so the daemon follows a copy of the newest one.
  */
 export class Mtls {
   readonly #members: () => readonly Member[];
+  readonly #table: (() => StoredPolicy) | undefined;
   readonly #policies = new Map<HsmId, MtlsPolicy>();
   readonly #listeners = new Set<() => void>();
+  #stored: MtlsPolicy | undefined;
   #policy = NO_MTLS;
   #authorities: readonly X509Certificate[] = [];
   /** a connection's chain is verified once for each policy */
   #verdicts = new WeakMap<ClientChain, boolean>();
 
-  constructor(members: () => readonly Member[]) {
+  constructor(members: () => readonly Member[], table?: () => StoredPolicy) {
     this.#members = members;
+    this.#table = table;
   }
 
   get policy(): MtlsPolicy {
@@ -61,9 +76,11 @@ export class Mtls {
     if (!this.admits(chain)) throw new KeyspanError('HsmMtlsRequired');
   }
 
-  /** Orders HSMs so that those with the newest policy come first, for use with `sort`. */
-  readonly newestFirst = (a: HsmId, b: HsmId): number =>
-    (this.#policies.get(b)?.revision ?? 0) - (this.#policies.get(a)?.revision ?? 0);
+  /** Whether an HSM was found to have an older policy than the cluster. */
+  isOutdatedOn(hsm: HsmId): boolean {
+    const own = this.#policies.get(hsm) ?? this.#policy;
+    return own.revision < this.#policy.revision && !isSameMtls(own, this.#policy);
+  }
 
   /** @returns a function that removes the listener */
   onChange(listener: () => void): () => void {
@@ -92,11 +109,19 @@ export class Mtls {
 
   async #fetch(member: Member): Promise<void> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    this.#policies.set(member.id, await member.ask('mtls-policy', {}, deadline));
+    const [own, stored] = await Promise.all([
+      member.ask('mtls-policy', {}, deadline),
+      this.#table?.().readMtls(member.id),
+    ]);
+    this.#policies.set(member.id, own);
+    this.#stored = stored;
   }
 
   #adoptNewest(): void {
-    const known = this.#members().flatMap(({ id }) => this.#policies.get(id) ?? []);
+    // an HSM that missed a change goes on counting its own, so its revision proves nothing
+    const current = this.#members().filter(({ id }) => !this.#table?.().hasMissedPolicies(id));
+    const known = current.flatMap(({ id }) => this.#policies.get(id) ?? []);
+    if (this.#stored) known.push(this.#stored);
     const [newest = NO_MTLS] = known.sort((a, b) => b.revision - a.revision);
     this.adopt(newest);
   }

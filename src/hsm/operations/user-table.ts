@@ -6,6 +6,7 @@ import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import { openSecret, sealSecret } from '../state/masking.js';
 import {
+  decodePolicies,
   encodePolicies,
   readPolicies,
   replacePolicies,
@@ -127,16 +128,17 @@ function combineUsers(
 export function extractUsers(
   machine: Machine,
   _session: Session,
-  { stamp, earlier, unchanged = [], missed }: HsmFields<'users-extract'>,
+  { stamp, earlier, unchanged = [], missed, missedPolicies }: HsmFields<'users-extract'>,
 ): HsmResults['users-extract'] {
-  if (!earlier) return { sealed: sealUsers(machine, stamp) };
+  if (!earlier) return { sealed: sealUsers(machine, stamp), policies: readPolicies(machine) };
   const { users, quorum } = openUsers(machine, earlier);
   const present = machine.users.values();
   const all = missed
     ? combineUsers(present, users, missed)
     : combineUsers(users, present, unchanged);
-  const values = (missed ? undefined : quorum) ?? encodePolicies(readPolicies(machine));
-  return { sealed: seal(machine, all, values, stamp) };
+  const isOwn = !quorum || (missed && !missedPolicies);
+  const policies = isOwn ? readPolicies(machine) : decodePolicies(quorum);
+  return { sealed: seal(machine, all, encodePolicies(policies), stamp), policies };
 }
 
 const NOTHING_LOST = { users: [], quorum: false, isNewer: false } as const;

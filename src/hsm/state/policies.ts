@@ -2,18 +2,11 @@ import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import { mtlsPolicy, NO_MTLS, type MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
+import { mtlsPolicy, NO_MTLS } from '../../protocol/hsm/mtls-frames.js';
 import { accept, int, oneOf, tuple } from '../../protocol/schema.js';
 import type { AdminService } from '../../protocol/hsm/session.js';
-import type { HsmQuorumValues } from '../../protocol/hsm/quorum-frames.js';
+import type { HsmQuorumValues, Policies } from '../../protocol/hsm/quorum-frames.js';
 import type { Machine } from './machine.js';
-
-/** What admins set for a whole HSM. It is one record on the token, and travels with the users. */
-export interface Policies {
-  /** the number of admins who must approve operations of each service; 1 means no quorum */
-  readonly quorum: HsmQuorumValues;
-  readonly mtls: MtlsPolicy;
-}
 
 const VERSION = 1;
 /** The version with mutual TLS. Older HSMs reject it, instead of silently not enforcing it. */
@@ -26,7 +19,7 @@ const withoutMtls = tuple(oneOf(VERSION), value, value, value);
 const withMtls = tuple(oneOf(MTLS_VERSION), value, value, value, mtlsPolicy);
 
 /** @throws KeyspanError HsmBadRecord */
-function decodePolicies(body: Uint8Array): Policies {
+export function decodePolicies(body: Uint8Array): Policies {
   const stored = decodeCbor(body, 'HsmBadRecord');
   const read = accept(withoutMtls, stored) ?? accept(withMtls, stored);
   if (!read) throw new KeyspanError('HsmBadRecord', 'the quorum values cannot be read');

@@ -1,12 +1,13 @@
 import { LIMITS } from '../../core/limits.js';
-import { flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
-import { approval } from './quorum-frames.js';
+import { bytes, flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
+import { approvalSchema } from './user-schemas.js';
 
 /** The HSM's frames for mutual TLS between clients and the cluster. */
 
 export const MTLS_LEVELS = ['none', 'cluster'] as const;
 export type MtlsLevel = (typeof MTLS_LEVELS)[number];
 
+const approval = optional(approvalSchema(bytes));
 const reference = int({ min: 1, max: LIMITS.mtls_anchors_max });
 /** a CA's certificate, followed by its issuers if it is not a root; PEM */
 const certificate = text({ max: LIMITS.mtls_anchor_max_bytes });

@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import type { MtlsPolicy } from './mtls-frames.js';
 import { TOKEN_KEY_MAX_CHARS } from './quorum-token.js';
 import { bytes, flag, int, list, object, oneOf, optional, text } from '../schema.js';
 import {
@@ -32,6 +33,13 @@ export const approval = optional(approvalSchema(bytes));
 const signedToken = signedTokenSchema(bytes);
 export const factor = optional(signedToken);
 
+/** What admins set for a whole HSM. It is one record on the token, and travels with the users. */
+export interface Policies {
+  /** the number of admins who must approve operations of each service; 1 means no quorum */
+  readonly quorum: HsmQuorumValues;
+  readonly mtls: MtlsPolicy;
+}
+
 /** The fields of each operation. */
 export const QUORUM_FIELDS = {
   'mfa-challenge': object({ username }),
@@ -60,6 +68,8 @@ export const QUORUM_FIELDS = {
     unchanged: optional(list(username, { max: LIMITS.hsm_users_max })),
     /** with `earlier`: only these users are taken from it, because this HSM missed their changes */
     missed: optional(list(username, { max: LIMITS.hsm_users_max })),
+    /** with `missed`: the policies are taken from `earlier` too */
+    missedPolicies: optional(flag),
   }),
   /**
    * Applied only if the token's watermark is lower than `below`. Without `sealed`, the HSM has
@@ -108,8 +118,8 @@ export interface QuorumResults {
   /** the user's record, sealed with mask-seal */
   'user-extract': { readonly sealed: Uint8Array };
   'user-insert': NamedUser;
-  /** all users and quorum values, sealed with mask-seal */
-  'users-extract': { readonly sealed: Uint8Array };
+  /** all users and policies, sealed with mask-seal, and those policies, which are public */
+  'users-extract': { readonly sealed: Uint8Array; readonly policies: Policies };
   'token-create': { readonly token: Uint8Array };
   'token-list': { readonly tokens: readonly HsmToken[]; readonly values: HsmQuorumValues };
   'token-delete': Empty;
