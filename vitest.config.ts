@@ -2,6 +2,7 @@ import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
 import { changedSince, changedTests } from './test/support/changed-tests.js';
+import { listFollowerTests, QUICK_FOLLOWER_TESTS } from './test/support/follower-tests.js';
 import { ImportGraph } from './test/support/import-graph.js';
 import { LongFirst } from './test/support/long-first.js';
 import { isUsable } from './test/support/temporary-place.js';
@@ -27,7 +28,10 @@ const WORKER_FLAGS = [
   ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
 ];
 
-type Kind = 'mocking' | 'alone' | 'sharing';
+type Kind = 'mocking' | 'alone' | 'sharing' | 'follower';
+
+/** Set by `scripts/test --follower`, and for the quick part of a plain run. */
+const isFollowerRun = Boolean(process.env['TESTS_FOLLOWER']);
 
 /**
  * Mocks belong to a process. A process also has one PKCS #11 module with one SOFTHSM2_CONF, so the
@@ -42,7 +46,9 @@ function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
 
 /** All tests, or those that a change since the revision of `scripts/test --changed` can reach. */
 function wantedTests(files: readonly SourceFile[], graph: ImportGraph): readonly SourceFile[] {
-  const all = files.filter(({ path }) => path.endsWith('.test.ts'));
+  const all = isFollowerRun
+    ? listFollowerTests(files, graph)
+    : files.filter(({ path }) => path.endsWith('.test.ts'));
   const revision = process.env['TESTS_SINCE'];
   if (!revision) return all;
   const paths = all.map(({ path }) => path);
@@ -58,8 +64,11 @@ function wantedTests(files: readonly SourceFile[], graph: ImportGraph): readonly
 function groupTests(): Readonly<Record<Kind, readonly string[]>> {
   const files = readFiles(import.meta.dirname, ['src', 'test']);
   const graph = new ImportGraph(files);
-  const groups: Record<Kind, string[]> = { mocking: [], alone: [], sharing: [] };
-  for (const file of wantedTests(files, graph)) groups[kindOf(graph, file)].push(file.path);
+  const groups: Record<Kind, string[]> = { mocking: [], alone: [], sharing: [], follower: [] };
+  for (const file of wantedTests(files, graph)) {
+    groups[kindOf(graph, file)].push(file.path);
+    if (!isFollowerRun && QUICK_FOLLOWER_TESTS.includes(file.path)) groups.follower.push(file.path);
+  }
   return groups;
 }
 
@@ -115,6 +124,11 @@ export default defineConfig({
       { extends: true, test: group('mocking') },
       { extends: true, plugins: [compiled], test: { ...group('alone'), isolate: false } },
       { extends: true, plugins: [compiled], test: { ...group('sharing'), isolate: false } },
+      {
+        extends: true,
+        plugins: [compiled],
+        test: { ...group('follower'), env: { TESTS_FOLLOWER: '1' } },
+      },
     ],
   },
 });

@@ -418,7 +418,7 @@ test('the audit log contains the logins, and no file contains a password', async
   await runInProcess(['cluster', 'activate', '--password', 'password-1']);
   // stopping the daemon flushes the log to disk
   await daemon.down();
-  const folders = [daemon.home.logs, daemon.home.audit];
+  const folders = daemon.homes.flatMap(({ logs, audit }) => [logs, audit]);
   const files = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
   const texts = files.map((file) => readFileSync(file, 'utf8'));
   const logins = texts

@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
@@ -229,7 +227,7 @@ test('a new HSM gets all current users', async () => {
 });
 
 test('the audit log contains each attempted change, and no password', () => {
-  const text = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
+  const text = daemon.auditLog();
   const lines = text
     .trimEnd()
     .split('\n')

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { freePort, NGINX, nginxSettings } from '../support/nginx.js';
+import { freePort } from '../support/free-port.js';
+import { NGINX, nginxSettings } from '../support/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.js';
 
 /** Tests the recipes in docs/pkcs11.md that need Keyspan's own module, or a separate page. */

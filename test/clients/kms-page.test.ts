@@ -63,7 +63,9 @@ describe("the page's commands, run in order,", () => {
   test('fix a denial with the advice that the page shows', () => {
     const [, shown = 'missing'] = /--denied -n 1\n```\n\n```text\n([^`]*)```/.exec(page()) ?? [];
     const output = (outputs.get('Fixing a denial') ?? '').replaceAll(/ +/g, ' ');
-    expect(`${output.trimEnd()}\n`).toMatch(outputPattern(shown));
+    // with several machines, a last column names the one that wrote the record
+    const common = output.replace(/ follower$/m, '');
+    expect(`${common.trimEnd()}\n`).toMatch(outputPattern(shown));
   });
 
   test('create and revoke a grant', () => {

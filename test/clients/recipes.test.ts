@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { freePort, NGINX, nginxSettings } from '../support/nginx.js';
+import { freePort } from '../support/free-port.js';
+import { NGINX, nginxSettings } from '../support/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.js';
 
 /**

@@ -9,7 +9,7 @@ import {
   signal,
   type FixtureOptions,
 } from '../support/daemon-fixture.js';
-import { freePort } from '../support/nginx.js';
+import { freePort } from '../support/free-port.js';
 
 const PLAINTEXT = Buffer.from('kept');
 async function start(options: FixtureOptions = {}): Promise<DaemonFixture> {

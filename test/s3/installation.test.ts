@@ -2,6 +2,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { parseSeed } from '../../src/daemon/seed/seed-file.js';
 import { REGION } from '../support/cloudhsm-account.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../support/follower.js';
 import { KeyStoreScene } from '../support/key-store-scene.js';
 import {
   allow,
@@ -34,6 +35,7 @@ test('a seed creates buckets, and a snapshot brings back their objects and keys'
   await s3.completeMultipartUpload(await uploadParts(s3, { Bucket, Key: 'b' }, ['two']));
   const unfinished = await uploadParts(s3, { Bucket, Key: 'c' }, ['three']);
   const files = scene.files();
+  needsOneMachine(NO_SNAPSHOTS);
   const { id } = await scene.operate('SnapshotTake');
 
   for (const _ of [1, 2]) {

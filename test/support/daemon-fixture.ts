@@ -26,6 +26,8 @@ import { DAEMON_FLAGS } from '../../src/core/node-flags.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
 import type { HsmStatus, StatusDocument } from '../../src/protocol/keyspan/admin.js';
+import { THROUGH_FOLLOWER } from './follower.js';
+import { Leader } from './leader.js';
 import { RawSocket, type RawSocketOptions } from './raw-socket.js';
 
 /** How long a test waits for anything before it gives up. Allows for slow machines. */
@@ -40,11 +42,13 @@ export interface FixtureOptions extends DaemonOptions {
 
 /**
  * A real daemon with real HSM processes in its own home. Disposing stops everything, removes the
- * home, and fails if a process is left over.
+ * home, and fails if a process is left over. With `scripts/test --follower`, the daemon is a
+ * follower of a second one, over a real etcd.
  */
 export class DaemonFixture implements AsyncDisposable {
   readonly home: Home;
   #child: ChildProcess | undefined;
+  #leader: Leader<DaemonFixture> | undefined;
   readonly #closing: AsyncDisposable[] = [];
 
   private constructor(home: Home) {
@@ -53,8 +57,11 @@ export class DaemonFixture implements AsyncDisposable {
 
   /** Creates a home without starting a daemon. */
   static prepare(): DaemonFixture {
-    const root = mkdtempSync(join(tmpdir(), 'keyspan-daemon-'));
-    return new DaemonFixture(findHome(root));
+    const create = (): DaemonFixture =>
+      new DaemonFixture(findHome(mkdtempSync(join(tmpdir(), 'keyspan-daemon-'))));
+    const fixture = create();
+    if (THROUGH_FOLLOWER) fixture.#leader = new Leader({ leader: create(), follower: fixture });
+    return fixture;
   }
 
   /** Like `prepare`, but the fixture is disposed of when the current test ends. */
@@ -86,7 +93,12 @@ export class DaemonFixture implements AsyncDisposable {
    * Starts a daemon on the home and waits until it is ready.
    * @throws KeyspanError if the daemon fails to start
    */
-  async up(options: FixtureOptions = {}): Promise<StatusDocument> {
+  up(options: FixtureOptions = {}): Promise<StatusDocument> {
+    return this.#leader?.up(options) ?? this.launch(options);
+  }
+
+  /** Like `up`, but never starts a leader. */
+  async launch(options: FixtureOptions): Promise<StatusDocument> {
     const { env, program = packageFile('dist/daemon/program.cjs'), ...settings } = options;
     mkdirSync(this.home.logs, { recursive: true, mode: 0o700 });
     const log = openSync(this.home.daemonLog, 'a', 0o600);
@@ -123,8 +135,24 @@ export class DaemonFixture implements AsyncDisposable {
     return this.#child?.pid ?? 0;
   }
 
+  /** The daemon that makes the changes, and so logs, audits and counts them. */
+  get leader(): DaemonFixture {
+    return this.#leader?.daemon ?? this;
+  }
+
+  /** The homes of all machines, the leader's first. */
+  get homes(): Home[] {
+    return [...new Set([this.leader.home, this.home])];
+  }
+
+  /** The logs of all machines. */
   log(): string {
-    return existsSync(this.home.daemonLog) ? readFileSync(this.home.daemonLog, 'utf8') : '';
+    return readAll(this.homes.map(({ daemonLog }) => daemonLog));
+  }
+
+  /** The audit logs of all machines' daemons. They are written with a short delay. */
+  auditLog(): string {
+    return readAll(this.homes.map(({ audit }) => join(audit, 'audit.jsonl')));
   }
 
   async status(): Promise<StatusDocument> {
@@ -211,6 +239,12 @@ export class DaemonFixture implements AsyncDisposable {
 
   /** Stops the daemon gracefully and waits until it has exited. */
   async down(): Promise<number | null> {
+    const [code] = await Promise.all([this.terminate(), this.#leader?.daemon.terminate()]);
+    return code;
+  }
+
+  /** Like `down`, but leaves a leader running. */
+  async terminate(): Promise<number | null> {
     const child = this.#child;
     if (!child) return null;
     this.#child = undefined;
@@ -246,9 +280,13 @@ export class DaemonFixture implements AsyncDisposable {
     for (const pid of left) process.kill(pid, 'SIGKILL');
     rmSync(this.home.root, { recursive: true, force: true });
     rmSync(this.home.runtime, { recursive: true, force: true });
+    await this.#leader?.[Symbol.asyncDispose]();
     expect(left, 'HSM processes that the daemon left').toEqual([]);
   }
 }
+
+const readAll = (paths: readonly string[]): string =>
+  paths.map((path) => (existsSync(path) ? readFileSync(path, 'utf8') : '')).join('');
 
 async function ended(child: ChildProcess): Promise<number | null> {
   const timer = setTimeout(() => child.kill('SIGKILL'), PATIENCE_MS);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { EtcdStore, type EtcdOptions } from '../../src/store/etcd/etcd-store.js';
-import { freePort } from './nginx.js';
+import { freePort } from './free-port.js';
 
 /** Set TESTS_ETCD to test another version of etcd. */
 export const ETCD = process.env['TESTS_ETCD'] ?? 'etcd';

@@ -1,4 +1,3 @@
-import { createServer, type AddressInfo } from 'node:net';
 import { userInfo } from 'node:os';
 import { blocksByHeading } from './recipes.js';
 
@@ -20,12 +19,4 @@ export function nginxSettings(page: string, port: number): string {
     .replace('8443', String(port))
     .replace('http {', ['http {', 'access_log off;', ...FOLDERS].join('\n'));
   return `pid nginx.pid;\nerror_log nginx.log;\n${own}`;
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

@@ -1,7 +1,7 @@
 import { KMS } from '@aws-sdk/client-kms';
 import { S3, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
@@ -133,7 +133,7 @@ export class S3Scene implements AsyncDisposable {
 
   /** The audit records so far. The log is written with a short delay. */
   audit(): Record<string, never>[] {
-    const text = readFileSync(join(this.daemon.home.audit, 'audit.jsonl'), 'utf8');
+    const text = this.daemon.auditLog();
     const lines = text.split('\n').slice(0, -1);
     return lines.map((line) => JSON.parse(line) as Record<string, never>);
   }

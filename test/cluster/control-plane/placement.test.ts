@@ -1,10 +1,9 @@
 import { CreateHsmCommand, DescribeBackupsCommand } from '@aws-sdk/client-cloudhsm-v2';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { REGION, type CloudHsmAccount } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { Ec2Client } from '../../support/ec2-client.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
 import { KeyStoreScene } from '../../support/key-store-scene.js';
 
 // The tests share one cluster, and depend on their order.
@@ -198,6 +197,7 @@ describe('a daemon that is killed leaves no interface behind', () => {
     ['rise.entered', 'member.adopted'],
     ['catch-up.copied', 'member.erased'],
   ])('at %s of CreateHsm and %s of DeleteHsm', { timeout: 120_000 }, async (creating, deleting) => {
+    needsOneMachine(NO_FAULTS);
     await killAt(creating, () => account.createHsm(scene.cluster, { IpAddress }));
     await expectInterfaces(3);
     await killAt(deleting, () => account.deleteHsm(scene.cluster, { EniIp: IpAddress }));
@@ -244,6 +244,6 @@ test('hsm1.medium is refused as on AWS, and the audit log names the setting', as
   await expect(account.create({ HsmType: 'hsm1.medium' })).rejects.toThrow(
     /^Provided HsmType is not supported\.$/,
   );
-  const read = (): string => readFileSync(join(account.daemon.home.audit, 'audit.jsonl'), 'utf8');
+  const read = (): string => account.daemon.auditLog();
   await expect.poll(read, { timeout: 20_000 }).toMatch(/"reason":"[^"]*allowHsm1/);
 });

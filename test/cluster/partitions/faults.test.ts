@@ -1,6 +1,7 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { CKR, CKU } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
 import { refusal } from '../../support/p11-connection.js';
 import {
   dataObject,
@@ -14,6 +15,7 @@ let fixture: SoftHsmFixture;
 beforeAll(async () => {
   fixture = await SoftHsmFixture.start({ faults: true });
 });
+beforeEach(() => needsOneMachine(NO_FAULTS));
 afterAll(() => fixture[Symbol.asyncDispose]());
 
 const NEW_PIN = '4321';

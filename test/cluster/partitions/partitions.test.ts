@@ -7,6 +7,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
 import { P11Client } from '../../support/p11-client.js';
 import { refusal } from '../../support/p11-connection.js';
 import { template } from '../../support/p11-fixture.js';
@@ -117,6 +118,7 @@ test('an HSM that was away catches up, and then serves the token alone', async (
 });
 
 test('a snapshot brings back tokens, PINs and objects, and removes later ones', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   const [kept, erased] = [await fixture.openNew(), await fixture.openNew()];
   const { client, session } = kept;
   const [a, b] = [
@@ -145,6 +147,7 @@ test('a snapshot brings back tokens, PINs and objects, and removes later ones', 
 });
 
 test('the sessions of a token end when a snapshot removes it, even if it returns', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   const without = await fixture.operate('SnapshotTake');
   const user = await fixture.openNew();
   const withToken = await fixture.operate('SnapshotTake');

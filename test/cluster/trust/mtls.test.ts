@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { CKR } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
 import { P11Client } from '../../support/p11-client.js';
@@ -138,6 +139,7 @@ test('lets only the user admin set the enforcement, and only over mutual TLS', a
 });
 
 test('a snapshot restores the trust anchors and the enforcement', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   const { id } = await scene.operate('SnapshotTake');
   const admin = await logIn(byRoot);
   await admin('MtlsDeregisterTrustAnchor', { reference: 2 });

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { CloudHsmAccount, REGION } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS, NO_SNAPSHOTS } from '../../support/follower.js';
 
 /**
  * The KMS keys of Ireland are in a cluster that was created from a backup of the installation's own
@@ -139,6 +140,7 @@ test("a region's HSMs have the material of a seeded replica", async () => {
 });
 
 test('a snapshot has the keys of both clusters', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   const { home } = account.daemon;
   const KeyId = await replicated({});
   const { CiphertextBlob } = await inRegion(REGION, (kms) => kms.encrypt({ KeyId, Plaintext }));
@@ -159,6 +161,7 @@ test('a snapshot has the keys of both clusters', async () => {
 });
 
 test('a replication that was killed while copying can be repeated', async () => {
+  needsOneMachine(NO_FAULTS);
   const { daemon } = account;
   const KeyId = await inRegion(REGION, async (kms) => {
     const { KeyMetadata } = await kms.createKey({ MultiRegion: true });

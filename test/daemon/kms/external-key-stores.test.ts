@@ -20,6 +20,7 @@ import { openExternalKeyStores } from '../../../src/daemon/kms/external-key-stor
 import { MemoryStore } from '../../../src/store/memory.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../../support/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
 import { kmsClient } from '../../support/kms-client.js';
 import { silentLog } from '../../support/silent-log.js';
 import { SoftwareVault, SoftwareVaults } from '../../support/software-vault.js';
@@ -140,6 +141,7 @@ describe('KMS of one installation', () => {
   });
 
   test('gets a deleted key back when a snapshot is restored', async () => {
+    needsOneMachine(NO_SNAPSHOTS);
     const blob = await encrypt();
     const { id } = await callAdmin(ours.home, 'SnapshotTake');
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import type { StatusDocument, XksCredentialDocument } from '../../../src/protocol/keyspan/admin.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
 import { quickKeyspan } from '../../support/quick-command.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { XksCaller, type XksResponse } from '../../support/xks-caller.js';
@@ -58,6 +59,7 @@ test('credentials change without a restart, and survive one', async () => {
 });
 
 test('a key store on this proxy finishes connecting after the daemon was killed', async () => {
+  needsOneMachine(NO_FAULTS);
   const daemon = DaemonFixture.ofTest();
   // a busy test machine needs more than the 250 ms that AWS gives a proxy
   writeFileSync(daemon.home.config, 'keyStoreTimeoutMs: 10000\n');

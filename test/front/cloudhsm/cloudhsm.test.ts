@@ -1,7 +1,6 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
@@ -54,7 +53,8 @@ const describeAll = (): Promise<sdk.DescribeClustersCommandOutput> =>
 
 /** Reads the audit lines of CloudHSM API requests. */
 const audited = (): Record<string, unknown>[] =>
-  readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8')
+  daemon
+    .auditLog()
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>)
@@ -338,7 +338,7 @@ describe('the AWS endpoint', () => {
   test('counts each request', async () => {
     const label = 'door="cloudhsm",action="DeleteBackup",code="CloudHsmResourceNotFoundException"';
     const count = async (): Promise<number> => {
-      const { body } = await daemon.adminRequest('/metrics', '', 'GET');
+      const { body } = await daemon.leader.adminRequest('/metrics', '', 'GET');
       return parseMetrics(body).get(`keyspan_requests_total{${label}}`) ?? 0;
     };
     const before = await count();

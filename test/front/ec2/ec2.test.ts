@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -18,6 +17,7 @@ import {
   tagged,
   useEc2,
 } from '../../support/ec2-scene.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
 import { query } from '../../support/query-client.js';
 
 useEc2();
@@ -103,9 +103,7 @@ describe('the protocol', () => {
   test('writes audit records', async () => {
     const { VpcId } = await ec2.createNetwork('a');
     const record = await eventually(async () => {
-      const lines = readFileSync(join(account.daemon.home.audit, 'audit.jsonl'), 'utf8').split(
-        '\n',
-      );
+      const lines = account.daemon.auditLog().split('\n');
       return lines.find((line) => line.includes('"CreateSubnet"') && line.includes(VpcId));
     }, 'the record is written');
     expect(JSON.parse(record)).toMatchObject({
@@ -259,6 +257,7 @@ describe('lists', () => {
 });
 
 test('a snapshot restores the networks, except those that clusters use', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   const operate = callAdmin.bind(undefined, account.daemon.home);
   const [deleted, used] = [await ec2.createNetwork(), await ec2.createNetwork()];
   const { id } = await callAdmin(account.daemon.home, 'SnapshotTake');

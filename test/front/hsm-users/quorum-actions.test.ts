@@ -1,7 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
 import { QuorumClient, type WrittenApproval } from '../../support/quorum-client.js';
 import { TokenSigner } from '../../support/token-signer.js';
 import { refused } from '../../support/refusal.js';
@@ -130,6 +129,7 @@ describe('a second factor', () => {
   });
 
   test('can be repaired the same way when an HSM died during the change', async () => {
+    needsOneMachine(NO_FAULTS);
     const action = { do: 'crash' };
     const rule = { operation: 'user-change-mfa', when: 'before', nth: 1, times: 1, action };
     await desk.ask('FaultAdd', { hsm: ids[1], rule });
@@ -259,6 +259,7 @@ describe('quorum approval', () => {
   });
 
   test('can be repeated to repair an HSM that died during the approved action', async () => {
+    needsOneMachine(NO_FAULTS);
     const action = { do: 'crash' };
     const rule = { operation: 'user-create', when: 'before', nth: 1, times: 1, action };
     await desk.ask('FaultAdd', { hsm: ids[2], rule });
@@ -300,7 +301,7 @@ describe('quorum approval', () => {
 const inTime = (seconds: number): boolean => seconds > 500 && seconds <= 600;
 
 test('the audit log records each step, allowed or refused, without secrets', async () => {
-  const read = (): string => readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
+  const read = (): string => daemon.auditLog();
   await expect.poll(read).toMatch(/quorum delete all.*HsmRoleRefused/);
   const text = read();
   const lines = text

@@ -1,0 +1,54 @@
+import type { ImportGraph } from './import-graph.js';
+import type { SourceFile } from './tidy.js';
+
+/** Where the tests of the AWS services, key stores, HSM users and PKCS #11 are. */
+const PLACES = [
+  'test/cli/cloudhsm',
+  'test/cli/pkcs11',
+  'test/client/',
+  'test/clients/',
+  'test/cluster/control-plane/',
+  'test/cluster/key-stores/',
+  'test/cluster/partitions/',
+  'test/cluster/trust/',
+  'test/daemon/aws/',
+  'test/daemon/clusters/',
+  'test/daemon/kms/',
+  'test/daemon/xks/',
+  'test/front/aws/',
+  'test/front/cloudhsm/',
+  'test/front/ec2/',
+  'test/front/hsm-users/',
+  'test/front/iam/',
+  'test/front/kms-endpoints',
+  'test/front/p11-',
+  'test/front/s3/',
+  'test/front/websocket/',
+  'test/front/xks/',
+  'test/kms/',
+  'test/pkcs11-module/',
+  'test/s3/',
+];
+
+/** The part that every run of the suite repeats through a follower. Keep it under a minute. */
+export const QUICK_FOLLOWER_TESTS: readonly string[] = [
+  'test/clients/key-stores.test.ts',
+  'test/clients/kms-sdk.test.ts',
+  'test/client/hsm-session.test.ts',
+  'test/front/p11-rpc/objects.test.ts',
+  'test/s3/encryption.test.ts',
+];
+
+const STARTS_DAEMON = /\bDaemonFixture\.(?:start|prepare|ofTest)\(/;
+
+/** The test files of `scripts/test --follower`: those in these places that start a daemon. */
+export function listFollowerTests(files: readonly SourceFile[], graph: ImportGraph): SourceFile[] {
+  const starters = files
+    .filter(({ path, text }) => STARTS_DAEMON.test(text) && !path.endsWith('/daemon-fixture.ts'))
+    .map(({ path }) => path);
+  return files.filter(({ path }) => {
+    if (!path.endsWith('.test.ts') || !PLACES.some((place) => path.startsWith(place))) return false;
+    const loaded = graph.loadedWith(path);
+    return starters.some((starter) => loaded.has(starter));
+  });
+}

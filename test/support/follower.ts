@@ -1,0 +1,17 @@
+import { TestRunner } from 'vitest';
+
+/** Whether the daemons of `DaemonFixture` are followers, as in `scripts/test --follower`. */
+export const THROUGH_FOLLOWER = Boolean(process.env['TESTS_FOLLOWER']);
+
+/** Limits from docs/machines.md that many tests meet. */
+export const NO_SNAPSHOTS = 'snapshots are refused with etcd';
+export const NO_FAULTS = 'injected faults are refused with etcd';
+
+/** Through a follower, skips the rest of the current test and prints why. */
+export function needsOneMachine(reason: string): void {
+  if (!THROUGH_FOLLOWER) return;
+  const test = TestRunner.getCurrentTest();
+  if (!test) throw new Error('needsOneMachine was called outside a test');
+  process.stderr.write(`skipped through a follower, because ${reason}: ${test.fullName}\n`);
+  test.context.skip(reason);
+}
