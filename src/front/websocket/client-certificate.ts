@@ -1,18 +1,22 @@
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import type { TLSSocket } from 'node:tls';
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
 
 const chains = new WeakMap<Socket, ClientChain>();
 
-/** Reads a client's certificates after the handshake. Node returns the issuers only once. */
+/**
+ * Reads a client's certificates after the handshake. `getPeerX509Certificate` would be simpler, but
+ * in Node 20 it never frees the issuers.
+ */
 export function rememberChain(socket: TLSSocket): ClientChain | undefined {
   const chain: X509Certificate[] = [];
-  let next = socket.getPeerX509Certificate();
-  while (next && chain.length < LIMITS.mtls_chain_certificates_max) {
-    chain.push(next);
-    next = next.issuerCertificate;
+  // an empty object if the client has no certificate, and null if the socket is closed
+  let next: Partial<DetailedPeerCertificate> | null | undefined = socket.getPeerCertificate(true);
+  while (next?.raw && chain.length < LIMITS.mtls_chain_certificates_max) {
+    chain.push(new X509Certificate(next.raw));
+    next = next.issuerCertificate === next ? undefined : next.issuerCertificate;
   }
   if (chain.length > 0) chains.set(socket, chain);
   return chains.get(socket);

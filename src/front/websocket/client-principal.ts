@@ -19,7 +19,7 @@ export function uriNames(subjectAltName: string): string[] {
  * have exactly one URI, the principal's ARN.
  */
 export function readClientPrincipal(socket: TLSSocket): Principal | undefined {
-  const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
-  const names = uriNames(certificate?.subjectAltName ?? '');
+  const certificate = socket.authorized ? socket.getPeerCertificate() : undefined;
+  const names = uriNames(certificate?.subjectaltname ?? '');
   return names.length === 1 ? readPrincipal(names[0] ?? '') : undefined;
 }

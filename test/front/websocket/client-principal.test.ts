@@ -31,7 +31,10 @@ function certificate(names: string): X509Certificate {
 }
 
 const peer = (names: string, authorized = true): TLSSocket =>
-  ({ authorized, getPeerX509Certificate: () => certificate(names) }) as unknown as TLSSocket;
+  ({
+    authorized,
+    getPeerCertificate: () => certificate(names).toLegacyObject(),
+  }) as unknown as TLSSocket;
 
 describe('the principal of a TLS client', () => {
   test('is the only ARN in the certificate', () => {
@@ -57,7 +60,7 @@ describe('the principal of a TLS client', () => {
   });
 
   test('is undefined without a certificate', () => {
-    const socket = { authorized: true, getPeerX509Certificate: () => undefined };
+    const socket = { authorized: true, getPeerCertificate: () => ({}) };
     expect(readClientPrincipal(socket as unknown as TLSSocket)).toBeUndefined();
   });
 });

@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process';
 import { Agent, request } from 'node:https';
-import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { connect as connectTls, createSecureContext, type TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
@@ -17,6 +17,7 @@ import { openStore } from '../../../src/store/open.js';
 import { Sealer, loadInstallationKey } from '../../../src/store/sealed.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
 import { refusedUpgrade } from '../../support/raw-socket.js';
+import { residentMiB } from '../../support/resident-memory.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;
@@ -51,6 +52,20 @@ describe('refused connections', () => {
     const options = { ca, cert: identity.certificate, key: identity.privateKey };
     const socket = connectTls({ host: hostname, port: Number(port), ...options });
     expect(await sendAndReadAll(socket, 'GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toBe('');
+  });
+
+  test("a client's certificates are freed with its connection", async () => {
+    const { certificate, privateKey } = await certificateFor('urn:x', makeAuthority('Others'));
+    const secureContext = createSecureContext({ cert: certificate.repeat(100), key: privateKey });
+    const { hostname: host, port } = new URL(url);
+    const options = { host, port: Number(port), secureContext, rejectUnauthorized: false };
+    const measure = async (connections: number): Promise<number> => {
+      for (let i = 0; i < connections; i += 1) await sendAndReadAll(connectTls(options), '');
+      return residentMiB(daemon.pid);
+    };
+    const before = await measure(10);
+    // if they leak, each connection leaves about 1 MiB
+    expect((await measure(50)) - before).toBeLessThan(25);
   });
 
   test.each([
