@@ -1,4 +1,5 @@
 import { CKF, CKR } from '../core/pkcs11.js';
+import { UNANSWERED_OPTION } from '../protocol/p11/frames.js';
 import { LIMITS } from '../core/limits.js';
 import { ATTRIBUTE_KINDS } from '../protocol/p11/attributes.js';
 import {
@@ -42,6 +43,8 @@ export function tablesHeader(version: string): string {
     define('VERSION_MINOR', minor),
     define('DIALECT', P11_DIALECT),
     define('STRICT_DIALECT', P11_STRICT_DIALECT),
+    define('UNANSWERED_OPTION', UNANSWERED_OPTION),
+    define('LOGIN_TRUSTED_MS', LIMITS.p11_login_trusted_ms),
     define('NO_POINTER', hex(NO_POINTER)),
     define('HANDSHAKE', JSON.stringify(P11_HANDSHAKE)),
     define('BODY_MAX', LIMITS.p11_body_max_bytes),

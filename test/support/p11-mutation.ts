@@ -1,3 +1,4 @@
+import { LIMITS } from '../../src/core/limits.js';
 import { CKA, CKF, CKK, CKM, CKO, CKU } from '../../src/core/pkcs11.js';
 import type { P11Attribute } from '../../src/protocol/p11/attributes.js';
 import {
@@ -8,7 +9,7 @@ import {
   type P11CallName,
   type P11RequestField,
 } from '../../src/protocol/p11/calls.js';
-import { readRequest } from '../../src/protocol/p11/codec.js';
+import { readCutRequest, readRequest } from '../../src/protocol/p11/codec.js';
 import { isQuiet, P11FrameReader } from '../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT, P11WireError, type P11Version } from '../../src/protocol/p11/wire.js';
@@ -394,14 +395,14 @@ function spliced(dice: Dice, one: Buffer, other: Buffer): Buffer {
 
 /** @throws any error other than P11WireError, which indicates a bug in the codec */
 function predictOutcome(bytes: Buffer, version: P11Version): Omit<P11Mutant, 'bytes'> {
-  const reader = new P11FrameReader();
+  const reader = new P11FrameReader({ cutsUpTo: LIMITS.p11_refused_body_max_bytes });
   const codes: number[] = [];
   const calls: P11CallName[] = [];
   let pending = false;
   try {
     for (const frame of reader.push(bytes)) {
       const { code, body } = frame;
-      const { call, args } = readRequest(body, version);
+      const { call, args } = frame.isCut ? readCutRequest(body) : readRequest(body, version);
       if (call !== undefined) calls.push(call);
       const waits =
         (call === 'C_WaitForSlotEvent' && !mayNotBlock(args[0])) ||

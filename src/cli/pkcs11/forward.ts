@@ -44,7 +44,7 @@ export async function forwardApplications(
     socket.once('close', () => open.delete(socket));
     void connect(socket, cluster);
   });
-  server.maxConnections = LIMITS.p11_connections_max;
+  server.maxConnections = LIMITS.p11_connections_max + LIMITS.p11_surplus_connections_max;
   await listen(server, path);
   ready(path);
   await Promise.race(['SIGINT', 'SIGTERM', 'SIGHUP'].map((signal) => once(process, signal)));

@@ -20,6 +20,9 @@ export const PKCS11_LIMITS = {
   /** a user's object catalog is kept this long for the next connection */
   p11_catalog_idle_ms: 60_000,
   p11_connections_max: 512,
+  /** further connections that are accepted only to be told of that limit, and for how long */
+  p11_surplus_connections_max: 64,
+  p11_surplus_connection_ms: 5_000,
   /** direct uses per login and HSM */
   direct_uses_max: 1_024,
   direct_ticket_chars: 32,
@@ -62,6 +65,8 @@ export const PKCS11_LIMITS = {
   partitions_max: 1_000,
   /** token objects of one partition, and session objects of one application in it */
   partition_objects_max: 10_000,
+  /** the values of one application's session objects in one partition */
+  partition_session_objects_max_bytes: 64 << 20,
   /** one token object as SoftHSM2 stores it */
   partition_file_max_bytes: 393_216,
   partition_pin_min_bytes: 4,
@@ -81,6 +86,8 @@ export const PKCS11_LIMITS = {
   p11_options_max_bytes: 4_096,
   /** 16 MiB of data and the rest of the message */
   p11_body_max_bytes: (16 << 20) + (64 << 10),
+  /** a larger request is read and refused up to this size; above it, the connection is closed */
+  p11_refused_body_max_bytes: 1 << 30,
   /** per list, including nested templates */
   p11_attributes_max: 256,
   p11_template_depth_max: 8,
@@ -88,5 +95,7 @@ export const PKCS11_LIMITS = {
   p11_mechanisms_max: 1_024,
   /** the timeout of a call in the PKCS #11 module, longer than any timeout in the daemon */
   p11_module_timeout_ms: 60_000,
+  /** how long the module reports a login in C_GetSessionInfo without asking the daemon again */
+  p11_login_trusted_ms: 50,
   module_compile_timeout_ms: 60_000,
 } as const;

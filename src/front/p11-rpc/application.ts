@@ -37,6 +37,10 @@ export interface Slot {
 /** A request, and what the daemon learned while it ran. */
 export interface ObservedRequest extends P11Request {
   readonly body: Uint8Array;
+  /** whether it is over the size limit, so that only its call and session are known */
+  readonly isCut?: boolean | undefined;
+  /** see `TokenCall` */
+  readonly wasUnanswered?: boolean | undefined;
   /** the context of its HSM requests, if it made any */
   hsmCall: Call | undefined;
 }
@@ -68,6 +72,8 @@ export interface P11Options {
   readonly cloudHsm?: CloudHsmSettings | undefined;
   /** whether the application is on this machine, and so can reach the HSMs' sockets directly */
   readonly isLocal: boolean;
+  /** set if the application is one too many, so that all its calls are refused */
+  readonly isSurplus?: boolean | undefined;
   /** returns the crypto-user for a PIN that has no username */
   readonly defaultUser: (cluster: RunningCluster) => string | undefined;
   /** called after a user changes their password */
@@ -191,6 +197,16 @@ export class Application {
         .run('key-drop', { keyId: object.id }, call, object.id)
         .catch(() => undefined)
         .finally(() => clusterSession.sessionKeys.delete(object.id));
+    }
+  }
+
+  /** Logs out of the clusters that have ended the login, as they do when a password changes. */
+  dropEndedLogins(): void {
+    for (const [slot, view] of this.#views) {
+      if (!view.hasEndedLogin) continue;
+      for (const session of this.listSessions(slot)) session.cancel();
+      view.logout();
+      view.hasLostLogin = true;
     }
   }
 

@@ -1,12 +1,26 @@
 import type { Duplex } from 'node:stream';
 import {
   CALLS_WITHOUT_SESSION,
+  findOperation,
+  OPERATION_KINDS,
   P11_CALLS,
   type P11CallName,
   type P11Values,
 } from '../../protocol/p11/calls.js';
-import { readRequest, writeError, writeReply, type P11Request } from '../../protocol/p11/codec.js';
-import { isQuiet, P11FrameReader, type P11Frame } from '../../protocol/p11/frames.js';
+import {
+  readCutRequest,
+  readRequest,
+  writeError,
+  writeReply,
+  type P11Request,
+} from '../../protocol/p11/codec.js';
+import {
+  isOverLimit,
+  isQuiet,
+  P11FrameReader,
+  UNANSWERED_OPTION,
+  type P11Frame,
+} from '../../protocol/p11/frames.js';
 import {
   P11_DIALECT,
   P11_STRICT_DIALECT,
@@ -24,7 +38,7 @@ import type { TokenCall } from '../p11-tokens/token-session.js';
 import { Application, type ObservedRequest, type P11Options } from './application.js';
 import { CRYPT_CALLS } from './crypt-calls.js';
 import { DIRECT_CALLS } from './direct-calls.js';
-import { P11Failure, fail, returnValue } from './failure.js';
+import { P11Failure, blameLostLogin, fail, returnValue } from './failure.js';
 import { GENERAL_CALLS } from './general-calls.js';
 import type { Handlers } from './handlers.js';
 import { KEY_CALLS } from './key-calls.js';
@@ -35,6 +49,8 @@ import type { P11Session } from './session.js';
 
 const VERSION_MAX = 2;
 const UNDECODABLE = "p11-kit's protocol cannot carry this mechanism; use Keyspan's module";
+const TOO_LARGE = `one call carries at most ${LIMITS.p11_body_max_bytes >> 20} MiB each way`;
+const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, which is the limit`;
 
 type AnyHandler = (application: Application, args: readonly unknown[]) => unknown;
 
@@ -106,7 +122,7 @@ const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
 export class P11Connection {
   readonly #stream: Duplex;
   readonly #options: P11Options;
-  readonly #reader = new P11FrameReader();
+  readonly #reader = new P11FrameReader({ cutsUpTo: LIMITS.p11_refused_body_max_bytes });
   #application: Application | undefined;
   /** the codes of requests that get a response only if they fail */
   readonly #quiet = new Set<number>();
@@ -195,9 +211,16 @@ export class P11Connection {
   #take(frame: P11Frame): void {
     if (this.#isEnded) return;
     const { version } = this.#application as Application;
-    const { code } = frame;
-    const request = { ...readRequest(frame.body, version), body: frame.body, hsmCall: undefined };
-    if (version === P11_DIALECT && isQuiet(frame)) this.#quiet.add(code);
+    const { code, body, isCut } = frame;
+    const isHeldInit = version === P11_DIALECT && isQuiet(frame);
+    const request = {
+      ...(isCut ? readCutRequest(body) : readRequest(body, version)),
+      body,
+      isCut,
+      wasUnanswered: isHeldInit && frame.options[0] === UNANSWERED_OPTION,
+      hsmCall: undefined,
+    };
+    if (isHeldInit) this.#quiet.add(code);
     const session = this.#findSession(request) ?? this.#findTokenSession(request);
     const running = session?.tail
       ? this.#queue(session.tail, () => this.#run(code, request))
@@ -286,9 +309,12 @@ export class P11Connection {
   #perform(request: ObservedRequest): unknown {
     const { call, refusal } = request;
     const application = this.#application as Application;
+    if (this.#options.isSurplus) throw fail('DEVICE_MEMORY', TOO_MANY);
     if (!application.isInitialized && call !== 'C_Initialize') {
       throw fail('CRYPTOKI_NOT_INITIALIZED');
     }
+    if (request.isCut) return this.#refuseCut(request);
+    application.dropEndedLogins();
     if (call === 'C_DirectUse' && this.#options.observer.needsEveryCall) {
       throw fail('FUNCTION_REJECTED');
     }
@@ -310,6 +336,16 @@ export class P11Connection {
     return this.#start(handler, request);
   }
 
+  /** Like any other failed step, one with too much data ends its operation. */
+  async #refuseCut(request: ObservedRequest): Promise<never> {
+    const session = this.#findSession(request);
+    const call = findOperation(request.id);
+    if (call) session?.end(OPERATION_KINDS[call]);
+    const tokenSession = this.#findTokenSession(request);
+    await tokenSession?.client.endOperation(tokenSession, request.id);
+    throw fail('DATA_LEN_RANGE', TOO_LARGE);
+  }
+
   #start(handler: AnyHandler, request: ObservedRequest): unknown {
     const application = this.#application as Application;
     application.starting = request;
@@ -324,13 +360,19 @@ export class P11Connection {
     const application = this.#application as Application;
     const values = given as P11Values<P11CallName>;
     if (!this.#quiet.delete(code)) {
-      this.#send(writeReply(code, request.call as P11CallName, values, application.version));
+      const reply = writeReply(code, request.call as P11CallName, values, application.version);
+      if (isOverLimit(reply)) throw fail('DEVICE_MEMORY', TOO_LARGE);
+      this.#send(reply);
     }
     this.#options.observer.observe(application, request, { values });
   }
 
-  #refuse(code: number, request: ObservedRequest, error: unknown): void {
+  #refuse(code: number, request: ObservedRequest, cause: unknown): void {
     const { call } = request;
+    const hasLostLogin =
+      this.#findSession(request)?.view.hasLostLogin ??
+      this.#findTokenSession(request)?.client.login.isLost;
+    const error = hasLostLogin ? blameLostLogin(cause) : cause;
     this.#quiet.delete(code);
     const rv = returnValue(error);
     if (rv === undefined) {

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Call } from '../../core/call.js';
 import { CKM } from '../../core/pkcs11.js';
-import type { P11BufferSize } from '../../protocol/p11/calls.js';
+import { findOperation, OPERATION_KINDS, type P11BufferSize } from '../../protocol/p11/calls.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Application } from './application.js';
@@ -362,6 +362,11 @@ const OTHER_CALLS: Handlers = {
   C_GetOperationState: (application, [handle]) => {
     application.session(handle);
     throw fail('STATE_UNSAVEABLE');
+  },
+  C_EndOperation: (application, [handle, id]) => {
+    const call = findOperation(id);
+    if (call) application.session(handle).end(OPERATION_KINDS[call]);
+    return [];
   },
   C_SessionCancel: (application, [handle, flags]) => {
     const session = application.session(handle);

@@ -19,7 +19,7 @@ export class P11Endpoint implements AsyncDisposable {
   constructor(options: P11ServerOptions) {
     this.#options = options;
     this.#listener = createServer((socket) => this.accept(socket));
-    this.#listener.maxConnections = LIMITS.p11_connections_max;
+    this.#listener.maxConnections = LIMITS.p11_connections_max + LIMITS.p11_surplus_connections_max;
   }
 
   /** the number of open connections */

@@ -43,6 +43,22 @@ export function returnValue(
   return CKR[name];
 }
 
+/** The errors that follow when a login ends, because its handles and operations end with it. */
+const AFTER_LOGOUT: ReadonlySet<number | undefined> = new Set([
+  CKR.KEY_HANDLE_INVALID,
+  CKR.OBJECT_HANDLE_INVALID,
+  CKR.OPERATION_NOT_INITIALIZED,
+  CKR.UNWRAPPING_KEY_HANDLE_INVALID,
+  CKR.USER_NOT_LOGGED_IN,
+  CKR.WRAPPING_KEY_HANDLE_INVALID,
+]);
+
+/** Replaces an error that results from a lost login with its cause. */
+export const blameLostLogin = (error: unknown): unknown =>
+  AFTER_LOGOUT.has(returnValue(error))
+    ? fail('USER_NOT_LOGGED_IN', 'the login ended because its PIN or user changed; log in again')
+    : error;
+
 /** Maps the errors of `work` to this operation's specific return values. */
 export async function withReturnValues<T>(
   overrides: Readonly<Record<string, keyof typeof CKR>>,

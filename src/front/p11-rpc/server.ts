@@ -25,6 +25,8 @@ export interface RemoteClient {
 export class P11Server implements Disposable {
   readonly #options: P11Options;
   readonly #connections = new Map<Duplex, P11Connection>();
+  readonly #surplus = new Set<P11Connection>();
+  #hasWarned = false;
   readonly #slots = new Map<string, Slot>();
   readonly #catalogs = new Catalogs();
   readonly #clusters: P11ServerOptions['clusters'];
@@ -49,13 +51,27 @@ export class P11Server implements Disposable {
    * @param remote absent for the local socket, which shows all clusters
    */
   accept(stream: Duplex, remote?: RemoteClient): void {
-    if (stream.destroyed || !this.#makeRoom()) {
-      stream.destroy();
-      return;
-    }
+    if (stream.destroyed) return;
+    if (!this.#makeRoom()) return this.#turnAway(stream, remote);
+    this.#hasWarned = false;
     const connection = new P11Connection(stream, this.#optionsFor(remote));
     this.#connections.set(stream, connection);
     stream.once('close', () => this.#connections.delete(stream));
+  }
+
+  /** Answers an application beyond the limit with an error, because silence means "no slots". */
+  #turnAway(stream: Duplex, remote: RemoteClient | undefined): void {
+    const limit = LIMITS.p11_connections_max;
+    if (!this.#hasWarned) this.#options.log.warn({ limit }, 'too many PKCS #11 applications');
+    this.#hasWarned = true;
+    if (this.#surplus.size >= LIMITS.p11_surplus_connections_max) return void stream.destroy();
+    const connection = new P11Connection(stream, { ...this.#optionsFor(remote), isSurplus: true });
+    const timer = setTimeout(() => connection.end(), LIMITS.p11_surplus_connection_ms).unref();
+    this.#surplus.add(connection);
+    stream.once('close', () => {
+      clearTimeout(timer);
+      this.#surplus.delete(connection);
+    });
   }
 
   /** At the limit, a stream that only waits for its client to resume it gives up its slot. */
@@ -94,7 +110,7 @@ export class P11Server implements Disposable {
 
   [Symbol.dispose](): void {
     for (const unwatch of this.#unwatch) unwatch();
-    for (const connection of this.#connections.values()) connection.end();
+    for (const connection of [...this.#connections.values(), ...this.#surplus]) connection.end();
   }
 
   /** Lists the current slots. */

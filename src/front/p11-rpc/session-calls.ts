@@ -96,6 +96,7 @@ export const SESSION_CALLS: Handlers = {
     const session = application.session(handle);
     return [session.slot, session.state, session.flags, 0];
   },
+  C_HasLogin: (application, [handle]) => [application.session(handle).view.user ? 1 : 0],
   C_Login: async (application, [handle, userType, pin]) => {
     await logIn(application, handle, userType, () =>
       readPin(pin, defaultUser(application, handle)),

@@ -42,6 +42,8 @@ export class TokenView {
   readonly cluster: RunningCluster;
   /** set if the application has the key availability check of AWS's library */
   readonly availability: KeyAvailability | undefined;
+  /** whether the last login ended without the application's doing */
+  hasLostLogin = false;
   readonly #cloudHsm: ViewOptions['cloudHsm'];
   readonly #catalogs: Catalogs;
   readonly #public: PublicSession;
@@ -75,6 +77,11 @@ export class TokenView {
 
   get user(): P11User | undefined {
     return this.#login?.user;
+  }
+
+  /** Whether the cluster has ended a login that this view still holds. */
+  get hasEndedLogin(): boolean {
+    return this.#login?.session.isLoggedOut === true;
   }
 
   /** @throws P11Failure USER_NOT_LOGGED_IN */
@@ -122,11 +129,13 @@ export class TokenView {
     const name = user === 'user' ? session.username : undefined;
     const catalog = this.#catalogs.open(this.cluster.id, name);
     this.#login = { user, session, catalog };
+    this.hasLostLogin = false;
   }
 
   /** Invalidates all handles and drops session objects. */
   logout(): void {
     const login = this.#login;
+    this.hasLostLogin = false;
     if (!login) return;
     this.#login = undefined;
     this.#sessionObjects.clear();

@@ -1,4 +1,4 @@
-import { P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
+import { P11_CALLS, type OperationCall, type P11CallName } from '../../protocol/p11/calls.js';
 import { P11Writer } from '../../protocol/p11/wire.js';
 
 const FRAME_HEAD_BYTES = 12;
@@ -16,3 +16,21 @@ export function encodeCall(call: P11CallName, writeRest?: (writer: P11Writer) =>
   writeRest?.(writer);
   return writer.end().subarray(FRAME_HEAD_BYTES);
 }
+
+/** room for any result of one byte of input */
+const ENDING_OUTPUT_BYTES = 65_536;
+
+/**
+ * Encodes a single-part call on one byte. SoftHSM2 cannot cancel an operation, but this call ends
+ * it, whether it succeeds or not.
+ */
+export const encodeEnding = (call: OperationCall): Buffer =>
+  encodeCall(call, (writer) => {
+    const writeByte = (): void => {
+      writer.u8(1);
+      writer.array(Buffer.of(0));
+    };
+    writeByte();
+    if (call === 'C_Verify') writeByte();
+    else writer.u32(ENDING_OUTPUT_BYTES);
+  });

@@ -1,4 +1,5 @@
 import type { InstanceObject } from '../../protocol/hsm/partition-frames.js';
+import { countBytes, type ObjectSize } from './object-sizes.js';
 
 interface KnownObject {
   readonly handle: number;
@@ -6,6 +7,8 @@ interface KnownObject {
   readonly file: string | null;
   /** the object's handle in the current SoftHSM2 instance */
   native: number;
+  /** known only for session objects */
+  size?: ObjectSize | undefined;
 }
 
 /** CK_INVALID_HANDLE. SoftHSM2 rejects it with the error that is appropriate for each call. */
@@ -20,6 +23,7 @@ export class ObjectHandles {
   readonly #byHandle = new Map<number, KnownObject>();
   readonly #byNative = new Map<number, KnownObject>();
   readonly #byFile = new Map<string, KnownObject>();
+  #sessionBytes = 0;
 
   constructor(newHandle: () => number) {
     this.#newHandle = newHandle;
@@ -31,6 +35,23 @@ export class ObjectHandles {
 
   get hasSessionObjects(): boolean {
     return this.#byHandle.size > this.#byFile.size;
+  }
+
+  /** the total size of the session objects */
+  get sessionBytes(): number {
+    return this.#sessionBytes;
+  }
+
+  getSize(handle: number): ObjectSize | undefined {
+    return this.#byHandle.get(handle)?.size;
+  }
+
+  /** Does nothing for a token object. */
+  setSize(handle: number, size: ObjectSize | undefined): void {
+    const object = this.#byHandle.get(handle);
+    if (object?.file !== null) return;
+    this.#sessionBytes += countBytes(size) - countBytes(object.size);
+    object.size = size;
   }
 
   toNative(handle: number): number {
@@ -60,6 +81,7 @@ export class ObjectHandles {
     for (const native of natives) {
       const object = this.#byNative.get(native);
       if (!object) continue;
+      this.setSize(object.handle, undefined);
       this.#byNative.delete(native);
       this.#byHandle.delete(object.handle);
       if (object.file !== null) this.#byFile.delete(object.file);
@@ -76,6 +98,7 @@ export class ObjectHandles {
       return object ? { ...object, native } : [];
     });
     for (const map of [this.#byHandle, this.#byNative, this.#byFile]) map.clear();
+    this.#sessionBytes = 0;
     for (const object of kept) this.#put(object);
   }
 }

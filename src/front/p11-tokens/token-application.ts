@@ -79,6 +79,8 @@ export class TokenApplication {
     const session = this.#findSession(args[0] as number);
     if (call === 'C_CloseSession') return this.#close(session);
     if (call === 'C_FindObjects') return fetchFound(session, args[1] as number);
+    if (call === 'C_HasLogin') return session.client.hasLogin().then((has) => [Number(has)]);
+    if (call === 'C_EndOperation') return session.client.endOperation(session, args[1] as number);
     if (call === 'C_DirectUse') {
       if (!this.#options.isLocal) throw fail('FUNCTION_REJECTED');
       return session.client.permitDirect(session, args as P11Args<'C_DirectUse'>);

@@ -3,12 +3,13 @@ import { hsmCrashed, type Partition } from '../../cluster/partitions/partition.j
 import { LIMITS } from '../../core/limits.js';
 import { CKR, CKU } from '../../core/pkcs11.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
-import { SINGLE_PART_CALLS, type P11Args, type P11ReplyValue } from '../../protocol/p11/calls.js';
+import { findOperation, type P11Args, type P11ReplyValue } from '../../protocol/p11/calls.js';
 import { mayWrite, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { P11Failure, fail } from '../p11-failure.js';
-import { encodeCall } from './encode-call.js';
+import { encodeCall, encodeEnding } from './encode-call.js';
 import { ObjectHandles } from './object-handles.js';
+import { countBytes, measureObjects, type ObjectSize } from './object-sizes.js';
 import { TokenInstance } from './token-instance.js';
 import { TokenLogin } from './token-login.js';
 import { RelayedSession, type ReplayBudget, type TokenCall } from './token-session.js';
@@ -30,6 +31,8 @@ interface Relay {
   /** the application's handles of the objects among the arguments */
   readonly objects: readonly number[];
   readonly writes: boolean;
+  /** the sizes that the objects which it creates or changes will have */
+  readonly sizes: readonly ObjectSize[];
 }
 
 /** One application's use of one token: its sessions, its login and its handles. */
@@ -43,6 +46,10 @@ export class TokenClient {
   #instance: TokenInstance | undefined;
   #starting: Promise<TokenInstance> | undefined;
   #release: (() => void) | undefined;
+  /** the mount whose HSM the application was last permitted to call directly */
+  #direct: Mount | undefined;
+  /** what the running calls may add to the session objects */
+  #reservedBytes = 0;
 
   constructor(partition: Partition, context: ClientContext) {
     this.partition = partition;
@@ -134,15 +141,69 @@ export class TokenClient {
     const objects = how.objects.map((position) => args[position] as number);
     const writes = mayWrite(call, args, this.objects.isTokenObject(objects[0] ?? 0));
     const isExclusive = writes || effect === 'session' || call.startsWith('C_GenerateKey');
-    const relay = { session, request, effect, objects, writes };
     const reading = call === 'C_FindObjectsInit' ? 'search' : 'shared';
     return this.partition.run(isExclusive ? 'exclusive' : reading, async (mount) => {
       this.#requireOpen(session);
-      if (this.#instance && this.#instance.mount !== mount) await this.#checkDirectCrash(request);
+      if (request.wasUnanswered) await this.#checkDirectCrash();
       if (this.#needsNewPins(request)) await this.#stopInstance();
-      const outcome = await this.#perform(await this.#enter(mount), relay);
-      return this.#apply(relay, outcome);
+      const instance = await this.#enter(mount);
+      const { sizes, bytes } = this.#measure(request, { effect, objects, writes });
+      const relay = { session, request, effect, objects, writes, sizes };
+      this.#reservedBytes += bytes;
+      try {
+        return this.#apply(relay, await this.#perform(instance, relay));
+      } finally {
+        this.#reservedBytes -= bytes;
+      }
     });
+  }
+
+  /**
+   * Finds how much a call may add to the session objects.
+   * @throws P11Failure DEVICE_MEMORY if they would exceed their limit
+   */
+  #measure(
+    request: TokenCall,
+    { effect, objects: [first = 0], writes }: Pick<Relay, 'effect' | 'objects' | 'writes'>,
+  ): { sizes: readonly ObjectSize[]; bytes: number } {
+    const isChange = request.call === 'C_SetAttributeValue';
+    if (effect !== 'create' && !isChange) return { sizes: [], bytes: 0 };
+    const hasOriginal = isChange || request.call === 'C_CopyObject';
+    const original = hasOriginal ? this.objects.getSize(first) : undefined;
+    const sizes = measureObjects(request, original);
+    // a call that writes to the token has the smaller limit of a token object
+    if (writes) return { sizes, bytes: 0 };
+    const replaced = isChange ? countBytes(original) : 0;
+    const bytes = Math.max(
+      0,
+      sizes.reduce((sum, size) => sum + countBytes(size), -replaced),
+    );
+    const max = LIMITS.partition_session_objects_max_bytes;
+    if (this.objects.sessionBytes + this.#reservedBytes + bytes <= max) return { sizes, bytes };
+    throw fail('DEVICE_MEMORY', `an application's session objects hold at most ${max >> 20} MiB`);
+  }
+
+  /** Whether the application is logged in. If its HSM was lost, only a failover can tell. */
+  async hasLogin(): Promise<boolean> {
+    if (this.login.user !== undefined && !this.#instance?.mount.isOpen) {
+      await this.partition.run('shared', async (mount) => {
+        if (this.sessions.size > 0 && !this.isOver) await this.#enter(mount);
+      });
+    }
+    return this.login.user !== undefined;
+  }
+
+  /** Ends the operation that the call with this id would have continued. */
+  async endOperation(session: TokenSession, id: number): Promise<[]> {
+    const call = findOperation(id);
+    if (!call) return [];
+    await this.partition.run('shared', async (mount) => {
+      this.#requireOpen(session);
+      const instance = await this.#enter(mount);
+      const { isActive } = await instance.call(encodeEnding(call), [session.native]);
+      if (!isActive) session.endOperation();
+    });
+    return [];
   }
 
   #requireOpen(session: TokenSession): void {
@@ -150,15 +211,11 @@ export class TokenClient {
   }
 
   /**
-   * Fails the call if the HSM crashed while the application had direct access to it. The module
-   * retries an unanswered direct call through the daemon, and that call may have caused the crash.
+   * Fails the repetition of an unanswered direct call if its HSM has crashed, because that call may
+   * have caused the crash.
    */
-  async #checkDirectCrash({ call }: TokenCall): Promise<void> {
-    const instance = this.#instance;
-    if (!instance?.hasTicket || !instance.mount.isLost) return;
-    if (!Object.values(SINGLE_PART_CALLS).some(({ init }) => init === call)) return;
-    instance.hasTicket = false;
-    if (await instance.mount.hasCrashed()) throw hsmCrashed();
+  async #checkDirectCrash(): Promise<void> {
+    if (this.#direct?.isLost && (await this.#direct.hasCrashed())) throw hsmCrashed();
   }
 
   /**
@@ -194,7 +251,8 @@ export class TokenClient {
    * Updates the login, handles and session from the outcome of a call.
    * @returns the values of the reply
    */
-  #apply({ session, request, effect, objects }: Relay, outcome: CallOutcome): P11ReplyValue[] {
+  #apply(relay: Relay, outcome: CallOutcome): P11ReplyValue[] {
+    const { session, request, effect, objects, sizes } = relay;
     const { rv, values, isActive, invalidated } = outcome;
     this.login.note(request, rv);
     if (invalidated) this.objects.invalidate(invalidated);
@@ -208,6 +266,8 @@ export class TokenClient {
     const isContextLogin = request.call === 'C_Login' && request.args[1] === CKU.CONTEXT_SPECIFIC;
     if (isStep || isContextLogin) session.record(request.body, objects);
     const handles = outcome.objects?.map((object) => this.objects.add(object));
+    for (const [i, size] of sizes.entries())
+      this.objects.setSize((handles ?? objects)[i] ?? 0, size);
     if (effect === 'create') return handles ?? [];
     // SoftHSM2 lists objects in handle order; sort by the application's handles, because another
     // instance would order them differently
@@ -228,7 +288,7 @@ export class TokenClient {
       const key = this.objects.toNative(handle);
       const fields = { instance: instance.id, init, mechanism, handle, key };
       const { socket, ticket } = await mount.ask('partition-direct', fields);
-      instance.hasTicket = true;
+      this.#direct = mount;
       return [socket, ticket];
     });
   }

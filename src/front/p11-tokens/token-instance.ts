@@ -22,8 +22,6 @@ export class TokenInstance {
   readonly id: number;
   /** the version of the token file from which this instance read the PINs */
   pins: HsmKeyId | undefined;
-  /** whether the application has been permitted to call this HSM directly */
-  hasTicket = false;
   readonly #version: P11Version;
 
   private constructor(mount: Mount, id: number, version: P11Version) {
@@ -80,7 +78,7 @@ export class TokenInstance {
     if (request) {
       const { rv } = await this.call(request, [first.native]).finally(() => request.fill(0));
       // the login fails if another application or a snapshot restore has changed the PIN
-      if (rv !== CKR.OK) login.end();
+      if (rv !== CKR.OK) login.lose();
     }
     const listed = objects.hasTokenObjects
       ? await this.mount.ask('partition-objects', { instance: this.id })

@@ -10,6 +10,7 @@ import type { TokenCall } from './token-session.js';
 export class TokenLogin {
   readonly #partition: Partition;
   #login: { readonly user: number; readonly pin: Buffer } | undefined;
+  #isLost = false;
 
   constructor(partition: Partition) {
     this.#partition = partition;
@@ -18,6 +19,11 @@ export class TokenLogin {
   /** CKU_SO or CKU_USER; undefined if nobody is logged in */
   get user(): number | undefined {
     return this.#login?.user;
+  }
+
+  /** whether the last login ended without the application's doing */
+  get isLost(): boolean {
+    return this.#isLost;
   }
 
   /** who is logged in, for the audit log */
@@ -56,6 +62,13 @@ export class TokenLogin {
   end(): void {
     this.#login?.pin.fill(0);
     this.#login = undefined;
+    this.#isLost = false;
+  }
+
+  /** Ends a login that could not be repeated. */
+  lose(): void {
+    this.end();
+    this.#isLost = true;
   }
 
   #remember(user: number, pin: Uint8Array): void {

@@ -6,6 +6,8 @@ import type { P11Request } from '../../protocol/p11/codec.js';
 export interface TokenCall extends P11Request {
   readonly call: P11CallName;
   readonly body: Uint8Array;
+  /** whether it starts an operation that an HSM received directly and never answered */
+  readonly wasUnanswered?: boolean | undefined;
 }
 
 /** A call that is saved so that it can be replayed on another HSM. */

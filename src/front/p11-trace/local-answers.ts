@@ -1,3 +1,4 @@
+import { LIMITS } from '../../core/limits.js';
 import { CKR } from '../../core/pkcs11.js';
 import { findCallById, type P11Args } from '../../protocol/p11/calls.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
@@ -24,6 +25,8 @@ function explainRefusal(rv: number, mechanism: number): string {
       return `the parameter of ${nameMechanism(mechanism)} has the wrong size or a bad field`;
     case CKR.ATTRIBUTE_VALUE_INVALID:
       return 'an attribute in the template has the wrong length for its type, or is NULL';
+    case CKR.DATA_LEN_RANGE:
+      return `one call carries at most ${LIMITS.p11_body_max_bytes >> 20} MiB each way`;
     case CKR.SESSION_HANDLE_INVALID:
       return 'no open session has this handle';
     default:

@@ -93,6 +93,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
         if (result.values) this.#record(application, ...readLocalAnswer(request));
         return;
       }
+      if (request.call === 'C_HasLogin' || request.call === 'C_EndOperation') return;
       // C_DirectUse comes from the module, not the application, so it is not traced. Its permit is
       // revoked because the request may have been in progress when tracing began.
       if (request.call !== 'C_DirectUse') this.#record(application, request, result);

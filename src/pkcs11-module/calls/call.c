@@ -4,6 +4,7 @@
 #include "direct.h"
 #include "inits.h"
 #include "connection.h"
+#include "peer.h"
 #include "report.h"
 #include "request.h"
 
@@ -20,12 +21,6 @@ static CK_RV open_remote(struct connection *connection, const struct session *se
   open.values.arguments[1].number = session->flags;
   open.values.results[0] = remote;
   return request_exchange(connection, &open, 0, NULL, 0);
-}
-
-static void close_remote(struct connection *connection, CK_ULONG remote) {
-  struct request close = {.id = CALL_C_CloseSession, .operation = NO_OPERATION};
-  close.values.format = &CALL_FORMATS[close.id];
-  request_exchange(connection, &close, remote, NULL, 0);
 }
 
 /* Copies a session. Returns false for an unknown handle. */
@@ -54,7 +49,7 @@ static CK_RV enter(struct connection *connection, CK_SESSION_HANDLE handle, CK_U
   *remote = session == NULL ? 0 : session->remote;
   pthread_mutex_unlock(&module_lock);
   /* another thread opened or closed the session first; an extra session would keep a login alive */
-  if (!is_first) close_remote(connection, opened);
+  if (!is_first) request_own(connection, CALL_C_CloseSession, opened, 0, NULL);
   return *remote == 0 ? CKR_SESSION_HANDLE_INVALID : CKR_OK;
 }
 
@@ -164,9 +159,16 @@ static void note_idle(const struct request *request, CK_RV rv) {
   if (rv == CKR_OK && (is_last || request->id == CALL_C_FindObjectsFinal)) session->is_idle = true;
 }
 
+/* Whether the module has refused a step of an operation because of its size. */
+static bool is_oversized_step(const struct request *request, CK_RV rv) {
+  if (request->operation == NO_OPERATION || request->part == INIT) return false;
+  if (request->is_sent) return request->values.is_too_large;
+  return rv == CKR_DATA_LEN_RANGE || rv == CKR_HOST_MEMORY;
+}
+
 static CK_RV try_once(struct request *request) {
   struct connection *connection = connection_take();
-  if (connection == NULL) return CKR_NO_DAEMON;
+  if (connection == NULL) return peer_is_full() ? CKR_DEVICE_MEMORY : CKR_NO_DAEMON;
   CK_SESSION_HANDLE handle = request->values.arguments[0].number;
   bool in_session = request->values.format->in_session;
   CK_ULONG remote = 0;
@@ -182,11 +184,16 @@ static CK_RV try_once(struct request *request) {
   if (rv == CKR_OK) rv = request_exchange(connection, request, remote, init, init_code);
   if (ends_keys) forget_inits();
   buffer_free(init);
+  if (is_oversized_step(request, rv)) {
+    request_own(connection, CALL_C_EndOperation, remote, request->id, NULL);
+  }
   if (in_session && rv != CKR_UNSENT) {
     pthread_mutex_lock(&module_lock);
     if (request->operation != NO_OPERATION) note_part(request, rv);
     note_idle(request, rv);
     rv = explain(handle, rv);
+    /* a search shows a lost login only by finding less */
+    if (rv == CKR_USER_NOT_LOGGED_IN || request->id == CALL_C_FindObjectsInit) session_doubt_logins();
     pthread_mutex_unlock(&module_lock);
   }
   connection_release(connection);
@@ -255,7 +262,8 @@ static CK_RV perform(struct request *request) {
     rv = is_ready() ? try_once(request) : CKR_CRYPTOKI_NOT_INITIALIZED;
   }
   if (rv == CKR_UNSENT) return CKR_DEVICE_ERROR;
-  bool is_own = !request->is_sent && rv != CKR_NO_DAEMON && rv != CKR_DEVICE_ERROR;
+  bool is_own = !request->is_sent && rv != CKR_NO_DAEMON && rv != CKR_DEVICE_ERROR &&
+                rv != CKR_DEVICE_MEMORY;
   return is_own ? report_refusal(request, rv) : rv;
 }
 
@@ -263,12 +271,39 @@ CK_RV call_open(CK_SESSION_HANDLE session) {
   CK_RV rv = CKR_UNSENT;
   for (int i = 0; i < ATTEMPTS && rv == CKR_UNSENT; i++) {
     struct connection *connection = is_ready() ? connection_take() : NULL;
-    if (connection == NULL) break;
+    if (connection == NULL) return peer_is_full() ? CKR_DEVICE_MEMORY : CKR_DEVICE_ERROR;
     CK_ULONG remote;
     rv = enter(connection, session, &remote);
     connection_release(connection);
   }
   return rv == CKR_UNSENT ? CKR_DEVICE_ERROR : rv;
+}
+
+bool call_has_login(CK_SESSION_HANDLE handle) {
+  struct session found;
+  if (!look_up(handle, &found)) return false;
+  pthread_mutex_lock(&module_lock);
+  unsigned long doubts = session_login_doubts();
+  pthread_mutex_unlock(&module_lock);
+  if (found.confirmed_doubts == doubts && now_ms() < found.confirmed_until) return true;
+
+  struct connection *connection = connection_take();
+  if (connection == NULL) return false;
+  CK_ULONG remote, has_login = 1;
+  CK_RV rv = enter(connection, handle, &remote);
+  if (rv == CKR_OK) rv = request_own(connection, CALL_C_HasLogin, remote, 0, &has_login);
+  connection_release(connection);
+  /* any other error says nothing about the login */
+  if (!has_login || rv == CKR_SESSION_HANDLE_INVALID) return false;
+  pthread_mutex_lock(&module_lock);
+  struct session *session = session_find(handle);
+  if (session != NULL) {
+    session->confirmed_doubts = doubts;
+    session->confirmed_until = now_ms() + LOGIN_TRUSTED_MS;
+  }
+  bool is_connected = connection_current() == found.user_connection;
+  pthread_mutex_unlock(&module_lock);
+  return is_connected;
 }
 
 CK_RV call(enum call_id id, ...) {

@@ -18,6 +18,12 @@ CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...);
 /* Opens the daemon's side of a session. Every call also does this if needed. */
 CK_RV call_open(CK_SESSION_HANDLE session);
 
+/*
+ * Whether the daemon still has a session's login, which a changed PIN can end. Some libraries ask
+ * before every operation, so a yes is remembered for a moment.
+ */
+bool call_has_login(CK_SESSION_HANDLE session);
+
 /* Whether the daemon has the softhsm profile. Connects to it if necessary. */
 bool call_is_strict(void);
 

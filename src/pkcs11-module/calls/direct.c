@@ -113,8 +113,10 @@ bool direct_call(struct request *request) {
   if (!is_single_part(request)) return false;
   struct buffer *init = take_init(request, &connection, &remote);
   if (init == NULL) return false;
-  bool is_done = request_exchange(connection, request, remote, init, 0) == CKR_OK;
-  is_done = is_done && request->values.is_complete;
+  CK_RV rv = request_exchange(connection, request, remote, init, 0);
+  /* the HSM may have crashed because of this call, unlike one that was gone before it was sent */
+  if (rv == CKR_DEVICE_ERROR) request_mark_unanswered(init);
+  bool is_done = rv == CKR_OK && request->values.is_complete;
   request->values.is_complete = true;
   settle(request, init, is_done);
   connection_release(connection);

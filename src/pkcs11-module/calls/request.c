@@ -6,6 +6,7 @@
 #define REPLY_BYTES 4096
 /* the option byte of a message that is answered only if it fails */
 #define QUIET 1
+#define OPTION_OFFSET 12
 
 CK_RV request_put(struct buffer *to, const struct request *request, uint32_t code, CK_ULONG remote,
                   bool is_quiet, size_t *reply_max) {
@@ -65,6 +66,17 @@ CK_RV request_exchange(struct connection *connection, struct request *request, C
   buffer_end(&message);
   buffer_end(&exchange.reply);
   return rv;
+}
+
+void request_mark_unanswered(struct buffer *init) { init->bytes[OPTION_OFFSET] = UNANSWERED_OPTION; }
+
+CK_RV request_own(struct connection *connection, enum call_id id, CK_ULONG remote, CK_ULONG number,
+                  CK_ULONG *result) {
+  struct request request = {.id = id, .operation = NO_OPERATION};
+  request.values.format = &CALL_FORMATS[id];
+  request.values.arguments[1].number = number;
+  request.values.results[0] = result;
+  return request_exchange(connection, &request, remote, NULL, 0);
 }
 
 /* An Init that succeeds has no reply, so a call without any effect follows it. */

@@ -38,8 +38,18 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
 CK_RV request_exchange(struct connection *connection, struct request *request, CK_ULONG remote,
                        const struct buffer *init, uint32_t init_code);
 
+/* Tells the daemon that an HSM received this Init's operation, and never answered. */
+void request_mark_unanswered(struct buffer *init);
+
 /* Sends an Init that was held, without the call that uses it. */
 void request_send_init(struct connection *connection, CK_ULONG remote, const struct buffer *init,
                        uint32_t init_code);
+
+/*
+ * Makes one of the module's own calls, which are not the application's. `number` is its second
+ * argument and `result` its result, if it has them.
+ */
+CK_RV request_own(struct connection *connection, enum call_id id, CK_ULONG remote, CK_ULONG number,
+                  CK_ULONG *result);
 
 #endif

@@ -9,6 +9,7 @@
 static struct session *sessions;
 static CK_ULONG capacity;
 static CK_ULONG uses;
+static unsigned long login_doubts;
 
 struct session *session_find(CK_SESSION_HANDLE handle) {
   CK_ULONG index = handle & ((1UL << INDEX_BITS) - 1);
@@ -101,6 +102,10 @@ void session_set_login(CK_SLOT_ID slot, CK_ULONG user, unsigned long connection)
     if (user == 0) drop_all(one);
   }
 }
+
+void session_doubt_logins(void) { login_doubts++; }
+
+unsigned long session_login_doubts(void) { return login_doubts; }
 
 bool session_lost_login(const struct session *session, unsigned long connection) {
   return session->user != 0 && session->user_connection != connection;

@@ -5,6 +5,7 @@
 #ifndef SESSION_H
 #define SESSION_H
 #include <stdbool.h>
+#include <stdint.h>
 #include "bytes.h"
 #include "pkcs11.h"
 
@@ -30,6 +31,9 @@ struct session {
   /* who is logged in, as CK_USER_TYPE + 1, and the connection on which the login was made */
   CK_ULONG user;
   unsigned long user_connection;
+  /* the daemon's confirmation of the login holds until this time, or until the next doubt */
+  int64_t confirmed_until;
+  unsigned long confirmed_doubts;
   /* whether it is known to have no operation of any kind, and no search */
   bool is_idle;
   /* another thread is sending its held Init, which its own calls must not overtake */
@@ -61,6 +65,10 @@ void session_set_login(CK_SLOT_ID slot, CK_ULONG user, unsigned long connection)
 
 /* Whether the session had a login that was lost with its connection. */
 bool session_lost_login(const struct session *session, unsigned long connection);
+
+/* Voids the daemon's confirmations of logins, and counts how often that was done. */
+void session_doubt_logins(void);
+unsigned long session_login_doubts(void);
 
 /* Forgets an Init that was not sent. */
 void session_drop(struct session *session, enum operation operation);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -102,6 +103,17 @@ static bool receive(int socket, void *into, size_t count, int64_t deadline) {
   return true;
 }
 
+static atomic_bool is_full;
+
+bool peer_is_full(void) { return is_full; }
+
+/* Reads the rest of an error reply to C_Initialize: its signature and return value. */
+static bool receive_is_full(int socket, int64_t deadline) {
+  static const unsigned char FULL[] = {'u', 0, 0, 0, 0, 0, 0, 0, CKR_DEVICE_MEMORY};
+  unsigned char rest[sizeof FULL];
+  return receive(socket, rest, sizeof rest, deadline) && memcmp(rest, FULL, sizeof rest) == 0;
+}
+
 /*
  * Offers our protocol version and sends C_Initialize. Servers that do not know the version reply
  * with a lower one.
@@ -130,8 +142,11 @@ static bool greet(int socket, bool *is_strict) {
   bool is_heard = peer_send(socket, "", 0, hello.bytes, hello.length, deadline) == hello.length &&
                   receive(socket, &version, 1, deadline);
   *is_strict = version == STRICT_DIALECT;
-  return is_heard && (version == DIALECT || *is_strict) &&
-         receive(socket, reply, sizeof reply, deadline) && memcmp(reply, REPLY, sizeof reply) == 0;
+  if (!is_heard || (version != DIALECT && !*is_strict)) return false;
+  if (!receive(socket, reply, sizeof reply, deadline)) return false;
+  if (memcmp(reply, REPLY, sizeof reply) == 0) return true;
+  is_full = receive_is_full(socket, deadline);
+  return false;
 }
 
 /* Returns a connected socket, or -1. */
@@ -192,10 +207,11 @@ static struct address last;
 void peer_forget(void) { last.path[0] = '\0'; }
 
 int peer_connect(bool *is_strict) {
+  is_full = false;
   if (IS_BRIDGED) return keep_if_greeted(bridge_start(), is_strict);
   int found = open_daemon(&last, is_strict);
   struct address address;
-  for (unsigned turn = 0; found < 0 && find_address(turn, &address); turn++) {
+  for (unsigned turn = 0; found < 0 && !is_full && find_address(turn, &address); turn++) {
     found = open_daemon(&address, is_strict);
     if (found >= 0) last = address;
   }

@@ -15,6 +15,9 @@ int64_t now_ms(void);
  */
 int peer_connect(bool *is_strict);
 
+/* Whether the last attempt found a daemon that has too many applications. */
+bool peer_is_full(void);
+
 /* Connects to an HSM and sends the ticket. Returns the socket, or -1. */
 int peer_connect_hsm(const char *path, const char *ticket, size_t length);
 

@@ -4,6 +4,7 @@
 #include "call.h"
 #include "direct.h"
 #include "connection.h"
+#include "peer.h"
 #include "report.h"
 
 static bool is_inherited;
@@ -41,8 +42,9 @@ static CK_RV connect_now(void) {
     connection_release(connection);
     return CKR_OK;
   }
+  CK_RV rv = peer_is_full() ? CKR_DEVICE_MEMORY : CKR_DEVICE_ERROR;
   C_Finalize(NULL);
-  return CKR_DEVICE_ERROR;
+  return rv;
 }
 
 CK_RV C_Initialize(CK_VOID_PTR args) {

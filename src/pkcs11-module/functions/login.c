@@ -69,9 +69,7 @@ static CK_ULONG get_state(const struct session *session, unsigned long connectio
   return is_writing ? RW_USER : RO_USER;
 }
 
-/*
- * Answered locally, because the state changes only through this application or a lost connection.
- */
+/* Answered locally, except that the daemon must confirm a login. */
 CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
   pthread_mutex_lock(&module_lock);
   CK_RV rv = is_initialized ? CKR_SESSION_HANDLE_INVALID : CKR_CRYPTOKI_NOT_INITIALIZED;
@@ -86,6 +84,10 @@ CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
     rv = CKR_OK;
   }
   pthread_mutex_unlock(&module_lock);
+  bool has_user = rv == CKR_OK && info->state != RO_PUBLIC && info->state != RW_PUBLIC;
+  if (has_user && !call_has_login(handle)) {
+    info->state = info->flags & CKF_RW_SESSION ? RW_PUBLIC : RO_PUBLIC;
+  }
   return report_answer(CALL_C_GetSessionInfo, rv);
 }
 

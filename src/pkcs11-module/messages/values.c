@@ -45,6 +45,7 @@ void take_values(struct values *values, enum call_id call, va_list given) {
   va_copy(list, given);
   values->format = &CALL_FORMATS[call];
   values->is_complete = true;
+  values->is_too_large = false;
   values->lacks_pointer = values->has_null_input = values->has_null_template = false;
   struct argument *argument = values->arguments;
   for (const char *at = values->format->request; *at != '\0';) {
@@ -135,6 +136,8 @@ static struct argument *filled_by(struct values *values, int token) {
 /* Handles a result without a large enough buffer, by returning only its length. */
 static CK_RV get_length(struct values *values, struct argument *into, CK_ULONG length) {
   values->is_complete = false;
+  values->is_too_large = into->data != NULL && length > BODY_MAX && length <= into->number;
+  if (values->is_too_large) return CKR_DATA_LEN_RANGE;
   *into->length = length;
   return into->data == NULL || length == 0 ? CKR_OK : CKR_BUFFER_TOO_SMALL;
 }

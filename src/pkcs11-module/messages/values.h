@@ -24,6 +24,8 @@ struct values {
   void *results[RESULTS_MAX];
   /* whether the reply had the result itself, not just its length */
   bool is_complete;
+  /* whether the result is more than a message can carry */
+  bool is_too_large;
   /* whether a pointer is NULL that is needed: for a result, or for data that has a length */
   bool lacks_pointer;
   /* whether a mechanism or data is NULL, or a template; the standard allows that in some calls */

@@ -116,6 +116,15 @@ const DIRECT_USE = {
  */
 const LOCAL_ANSWER = { ...call(129, 'uuu', 'u'), since: P11_DIALECT } as const;
 
+/** Keyspan's module asks whether a session still has its login. The reply is 1 if so. */
+const HAS_LOGIN = { ...call(130, 'u', 'u'), since: P11_DIALECT } as const;
+
+/**
+ * Keyspan's module has refused a step of an operation, which must therefore end. The arguments are
+ * the session and the id of the step's call.
+ */
+const END_OPERATION = { ...call(131, 'uu', ''), since: P11_DIALECT } as const;
+
 /** Every call of the protocol. */
 export const P11_CALLS = {
   C_Initialize: call(1, 'ayyay', ''),
@@ -209,6 +218,8 @@ export const P11_CALLS = {
   C_DeriveKey2: call(89, 'uMuaA', 'uPu'),
   C_DirectUse: DIRECT_USE,
   C_LocalAnswer: LOCAL_ANSWER,
+  C_HasLogin: HAS_LOGIN,
+  C_EndOperation: END_OPERATION,
 } as const;
 
 export type P11CallName = keyof typeof P11_CALLS;
@@ -220,6 +231,23 @@ export const SINGLE_PART_CALLS = {
   C_Sign: { init: 'C_SignInit', purpose: 'sign' },
   C_Verify: { init: 'C_VerifyInit', purpose: 'verify' },
 } as const;
+
+/** The calls that run a whole operation after its Init, and their kinds of operation. */
+export const OPERATION_KINDS = {
+  C_Encrypt: 'encrypt',
+  C_Decrypt: 'decrypt',
+  C_Digest: 'digest',
+  C_Sign: 'sign',
+  C_Verify: 'verify',
+} as const;
+
+export type OperationCall = keyof typeof OPERATION_KINDS;
+
+/** Names the operation of which a call is a step: C_Sign for C_SignUpdate, for example. */
+export function findOperation(id: number): OperationCall | undefined {
+  const name = findCallById(id)?.name.replace(/(?:Update|Final)$/, '') ?? '';
+  return Object.hasOwn(OPERATION_KINDS, name) ? (name as OperationCall) : undefined;
+}
 
 /** Calls whose first argument is not a session. They need not wait for other calls. */
 export const CALLS_WITHOUT_SESSION: ReadonlySet<P11CallName> = new Set<P11CallName>([

@@ -68,6 +68,19 @@ export function readRequest(body: Buffer, version: P11Version): P11Request {
   return { call: known.name, id, args, refusal: undefined };
 }
 
+/**
+ * Decodes the beginning of a request that is over the size limit: its call and its session.
+ * @throws P11WireError for malformed data
+ */
+export function readCutRequest(body: Buffer): P11Request {
+  const reader = new P11Reader(body);
+  const id = reader.u32();
+  const known = findCallById(id);
+  if (known) reader.expect(known.request);
+  const args = known?.request.startsWith('u') ? [reader.u64()] : [];
+  return { call: known?.name, id, args, refusal: CKR.DATA_LEN_RANGE };
+}
+
 function readArg(reader: P11Reader, field: P11RequestField, version: P11Version): P11Arg {
   switch (field.token) {
     case 'u':

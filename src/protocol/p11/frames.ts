@@ -11,6 +11,8 @@ export interface P11Frame {
    */
   readonly options: Buffer;
   readonly body: Buffer;
+  /** set if the body is over the size limit, in which case `body` is only its beginning */
+  readonly isCut?: true;
 }
 
 /**
@@ -19,7 +21,12 @@ export interface P11Frame {
  */
 export const isQuiet = ({ options }: P11Frame): boolean => options.length === 1;
 
+/** The option byte of a quiet Init whose operation an HSM received directly and never answered. */
+export const UNANSWERED_OPTION = 2;
+
 const HEAD_BYTES = 12;
+/** enough for a request's call, signature and session */
+const CUT_BODY_BYTES = 64;
 
 /**
  * Splits a stream into frames, after the version byte. Frames within one chunk share its memory.
@@ -31,10 +38,18 @@ export class P11FrameReader {
   #length = 0;
   /** bytes needed to continue: a header, or the whole frame */
   #needed = HEAD_BYTES;
+  /** bytes of a cut frame that are still to be discarded */
+  #surplus = 0;
+  readonly #bodyMax: number;
+
+  /** @param options.cutsUpTo bodies over the size limit are cut, not rejected, up to this size */
+  constructor(options: { readonly cutsUpTo?: number } = {}) {
+    this.#bodyMax = options.cutsUpTo ?? LIMITS.p11_body_max_bytes;
+  }
 
   /** whether a frame is incomplete */
   get partial(): boolean {
-    return this.#length > 0;
+    return this.#length > 0 || this.#surplus > 0;
   }
 
   /**
@@ -50,17 +65,27 @@ export class P11FrameReader {
       bytes = this.#held.subarray(0, this.#length);
     }
     const frames: P11Frame[] = [];
-    let at = 0;
+    let at = this.#discard(bytes.length);
     let needed = HEAD_BYTES;
     while (bytes.length - at >= HEAD_BYTES) {
-      needed = frameLength(bytes, at);
+      needed = frameLength(bytes, at, this.#bodyMax);
       if (bytes.length - at < needed) break;
-      frames.push(frameAt(bytes, at, needed));
+      const frame = frameAt(bytes, at, needed);
+      this.#surplus = bytes.readUInt32BE(at + 8) - frame.body.length;
+      frames.push(this.#surplus > 0 ? { ...frame, isCut: true } : frame);
       at += needed;
+      at += this.#discard(bytes.length - at);
       needed = HEAD_BYTES;
     }
     this.#keep(bytes, at, needed);
     return frames;
+  }
+
+  /** @returns how many of the available bytes belong to a cut frame */
+  #discard(available: number): number {
+    const count = Math.min(this.#surplus, available);
+    this.#surplus -= count;
+    return count;
   }
 
   /** Keeps the rest of `bytes`. Memory of returned frames is never overwritten. */
@@ -84,19 +109,23 @@ export class P11FrameReader {
   }
 }
 
-/** The length of the frame at `at`, including its header. */
-function frameLength(bytes: Buffer, at: number): number {
+/** How much of the frame at `at` is kept, including its header. */
+function frameLength(bytes: Buffer, at: number, bodyMax: number): number {
   const options = bytes.readUInt32BE(at + 4);
   const body = bytes.readUInt32BE(at + 8);
   if (bytes.readUInt32BE(at) === 0) throw new P11WireError('a call has the code 0');
   if (options > LIMITS.p11_options_max_bytes) {
     throw new P11WireError(`options of ${options} bytes exceed the size limit`);
   }
-  if (body > LIMITS.p11_body_max_bytes) {
+  if (body > bodyMax) {
     throw new P11WireError(`a body of ${body} bytes exceeds the size limit`);
   }
-  return HEAD_BYTES + options + body;
+  return HEAD_BYTES + options + (body > LIMITS.p11_body_max_bytes ? CUT_BODY_BYTES : body);
 }
+
+/** Whether an encoded frame is too large for its receiver. */
+export const isOverLimit = (frame: Buffer): boolean =>
+  frame.length - HEAD_BYTES > LIMITS.p11_body_max_bytes;
 
 function frameAt(bytes: Buffer, at: number, length: number): P11Frame {
   const bodyAt = at + HEAD_BYTES + bytes.readUInt32BE(at + 4);

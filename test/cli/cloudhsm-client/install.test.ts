@@ -134,6 +134,25 @@ test("the library has AWS's slot, label and profile, although the daemon's is so
   expect(() => library.C_GetSessionInfo(session)).toThrow('SESSION_HANDLE_INVALID');
 });
 
+test('a call with too much data ends its operation, and keeps the login', () => {
+  const application = openLibrary();
+  const { library, session } = application;
+  const own = generate(application, false);
+  library.C_SignInit(session, { mechanism: pkcs11.CKM_SHA256_HMAC }, own);
+  expect(() => library.C_SignUpdate(session, Buffer.alloc(17 << 20))).toThrow('DATA_LEN_RANGE');
+  expect(sign(application, own)).toHaveLength(32);
+});
+
+test('an application learns that a change of its password has logged it out', async () => {
+  const { library, session } = openLibrary();
+  const password = 'another-password';
+  cli(`user change-password --username crypto_user --role crypto-user --password ${password}`);
+  pin = `crypto_user:${password}`;
+  const CKS_RW_PUBLIC_SESSION = 2;
+  await expect.poll(() => library.C_GetSessionInfo(session).state).toBe(CKS_RW_PUBLIC_SESSION);
+  library.C_Login(session, pkcs11.CKU_USER, pin);
+});
+
 test('the library has certificates only while certificate storage is enabled', async () => {
   copyFileSync(daemon.home.customerCa, layout.path('ca.pem'));
   const write = `--login --pin ${pin} --write-object ca.pem --type cert --label anchor`;

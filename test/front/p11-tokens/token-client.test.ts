@@ -2,9 +2,12 @@ import { createCipheriv, createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKK, CKM, CKO, CKR, CKU } from '../../../src/core/pkcs11.js';
+import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
+import { UNANSWERED_OPTION } from '../../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { refusal } from '../../support/p11-connection.js';
 import { template, type OpenedSession } from '../../support/p11-fixture.js';
+import { quietRequest } from '../../support/quiet-request.js';
 import {
   createAes,
   dataObject,
@@ -119,6 +122,37 @@ describe("SoftHSM2's own behaviour", () => {
   });
 });
 
+describe('session objects have a limit on their total size', () => {
+  const large = Buffer.alloc(LIMITS.partition_session_objects_max_bytes / 4 - 1_024);
+  const transient = { [CKA.TOKEN]: false, [CKA.PRIVATE]: false };
+
+  test('which counts every way to add to it, and is freed with the objects', async () => {
+    const user = await fixture.openNew();
+    const { client, slot, session } = user;
+    const other = await client.open(slot);
+    const whole = dataObject('large', { ...transient, [CKA.VALUE]: large });
+    const label = template({ [CKA.LABEL]: large });
+    const first = await client.create(session, whole);
+    await client.copy(session, first, []);
+    await client.setAttributes(session, await createAes(user, 1, transient), label);
+    await client.create(other, whole);
+    const small = await createAes(user, 2, transient);
+    const length = template({ ...transient, [CKA.VALUE_LEN]: large.length });
+    const additions = [
+      () => client.create(session, whole),
+      () => client.copy(session, first, []),
+      () => client.setAttributes(session, small, label),
+      () => client.call('C_GenerateKey', [session, { type: CKM.GENERIC_SECRET_KEY_GEN }, length]),
+    ];
+    for (const add of additions) expect(await refusal(add())).toBe(CKR.DEVICE_MEMORY);
+    await client.create(session, dataObject('on the token'));
+    await client.call('C_CloseSession', [other]);
+    const copy = await client.copy(session, first, []);
+    await client.destroy(session, copy);
+    await client.copy(session, first, []);
+  });
+});
+
 describe('when the HSM that serves a token is lost', () => {
   test('the login and the handles of token objects stay, and session objects go', async () => {
     const maker = await fixture.openNew();
@@ -194,6 +228,21 @@ describe('when the HSM that serves a token is lost', () => {
     await fixture.signalHost(slot);
     expect(await refusal(encryptBlock(user, stale))).toBe(CKR.OBJECT_HANDLE_INVALID);
     const [key = 0] = await client.find(session);
+    expect(await encryptBlock(user, key)).toEqual(encryptLocally(1, BLOCK));
+  });
+
+  test('a direct call that a crashed HSM left unanswered is not repeated', async () => {
+    const user = await fixture.openNew();
+    const { client, slot, session } = user;
+    const key = await createAes(user, 1);
+    await client.call('C_DirectUse', [session, P11_CALLS.C_EncryptInit.id, ECB.type, key]);
+    await fixture.signalHost(slot, 'SIGABRT');
+    const init = quietRequest(1, 'C_EncryptInit', [session, ECB, key]);
+    const optionOffset = 12;
+    client.raw(init.fill(UNANSWERED_OPTION, optionOffset, optionOffset + 1));
+    expect(await client.code('C_Encrypt', [session, BLOCK, 16])).toBe(
+      CKR.OPERATION_NOT_INITIALIZED,
+    );
     expect(await encryptBlock(user, key)).toEqual(encryptLocally(1, BLOCK));
   });
 
