@@ -111,9 +111,11 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
 const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   handover: joining.handover,
   backup: joining.backup,
-  'token-check': (machine) => ({
-    damage: machine.findDamage().slice(0, LIMITS.check_keys_listed_max),
-  }),
+  'token-check': (machine, _, { repairsMounts }) => {
+    if (repairsMounts) machine.partitions?.discardDamaged();
+    const damage = [...machine.findDamage(), ...(machine.partitions?.findDamage() ?? [])];
+    return { damage: damage.slice(0, LIMITS.check_keys_listed_max) };
+  },
   'backup-keys': keys.backupKeys,
   leave: joining.leave,
   logout: users.logout,

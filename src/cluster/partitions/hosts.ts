@@ -1,17 +1,28 @@
-import { deadlineIn } from '../../core/deadline.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { deadlineIn, type Deadline } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { TOKEN_FILE } from '../../protocol/hsm/partition-frames.js';
 import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Member } from '../records/member.js';
 import { waitWhileExpected } from '../sessions/wait-for-hsm.js';
+import type { StoredPartition } from './catalog.js';
 import { Mount } from './mount.js';
 
 export interface HostsOptions {
   readonly members: () => readonly Member[];
   readonly missingCopies: MissingCopies;
+  /** the number of HSMs that must have a file before it is committed */
+  readonly needed: () => number;
   /** requests the repair of an HSM */
   readonly repair: (member: Member, reason: string) => void;
+}
+
+/** Why no HSM mounted a partition. */
+interface Refusal {
+  /** the files that each HSM lacks, for the HSMs that said so */
+  readonly lacking: ReadonlyMap<Member, readonly HsmKeyId[]>;
+  readonly cause: unknown;
 }
 
 /** Chooses the HSMs that serve partitions. */
@@ -25,29 +36,61 @@ export class Hosts {
 
   /**
    * Unpacks a partition on an HSM that has all its files, preferring one on this machine, and
-   * then the one that serves the fewest partitions.
+   * then the one that serves the fewest partitions. Objects that no HSM has are left out.
    * @throws KeyspanError VaultUnavailable if no HSM can serve the partition
    */
   async mount(serial: string, files: ReadonlyMap<string, HsmKeyId>): Promise<Mount> {
-    const { members, repair } = this.#options;
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    const failed = new Set<Member>();
-    const candidates = (): Member[] => this.#rank(files).filter((one) => !failed.has(one));
+    let result = await this.#mountOnAny({ serial, files }, [], deadline);
+    if (result instanceof Mount) return result;
+    const lost = this.#findLost(result).filter((id) => id !== files.get(TOKEN_FILE));
+    if (lost.length > 0) result = await this.#mountOnAny({ serial, files }, lost, deadline);
+    if (result instanceof Mount) return result;
+    throw new KeyspanError('VaultUnavailable', 'no HSM can serve the token', {
+      cause: result.cause,
+    });
+  }
+
+  async #mountOnAny(
+    partition: Pick<StoredPartition, 'serial' | 'files'>,
+    lost: readonly HsmKeyId[],
+    deadline: Deadline,
+  ): Promise<Mount | Refusal> {
+    const { members, repair } = this.#options;
+    // by channel, so that an HSM is tried again after a restart
+    const tried = new Set<Member['channel']>();
+    const candidates = (): Member[] =>
+      this.#rank(partition.files).filter(({ channel }) => !tried.has(channel));
+    const lacking = new Map<Member, readonly HsmKeyId[]>();
     let cause: unknown;
     while (await waitWhileExpected(members, () => candidates().length > 0, deadline)) {
       const [member] = candidates();
       if (!member) continue;
+      tried.add(member.channel);
       try {
-        const mount = await Mount.open(member, serial, files);
-        this.#mounts.add(mount);
-        return mount;
+        const opened = await Mount.open(member, partition, lost);
+        if (opened instanceof Mount) {
+          this.#mounts.add(opened);
+          return opened;
+        }
+        lacking.set(member, opened);
+        repair(member, 'lacks a file of a token');
       } catch (error) {
         cause = error;
-        failed.add(member);
-        if (isKeyspanError(error, 'HsmKeyNotFound')) repair(member, 'lacks a file of a token');
       }
     }
-    throw new KeyspanError('VaultUnavailable', 'no HSM can serve the token', { cause });
+    return { lacking, cause };
+  }
+
+  /**
+   * Finds the files that no HSM has. If so many HSMs did not answer that all copies of a file could
+   * be on them, nothing counts as lost: an application might replace a key that it does not find.
+   */
+  #findLost({ lacking }: Refusal): HsmKeyId[] {
+    const { members, needed } = this.#options;
+    if (members().filter((member) => !lacking.has(member)).length >= needed()) return [];
+    const [first = [], ...others] = [...lacking.values()].map((ids) => new Set(ids));
+    return [...first].filter((id) => others.every((ids) => ids.has(id)));
   }
 
   /**

@@ -1,5 +1,5 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
-import { isKeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
@@ -7,6 +7,7 @@ import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
 import type { Member } from '../records/member.js';
+import type { StoredPartition } from './catalog.js';
 import type { SealFile } from './file-commits.js';
 
 const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
@@ -30,6 +31,7 @@ export class Mount {
   readonly #crashes: number;
   #id = 0;
   #isClosed = false;
+  #isDamaged = false;
 
   private constructor(member: Member, files: ReadonlyMap<string, HsmKeyId>) {
     this.member = member;
@@ -39,14 +41,19 @@ export class Mount {
     this.#crashes = member.supervisor.crashes;
   }
 
-  /** @throws KeyspanError HsmKeyNotFound if the HSM lacks a file */
+  /**
+   * @param lost the files that the HSM may lack
+   * @returns all the files that the HSM lacks, if one of them is not lost
+   */
   static async open(
     member: Member,
-    serial: string,
-    files: ReadonlyMap<string, HsmKeyId>,
-  ): Promise<Mount> {
+    { serial, files }: Pick<StoredPartition, 'serial' | 'files'>,
+    lost: readonly HsmKeyId[],
+  ): Promise<Mount | readonly HsmKeyId[]> {
     const mount = new Mount(member, files);
-    mount.#id = (await mount.ask('partition-open', { serial, keyIds: [...files.values()] })).mount;
+    const opened = await mount.ask('partition-open', { serial, keyIds: [...files.values()], lost });
+    if ('lacking' in opened) return opened.lacking;
+    mount.#id = opened.mount;
     return mount;
   }
 
@@ -61,6 +68,15 @@ export class Mount {
   /** Whether the mount's HSM has died, hung or left the cluster. */
   get isLost(): boolean {
     return this.#channel?.closed.aborted !== false;
+  }
+
+  /**
+   * Whether a request failed because the working directory is damaged. The requests that were sent
+   * after the one that found the damage no longer find the mount.
+   */
+  failedFromDamage(error: unknown): boolean {
+    const codes = ['HsmKeyUnproven', 'HsmKeyNotFound'] as const;
+    return this.#isDamaged && codes.some((code) => isKeyspanError(error, code));
   }
 
   holds(files: ReadonlyMap<string, HsmKeyId> | undefined): boolean {
@@ -133,7 +149,27 @@ export class Mount {
   ): Promise<HsmResults[Op]> {
     // a restarted HSM would use the same ids for different mounts and instances
     if (this.isLost) return Promise.reject(channelLost());
-    return this.member.ask(operation, fields, deadlineIn(timeoutMs));
+    return this.member.ask(operation, fields, deadlineIn(timeoutMs)).catch((error: unknown) => {
+      if (!isKeyspanError(error, 'HsmKeyUnproven')) throw error;
+      this.#isDamaged = true;
+      this.close();
+      throw error;
+    });
+  }
+
+  /** An HSM ends its process to stop a key generation, which must then not be tried on the next. */
+  async #callWithin(
+    fields: HsmFields<'partition-call'>,
+    timeoutMs: number,
+  ): Promise<HsmResults['partition-call']> {
+    const deadline = deadlineIn(timeoutMs);
+    try {
+      return await this.ask('partition-call', fields, timeoutMs);
+    } catch (cause) {
+      if (!hasPassed(deadline)) throw cause;
+      this.close();
+      throw new KeyspanError('HsmDeadlineExceeded', 'the call reached its time limit', { cause });
+    }
   }
 
   async call(call: InstanceCall, timeoutMs?: number): Promise<CallOutcome> {
@@ -146,7 +182,9 @@ export class Mount {
       await this.ask('partition-upload', { ...place, offset, piece });
     }
     const fields = isLarge ? { ...call, body: null } : call;
-    const result = await this.ask('partition-call', fields, timeoutMs);
+    const result = await (timeoutMs === undefined
+      ? this.ask('partition-call', fields)
+      : this.#callWithin(fields, timeoutMs));
     if (!('size' in result)) return result;
     const pieces: Uint8Array[] = [];
     for (let offset = 0; offset < result.size; offset += PIECE_BYTES) {

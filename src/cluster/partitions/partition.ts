@@ -121,8 +121,8 @@ export class Partition {
   }
 
   /**
-   * Runs `work` on the HSM that serves the partition, and retries on another HSM if that one is
-   * lost.
+   * Runs `work` on the HSM that serves the partition, and retries on a new mount if that HSM is
+   * lost or the working directory is damaged.
    * @param access a search is shared, but must not find objects that are not committed yet
    * @throws KeyspanError VaultKeyMissing if the partition has been deleted; HsmDeviceError if the
    * HSM crashed during the work
@@ -256,7 +256,8 @@ async function withFailover<T>(
     } catch (error) {
       const isLost = mount.isLost && isKeyspanError(error, 'KeyspanConnection');
       const isConflict = !mount.isOpen && isKeyspanError(error, 'StoreConflict');
-      if (!(isLost || isConflict) || attempt >= LIMITS.partition_attempts_max) throw error;
+      const mayRetry = isLost || isConflict || mount.failedFromDamage(error);
+      if (!mayRetry || attempt >= LIMITS.partition_attempts_max) throw error;
       // do not retry after a crash: the call itself may have crashed SoftHSM2, and would crash the
       // next HSM too
       if (isLost && (await mount.hasCrashed())) throw hsmCrashed(error);

@@ -51,7 +51,12 @@ export class TokenRepair {
   async repair(member: Member): Promise<boolean> {
     const { age, members, isLoggedIn, log } = this.#options;
     const { boot } = member;
-    const { damage } = await member.ask('token-check', {}, deadlineIn(STEP_MS));
+    // a damaged working directory needs no restart
+    const { damage } = await member.ask(
+      'token-check',
+      { repairsMounts: true },
+      deadlineIn(STEP_MS),
+    );
     if (damage.length === 0) {
       const { users } = await this.restoreUsers(member);
       // a session does not try again on a process that has refused it

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import type { Home } from '../../core/system/home.js';
-import { getApplicationSocket } from '../../hsm/supervision/launch.js';
+import { getApplicationSocket, getPartitionDirectory } from '../../hsm/supervision/launch.js';
 import { permitFilePath } from '../../hsm/supervision/permit-file.js';
 import { killLeftover } from '../../hsm/supervision/process.js';
 import {
@@ -47,6 +47,8 @@ export class LocalHost implements HsmHost {
 
   async killLeftover(hsm: HsmId): Promise<void> {
     await killLeftover(join(this.#home.hsms, hsm));
+    const mounts = getPartitionDirectory(getHsmSocket(this.#home, hsm));
+    await rm(mounts, { recursive: true, force: true });
   }
 
   async erase(hsm: HsmId): Promise<boolean> {

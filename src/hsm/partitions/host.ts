@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { asBuffer } from '../../core/bytes.js';
+import type { Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { encodeCbor } from '../../protocol/hsm/frame-codec.js';
@@ -13,6 +14,7 @@ import type { Session } from '../authority/authority.js';
 import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
 import type { Machine } from '../state/machine.js';
 import type { Instance } from './instance.js';
+import { removeAfterExit } from './janitor.js';
 import { LibraryPool } from './library-pool.js';
 import { Mount } from './mount.js';
 import { openFiles, sealFile } from './sealed-files.js';
@@ -36,8 +38,10 @@ export class PartitionHost implements HostedPartitions {
 
   constructor(machine: Machine, directory: string) {
     this.#machine = machine;
-    this.#directory = directory;
-    this.#pool = new LibraryPool(directory);
+    // a folder for this process alone, because the next one may start before it is removed
+    this.#directory = join(directory, machine.identity.boot);
+    removeAfterExit(this.#directory);
+    this.#pool = new LibraryPool(this.#directory);
   }
 
   listMechanisms(): MechanismInfo[] {
@@ -60,21 +64,51 @@ export class PartitionHost implements HostedPartitions {
     }
   }
 
-  open(session: Session, { serial, keyIds }: HsmFields<'partition-open'>): number {
+  open(session: Session, fields: HsmFields<'partition-open'>): HsmResults['partition-open'] {
     if (this.#mounts.size >= 2 * LIMITS.partitions_max) throw new KeyspanError('HsmBusy');
-    const files = openFiles(this.#machine, serial, keyIds);
+    const { serial, keyIds } = fields;
+    const { files, lacking } = openFiles(this.#machine, serial, keyIds);
+    const lost = new Set(fields.lost);
+    if (!lacking.every((file) => lost.has(file))) return { lacking };
     const id = ++this.#lastId;
     const directory = new WorkingDirectory(join(this.#directory, String(id)), files);
-    this.#mounts.set(id, new Mount({ serial, directory, owner: session.id }, this.#pool));
-    return id;
+    const mount = new Mount({ serial, directory, owner: session.id }, this.#pool);
+    mount.lacking = lacking;
+    this.#mounts.set(id, mount);
+    return { mount: id };
   }
 
+  /** @throws KeyspanError HsmKeyNotFound if this HSM lacks a file */
   update(session: Session, { mount: id, keyIds, removed }: HsmFields<'partition-update'>): void {
     const mount = this.mount(session, id);
     mount.requireIdle();
-    const written = openFiles(this.#machine, mount.serial, keyIds);
+    mount.directory.verifyListing();
+    const { files: written, lacking } = openFiles(this.#machine, mount.serial, keyIds);
+    if (lacking.length > 0) throw new KeyspanError('HsmKeyNotFound');
+    this.#addArrivals(mount);
     for (const file of [...written.map(([name]) => name), ...removed]) mount.revokeFile(file);
     mount.directory.update(written, removed);
+  }
+
+  /** Adds the files that were thought lost, but which a repair has since brought to this HSM. */
+  #addArrivals(mount: Mount): void {
+    const { files, lacking } = openFiles(this.#machine, mount.serial, mount.lacking);
+    const arrivals = files.filter(([name]) => !mount.directory.has(name));
+    if (arrivals.length > 0) mount.directory.update(arrivals, []);
+    mount.lacking = lacking;
+  }
+
+  findDamage(): string[] {
+    return [...this.#mounts.values()].flatMap((mount) => {
+      const damage = mount.findDamage();
+      return damage === undefined
+        ? []
+        : `the working directory of token ${mount.serial}: ${damage}`;
+    });
+  }
+
+  discardDamaged(): void {
+    for (const mount of this.#mounts.values()) if (mount.findDamage()) mount.discard();
   }
 
   close(session: Session, id: number): void {
@@ -108,6 +142,7 @@ export class PartitionHost implements HostedPartitions {
     const instance = this.#instances.get(id);
     if (instance?.mount.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
     instance.mount.requireIdle();
+    instance.mount.directory.verify();
     return instance;
   }
 
@@ -118,6 +153,8 @@ export class PartitionHost implements HostedPartitions {
   attach(session: Session, id: number): number {
     const mount = this.mount(session, id);
     mount.requireIdle();
+    mount.directory.verifyListing();
+    this.#addArrivals(mount);
     this.#instances.set(this.#lastId + 1, mount.attach());
     return ++this.#lastId;
   }
@@ -136,12 +173,13 @@ export class PartitionHost implements HostedPartitions {
   call(
     session: Session,
     { instance: id, body, version, handles }: HsmFields<'partition-call'>,
+    deadline: Deadline,
   ): HsmResults['partition-call'] | Promise<HsmResults['partition-call']> {
     const instance = this.instance(session, id);
     const [key = 0] = handles;
     const bytes = body ? asBuffer(body) : Buffer.concat(instance.transfers.get(key) ?? []);
     instance.transfers.delete(key);
-    const outcome = instance.call(decode(bytes, version), handles);
+    const outcome = instance.call(decode(bytes, version), handles, deadline);
     if (outcome instanceof Promise || !mayBeLarge(outcome)) return outcome;
     const encoded = encodeCbor(outcome);
     if (encoded.length <= PIECE_BYTES) return outcome;

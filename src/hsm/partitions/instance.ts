@@ -1,7 +1,12 @@
+import type { Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKM, CKO, CKR } from '../../core/pkcs11.js';
-import { type CallOutcome, type FileChanges } from '../../protocol/hsm/partition-frames.js';
+import {
+  TOKEN_FILE,
+  type CallOutcome,
+  type FileChanges,
+} from '../../protocol/hsm/partition-frames.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import { attributeLength, type P11Attribute } from '../../protocol/p11/attributes.js';
 import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
@@ -24,7 +29,7 @@ export interface InstanceMount {
   readonly owner: number;
   readonly isBusy: boolean;
   requireIdle(): void;
-  whileBusy<T>(work: Promise<T>): Promise<T>;
+  whileBusy<T>(work: Promise<T>, deadline: Deadline): Promise<T>;
   detach(instance: Instance): void;
   revokeFile(file: string): void;
   noteTokenChange(): FileChanges;
@@ -66,6 +71,8 @@ function isTooLarge(arg: P11Arg): boolean {
   return bytes + FILE_OVERHEAD_BYTES > LIMITS.partition_file_max_bytes;
 }
 
+const countCreated = (name: P11CallName): number => (name === 'C_GenerateKeyPair' ? 2 : 1);
+
 /** One application's private copy of SoftHSM2 for one partition. */
 export class Instance {
   readonly mount: InstanceMount;
@@ -94,6 +101,8 @@ export class Instance {
 
   /** @returns the application's ticket */
   permitDirect(fields: HsmFields<'partition-direct'>): string {
+    this.mount.directory.verifyListing();
+    this.#verifyObjects([fields.key]);
     this.#catchUp();
     this.direct.permit(fields);
     return this.direct.ticket;
@@ -102,15 +111,24 @@ export class Instance {
   /**
    * @param handles the instance's handles, which replace those in the request: first the session,
    * then the objects
+   * @param deadline when a key generation is given up
    */
-  call(request: P11Request, handles: readonly number[]): CallOutcome | Promise<CallOutcome> {
+  call(
+    request: P11Request,
+    handles: readonly number[],
+    deadline: Deadline,
+  ): CallOutcome | Promise<CallOutcome> {
     const call = this.#translate(request, handles);
+    this.#verify(call, handles.slice(1));
     const refusal = this.#checkLimits(call) ?? this.#guard.check(call.name, call.args);
     if (refusal !== undefined) return this.#finish(call, refused(refusal));
     this.#prepare(call);
     if (!isSlow(call)) return this.#finish(call, callNative(this.library, call.name, call.args));
     const running = callNativeInThread(this.library, call.name, call.args);
-    return this.mount.whileBusy(running.then((outcome) => this.#finish(call, outcome)));
+    return this.mount.whileBusy(
+      running.then((outcome) => this.#finish(call, outcome)),
+      deadline,
+    );
   }
 
   #translate({ call, args: given }: P11Request, handles: readonly number[]): Call {
@@ -124,14 +142,28 @@ export class Instance {
     return { name, args, effect: relayed.effect, session, object, writes };
   }
 
+  /** Checks the files that SoftHSM2 will use for a call, so that it never acts on damage. */
+  #verify({ name, effect, writes }: Call, objects: readonly number[]): void {
+    const { directory } = this.mount;
+    if (name === 'C_FindObjectsInit') directory.verifyAll();
+    if (writes) directory.verifyListing();
+    if (effect === 'session') directory.verify([TOKEN_FILE]);
+    this.#verifyObjects(objects);
+  }
+
+  #verifyObjects(handles: readonly number[]): void {
+    this.mount.directory.verify(handles.flatMap((handle) => this.objects.findFile(handle) ?? []));
+  }
+
   #checkLimits({ name, args, effect, writes }: Call): number | undefined {
     const { directory } = this.mount;
     if (writes && name !== 'C_DestroyObject' && !directory.hasFreeSpace) return CKR.DEVICE_MEMORY;
     if (writes && args.some(isTooLarge)) return CKR.DEVICE_MEMORY;
     if (effect !== 'create') return undefined;
     const count = writes ? directory.objectCount : this.objects.sessionObjectCount;
-    const added = name === 'C_GenerateKeyPair' ? 2 : 1;
-    return count + added > LIMITS.partition_objects_max ? CKR.DEVICE_MEMORY : undefined;
+    return count + countCreated(name) > LIMITS.partition_objects_max
+      ? CKR.DEVICE_MEMORY
+      : undefined;
   }
 
   #prepare({ name, effect, object, writes }: Call): void {
@@ -139,6 +171,7 @@ export class Instance {
     if (effect === 'change') this.direct.revoke((key) => key === object);
     const file = effect === 'change' ? this.objects.findFile(object) : undefined;
     if (file !== undefined) this.mount.revokeFile(file);
+    if (file !== undefined && name === 'C_DestroyObject') this.mount.directory.createLockFile(file);
     if (writes) this.#catchUp();
   }
 
@@ -199,9 +232,16 @@ export class Instance {
   /** Finds the files that a call changed. Even a failed call can leave a file behind. */
   #findChanges({ name, effect, object }: Call, { rv }: CallOutcome): FileChanges | undefined {
     if (effect === 'pin') return rv === CKR.OK ? this.mount.noteTokenChange() : undefined;
-    const { added: written, removed } = this.mount.directory.scan();
-    const file = name === 'C_SetAttributeValue' ? this.objects.findFile(object) : undefined;
-    if (file !== undefined && rv === CKR.OK) written.push(file);
+    const { directory } = this.mount;
+    const file = this.objects.findFile(object);
+    const { added: written, removed } = directory.scan({
+      added: effect === 'create' ? countCreated(name) : 0,
+      removed: name === 'C_DestroyObject' ? file : undefined,
+    });
+    if (name === 'C_SetAttributeValue' && file !== undefined && rv === CKR.OK) {
+      directory.accept(file);
+      written.push(file);
+    }
     return written.length + removed.length > 0 ? { written, removed } : undefined;
   }
 

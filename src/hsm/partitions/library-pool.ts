@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { LibraryCopy } from '../../token/instances/library-copy.js';
 import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
 import type { WorkingDirectory } from '../../token/instances/working-directory.js';
-import { loadModuleProfile } from '../../token/softhsm.js';
+import { loadModuleProfile, prepareTokenDirectory } from '../../token/softhsm.js';
 
 /** An initialized copy of SoftHSM2 that exposes one token. */
 export interface OpenLibrary {
@@ -34,6 +34,8 @@ export class LibraryPool {
   open({ root }: WorkingDirectory): OpenLibrary {
     const library = this.#unused.pop() ?? this.#load();
     try {
+      // written again, in case it was lost or changed
+      prepareTokenDirectory(root);
       // always use the same path, because the C library never frees the old values of an
       // environment variable
       const { file } = this.#profile.configuration;

@@ -1,4 +1,6 @@
+import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import { CKF, CKR, CKU } from '../../core/pkcs11.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import {
@@ -12,16 +14,30 @@ import { Instance, type InstanceMount } from './instance.js';
 import type { LibraryPool, OpenLibrary } from './library-pool.js';
 import { callNative, refused } from './native-calls.js';
 
+/** Unlike `process.exit`, this does not wait for a thread that is inside SoftHSM2. */
+const killProcess = (): void => void process.kill(process.pid, 'SIGKILL');
+
+let generations = 0;
+process.on('exit', () => {
+  if (generations > 0) killProcess();
+});
+
+/** so that the daemon's deadline has certainly passed, and it does not repeat the call elsewhere */
+const KILL_DELAY_MS = 100;
+
 /** A partition that this HSM serves: its working directory, and the instances that use it. */
 export class Mount implements InstanceMount {
   readonly serial: string;
   readonly directory: WorkingDirectory;
   /** the appliance user's session; the mount is closed when that session ends */
   readonly owner: number;
+  /** the files that no HSM had when the partition was mounted */
+  lacking: readonly HsmKeyId[] = [];
   readonly #pool: LibraryPool;
   readonly #instances = new Set<Instance>();
   /** a call that runs in another thread */
   #running: Promise<unknown> | undefined;
+  #isDiscarded = false;
 
   constructor(options: Pick<Mount, 'serial' | 'directory' | 'owner'>, pool: LibraryPool) {
     this.serial = options.serial;
@@ -43,13 +59,35 @@ export class Mount implements InstanceMount {
     if (this.isBusy) throw new KeyspanError('HsmBusy', 'the token is generating a key');
   }
 
-  whileBusy<T>(work: Promise<T>): Promise<T> {
-    const running = work.finally(() => (this.#running = undefined));
+  /**
+   * Waits for a call in another thread. Neither SoftHSM2 nor Node can interrupt it, so at the
+   * deadline the process ends, and the daemon restarts the HSM.
+   */
+  whileBusy<T>(work: Promise<T>, deadline: Deadline): Promise<T> {
+    const limit = setTimeout(killProcess, remainingMs(deadline) + KILL_DELAY_MS);
+    generations += 1;
+    const running = work.finally(() => {
+      clearTimeout(limit);
+      generations -= 1;
+      this.#running = undefined;
+    });
     this.#running = running.catch(() => undefined);
     return running;
   }
 
+  findDamage(): string | undefined {
+    return this.isBusy || this.#isDiscarded ? undefined : this.directory.findDamage();
+  }
+
+  /** Wipes a damaged directory. The next call fails, and the daemon then mounts the token again. */
+  discard(): void {
+    this.#isDiscarded = true;
+    for (const { direct } of this.#instances) direct.end();
+    this.directory.remove();
+  }
+
   attach(): Instance {
+    this.directory.verifyAll();
     const instance = new Instance(this, this.#pool.open(this.directory));
     this.#instances.add(instance);
     return instance;
@@ -78,11 +116,13 @@ export class Mount implements InstanceMount {
   }
 
   noteTokenChange(): FileChanges {
+    this.directory.accept(TOKEN_FILE);
     return { written: [TOKEN_FILE], removed: [], flags: this.directory.tokenFlags };
   }
 
   /** Initializes the token, or reinitializes it if the directory already contains one. */
   initialize(fields: HsmFields<'partition-init'>): CallOutcome {
+    this.directory.verifyAll();
     const opened = this.#pool.open(this.directory);
     try {
       const rv = initializeToken(opened, fields);

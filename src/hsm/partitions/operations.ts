@@ -1,3 +1,4 @@
+import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { PartitionResults } from '../../protocol/hsm/partition-frames.js';
@@ -12,6 +13,7 @@ type Handler<Op extends Operation> = (
   machine: Machine,
   session: Session,
   fields: HsmFields<Op>,
+  timeoutMs: number,
 ) => Result<Op>;
 
 /** The host and its FFI library are loaded on first use, because most HSMs never need them. */
@@ -26,12 +28,17 @@ async function loadHost(machine: Machine, session: Session): Promise<PartitionHo
 
 const hosted =
   <Op extends Operation>(
-    work: (host: PartitionHost, session: Session, fields: HsmFields<Op>) => Result<Op>,
+    work: (
+      host: PartitionHost,
+      session: Session,
+      fields: HsmFields<Op>,
+      timeoutMs: number,
+    ) => Result<Op>,
   ): Handler<Op> =>
-  (machine, session, fields) => {
+  (machine, session, fields, timeoutMs) => {
     const host = machine.partitions as PartitionHost | undefined;
-    if (host) return work(host, session, fields);
-    return loadHost(machine, session).then((loaded) => work(loaded, session, fields));
+    if (host) return work(host, session, fields, timeoutMs);
+    return loadHost(machine, session).then((loaded) => work(loaded, session, fields, timeoutMs));
   };
 
 const permitDirect: Handler<'partition-direct'> = async (machine, session, fields) => {
@@ -44,9 +51,7 @@ export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
   'partition-mechanisms': hosted<'partition-mechanisms'>((host) => ({
     mechanisms: host.listMechanisms(),
   })),
-  'partition-open': hosted<'partition-open'>((host, session, fields) => ({
-    mount: host.open(session, fields),
-  })),
+  'partition-open': hosted<'partition-open'>((host, session, fields) => host.open(session, fields)),
   'partition-update': hosted<'partition-update'>((host, session, fields) => {
     host.update(session, fields);
     return {};
@@ -69,7 +74,9 @@ export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
   'partition-objects': hosted<'partition-objects'>((host, session, { instance }) => ({
     objects: host.instance(session, instance).objects.listTokenObjects(),
   })),
-  'partition-call': hosted<'partition-call'>((host, session, fields) => host.call(session, fields)),
+  'partition-call': hosted<'partition-call'>((host, session, fields, timeoutMs) =>
+    host.call(session, fields, deadlineIn(timeoutMs)),
+  ),
   'partition-upload': hosted<'partition-upload'>((host, session, fields) => {
     host.upload(session, fields);
     return {};

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
@@ -44,19 +45,22 @@ export function sealFile(
 
 /**
  * Decrypts this HSM's copies of a partition's files.
- * @throws KeyspanError HsmKeyNotFound if a file is missing or does not belong to this partition
+ * @returns in `lacking`, the files that are missing, unreadable or of another partition
  */
 export function openFiles(
   machine: Machine,
   serial: string,
   keyIds: readonly HsmKeyId[],
-): [name: string, content: Buffer][] {
-  return keyIds.map((id) => {
+): { files: [name: string, content: Buffer][]; lacking: HsmKeyId[] } {
+  const files: [string, Buffer][] = [];
+  const lacking: HsmKeyId[] = [];
+  for (const id of keyIds) {
     const sealed = machine.member.secrets.get(id);
     const [owner, name = ''] = sealed?.record.label.split('/') ?? [];
-    if (sealed?.record.kind !== 'partition-file' || owner !== serial) {
-      throw new KeyspanError('HsmKeyNotFound');
-    }
-    return [name, openSecret(machine.masking, sealed.blob, id)];
-  });
+    const isOwn = sealed?.record.kind === 'partition-file' && owner === serial;
+    const content = isOwn && tryOr(() => openSecret(machine.masking, sealed.blob, id), undefined);
+    if (content) files.push([name, content]);
+    else lacking.push(id);
+  }
+  return { files, lacking };
 }

@@ -67,8 +67,9 @@ export class WorkingCopies {
   #copyInClear(key: number): number | undefined {
     const copy = this.#copy(key, { isOnToken: true });
     if (copy === undefined) return undefined;
+    const [file] = this.#directory.scan({ added: 1 }).added;
     try {
-      for (const file of this.#directory.scan().added) this.#directory.setFlags(file, READABLE);
+      if (file !== undefined) this.#directory.setFlags(file, READABLE);
       const values = this.#keys.read(copy, COPIED);
       const template: P11Attribute[] = COPIED.map((type, i) => ({ type, value: values[i] })).filter(
         ({ value }) => value !== undefined && !(Array.isArray(value) && value.length === 0),
@@ -79,7 +80,7 @@ export class WorkingCopies {
       return clear as number | undefined;
     } finally {
       this.#library.call('C_DestroyObject', [this.#session, copy]);
-      this.#directory.scan();
+      this.#directory.scan({ removed: file });
     }
   }
 }

@@ -21,6 +21,10 @@ export type DirectPerformer = (step: DirectStep) => readonly P11ReplyValue[] | u
 export interface HostedPartitions {
   findPerformer(ticket: string): DirectPerformer | undefined;
   end(session: number): void;
+  /** Describes the damage to working directories. */
+  findDamage(): string[];
+  /** Wipes the damaged working directories, so that their partitions are mounted again. */
+  discardDamaged(): void;
 }
 
 /** What an application may do with a key on this HSM without going through the daemon. */

@@ -1,3 +1,4 @@
+import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { bytes, int, list, nullable, object, oneOf, optional, text } from '../schema.js';
 import { keyId, stamp } from './key-schemas.js';
@@ -20,7 +21,12 @@ const piece = bytes({ max: LIMITS.p11_chunk_max_bytes });
 const ALL_FILES = { max: LIMITS.partition_objects_max + 1 };
 
 export const PARTITION_FIELDS = {
-  open: object({ serial, keyIds: list(keyId, ALL_FILES) }),
+  open: object({
+    serial,
+    keyIds: list(keyId, ALL_FILES),
+    /** those of the files that the HSM may lack, because no HSM has them */
+    lost: optional(list(keyId, ALL_FILES)),
+  }),
   update: object({ mount: number, keyIds: list(keyId, ALL_FILES), removed: list(file, ALL_FILES) }),
   mount: object({ mount: number }),
   init: object({
@@ -90,7 +96,8 @@ export type MechanismInfo = readonly [type: number, min: number, max: number, fl
 
 export interface PartitionResults {
   'partition-mechanisms': { readonly mechanisms: readonly MechanismInfo[] };
-  'partition-open': { readonly mount: number };
+  /** nothing is mounted if the HSM lacks a file that is not lost */
+  'partition-open': { readonly mount: number } | { readonly lacking: readonly HsmKeyId[] };
   'partition-update': Record<string, never>;
   'partition-close': Record<string, never>;
   'partition-init': CallOutcome;

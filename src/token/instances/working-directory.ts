@@ -10,9 +10,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { CKA } from '../../core/pkcs11.js';
+import { tryOr } from '../../core/fallback.js';
+import { CKA, CKF } from '../../core/pkcs11.js';
 import { GENERATION_BYTES, splitAttributes, type FileAttribute } from '../keys/object-file.js';
 import { hasFreeSpace, prepareTokenDirectory, tokenFolders } from '../softhsm.js';
+import { ExpectedFiles, readVersion } from './expected-files.js';
 
 const SUFFIX = '.object';
 const LOCK = '.lock';
@@ -53,8 +55,30 @@ function readNumber(attributes: readonly FileAttribute[], wanted: number): numbe
 }
 
 /**
+ * Leaves out what SoftHSM2 changes without being asked to: the generation counter, and the token's
+ * flags that record a wrong PIN.
+ */
+function selectContent(path: string, file: Buffer): Uint8Array {
+  if (!path.endsWith(TOKEN + SUFFIX)) return file.subarray(GENERATION_BYTES);
+  const copy = Buffer.from(file);
+  const flags = splitAttributes(copy)?.find(({ type }) => type === OS_FLAGS)?.bytes;
+  const wrongPin = CKF.USER_PIN_COUNT_LOW | CKF.SO_PIN_COUNT_LOW;
+  flags?.writeInt32BE(flags.readInt32BE(flags.length - 4) & ~wrongPin, flags.length - 4);
+  return copy.subarray(GENERATION_BYTES);
+}
+
+/** What a call to SoftHSM2 may have done to the object files. */
+interface AllowedChanges {
+  /** the most files that it may have created */
+  readonly added?: number;
+  /** the file that it may have removed */
+  readonly removed?: string | undefined;
+}
+
+/**
  * The SoftHSM2 token directory of one partition while an HSM serves it. In this class's interface,
  * file names have no suffix, and file contents exclude SoftHSM2's generation counter and the tags.
+ * Any change that the caller did not announce is damage, after which the directory is unusable.
  */
 export class WorkingDirectory {
   readonly root: string;
@@ -63,6 +87,10 @@ export class WorkingDirectory {
   /** file names by number; the number 0 is never assigned */
   readonly #names: (string | undefined)[] = [undefined];
   readonly #unused: number[] = [];
+  readonly #expected = new ExpectedFiles(selectContent);
+  /** the folder's version when it was last listed */
+  #listed: string | undefined;
+  #damage: string | undefined;
 
   constructor(root: string, files: Iterable<readonly [name: string, content: Uint8Array]>) {
     this.root = root;
@@ -72,7 +100,7 @@ export class WorkingDirectory {
     for (const [name, content] of files) {
       if (isEmpty) mkdirSync(this.#folder, { mode: 0o700 });
       isEmpty = false;
-      this.#add(name, content);
+      this.#write(name, 1, content);
     }
   }
 
@@ -95,6 +123,10 @@ export class WorkingDirectory {
     return readNumber(this.#parse(TOKEN).attributes, OS_FLAGS) ?? 0;
   }
 
+  has(name: string): boolean {
+    return this.#expected.has(this.#path(name));
+  }
+
   findName(number: number): string | undefined {
     return this.#names[number];
   }
@@ -107,19 +139,61 @@ export class WorkingDirectory {
     return Buffer.concat(this.#parse(name).attributes.map(({ bytes }) => bytes));
   }
 
+  /**
+   * Checks these files, and that no damage was found earlier.
+   * @throws KeyspanError HsmKeyUnproven if the directory is damaged, as all methods that read do
+   */
+  verify(names: Iterable<string> = []): void {
+    if (this.#damage !== undefined) this.#fail(this.#damage);
+    for (const name of names) {
+      const difference = this.#expected.findDifference(this.#path(name));
+      if (difference) this.#fail(`file ${name} ${difference}`);
+    }
+  }
+
+  /** Checks the token file, and that no object file has appeared or disappeared. */
+  verifyListing(): void {
+    this.verify([TOKEN]);
+    if (this.has(TOKEN) && readVersion(this.#folder) !== this.#listed) this.scan({});
+  }
+
+  verifyAll(): void {
+    this.verifyListing();
+    this.verify(this.#numbers.keys());
+  }
+
+  /** Checks all files, and describes the first damage. */
+  findDamage(): string | undefined {
+    tryOr(() => this.verifyAll(), undefined);
+    return this.#damage;
+  }
+
+  /** Accepts the content that SoftHSM2 has just written to a file, as it was asked to. */
+  accept(name: string): void {
+    this.#expected.expect(this.#path(name), this.#readFile(name));
+  }
+
+  /** SoftHSM2 fails to destroy an object that has no lock file. */
+  createLockFile(name: string): void {
+    writeFileSync(this.#path(name, LOCK), '', { mode: 0o600 });
+  }
+
   /** Finds the object files that SoftHSM2 has created or removed since the last scan. */
-  scan(): { added: string[]; removed: string[] } {
-    const files = readdirSync(this.#folder).filter((file) => file.endsWith(SUFFIX));
+  scan(allowed: AllowedChanges): { added: string[]; removed: string[] } {
+    this.#listed = readVersion(this.#folder);
+    const listing = tryOr(() => readdirSync(this.#folder), undefined) ?? this.#fail('it is gone');
+    const files = listing.filter((file) => file.endsWith(SUFFIX));
     const present = new Set(files.map((file) => file.slice(0, -SUFFIX.length)));
     const added = [...present].filter((name) => name !== TOKEN && !this.#numbers.has(name));
     const removed = [...this.#numbers.keys()].filter((name) => !present.has(name));
-    for (const name of removed) {
-      const number = this.#numbers.get(name) as number;
-      this.#numbers.delete(name);
-      this.#names[number] = undefined;
-      this.#unused.push(number);
+    const lost = removed.find((name) => name !== allowed.removed);
+    if (lost !== undefined) this.#fail(`file ${lost} is missing`);
+    if (added.length > (allowed.added ?? 0)) this.#fail('it has a file that does not belong there');
+    for (const name of removed) this.#forget(name);
+    for (const name of added) {
+      this.accept(name);
+      this.#rewrite(name, (attribute) => attribute.bytes);
     }
-    for (const name of added) this.#rewrite(name, (attribute) => attribute.bytes);
     return { added, removed };
   }
 
@@ -128,12 +202,12 @@ export class WorkingDirectory {
     written: readonly (readonly [name: string, content: Uint8Array])[],
     removed: readonly string[],
   ): void {
-    for (const name of removed)
+    for (const name of removed) {
       for (const suffix of [SUFFIX, LOCK]) rmSync(this.#path(name, suffix), { force: true });
-    this.scan();
+      this.#forget(name);
+    }
     for (const [name, content] of written) {
-      if (!existsSync(this.#path(name))) this.#add(name, content);
-      else this.#write(name, this.#parse(name).generation + 1, content);
+      this.#write(name, this.has(name) ? this.#parse(name).generation + 1 : 1, content);
     }
     // SoftHSM2 lists the folder again when this counter changes; the first instance creates it
     const path = join(this.#folder, 'generation');
@@ -147,6 +221,7 @@ export class WorkingDirectory {
   adoptToken(serial: string): void {
     const [folder] = tokenFolders(this.root);
     if (folder !== undefined && folder !== this.#folder) renameSync(folder, this.#folder);
+    this.accept(TOKEN);
     this.#rewrite(TOKEN, ({ type, bytes }) =>
       type === OS_SERIAL ? bytes.fill(serial, bytes.length - serial.length) : bytes,
     );
@@ -160,6 +235,7 @@ export class WorkingDirectory {
   }
 
   remove(): void {
+    this.#damage ??= 'it was removed';
     rmSync(this.root, { recursive: true, force: true });
   }
 
@@ -172,17 +248,22 @@ export class WorkingDirectory {
     this.#write(name, generation + 1, Buffer.concat(attributes.map(change)));
   }
 
-  #add(name: string, content: Uint8Array): void {
-    this.#write(name, 1, content);
-    // SoftHSM2 fails to destroy an object that has no lock file
-    writeFileSync(this.#path(name, LOCK), '', { mode: 0o600 });
+  #forget(name: string): void {
+    const number = this.#numbers.get(name);
+    if (number === undefined) return;
+    this.#expected.forget(this.#path(name));
+    this.#numbers.delete(name);
+    this.#names[number] = undefined;
+    this.#unused.push(number);
   }
 
   #write(name: string, generation: number, content: Uint8Array): void {
     const head = Buffer.alloc(GENERATION_BYTES);
     head.writeUInt32BE(generation, 4);
     const tags = name === TOKEN ? [] : encodeTags(this.#assignNumber(name));
-    writeFileSync(this.#path(name), Buffer.concat([head, content, ...tags]), { mode: 0o600 });
+    const file = Buffer.concat([head, content, ...tags]);
+    writeFileSync(this.#path(name), file, { mode: 0o600 });
+    this.#expected.expect(this.#path(name), file);
   }
 
   #assignNumber(name: string): number {
@@ -193,7 +274,8 @@ export class WorkingDirectory {
   }
 
   #parse(name: string): { generation: number; attributes: FileAttribute[] } {
-    const file = readFileSync(this.#path(name));
+    const file = this.#readFile(name);
+    if (!this.#expected.matches(this.#path(name), file)) this.#fail(`file ${name} has changed`);
     const attributes = splitAttributes(file);
     if (!attributes) throw new KeyspanError('HsmDeviceError', 'a file of a token is incomplete');
     return {
@@ -202,7 +284,17 @@ export class WorkingDirectory {
     };
   }
 
+  #readFile(name: string): Buffer {
+    const file = tryOr(() => readFileSync(this.#path(name)), undefined);
+    return file ?? this.#fail(`file ${name} is missing`);
+  }
+
+  #fail(damage: string): never {
+    this.#damage ??= damage;
+    throw new KeyspanError('HsmKeyUnproven', `a working directory is damaged: ${this.#damage}`);
+  }
+
   #path(name: string, suffix = SUFFIX): string {
-    return join(this.#folder, name + suffix);
+    return `${this.#folder}/${name}${suffix}`;
   }
 }
