@@ -3,8 +3,10 @@ import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../iam/policies/condition.js';
 import { parsePolicy, type PolicyDocument } from '../../iam/policies/policy-document.js';
 import type { Statement } from '../../iam/policies/statement.js';
+import { matchesPattern, readPattern } from '../../iam/policies/wildcard.js';
 import { S3Error } from '../errors.js';
 import { bucketArn } from '../records/buckets.js';
+import { COMMON_KEYS, POLICY_ACTIONS, type PolicyAction } from './permissions.js';
 
 const malformed = (message: string): S3Error => new S3Error('MalformedPolicy', message);
 
@@ -36,23 +38,48 @@ function parse(text: string): PolicyDocument {
   }
 }
 
-const BUCKET_ACTION = /^s3:[a-z]*(?:bucket[a-z]*|configuration)$/i;
-const OBJECT_ACTION = /^s3:(?:get|put|delete|update)object(?!lock)[a-z]*$/i;
-
-function checkStatement({ actions, resources }: Statement, arn: string): void {
-  if (!actions.texts.every((action) => /^(?:\*$|s3:)/i.test(action))) {
-    throw malformed('Policy has invalid action');
-  }
+function checkStatement({ actions, resources, conditions }: Statement, arn: string): void {
+  const named = actions.texts.map((text) => ({ text, matches: findActions(text) }));
   const isObjects = (resource: string): boolean => resource.startsWith(`${arn}/`);
   if (!resources.texts.every((resource) => resource === arn || isObjects(resource))) {
     throw malformed('Policy has invalid resource');
   }
-  const isPointless = (action: string): boolean =>
-    (BUCKET_ACTION.test(action) && !resources.texts.includes(arn)) ||
-    (OBJECT_ACTION.test(action) && !resources.texts.some(isObjects));
-  if (!actions.negated && !resources.negated && actions.texts.some(isPointless)) {
-    throw malformed('Action does not apply to any resource(s) in statement');
+  const specific = conditions.filter(isActionSpecific);
+  if (actions.negated) return;
+  const types = new Set(resources.texts.map((one) => (isObjects(one) ? 'object' : 'bucket')));
+  for (const { text, matches } of named) {
+    const applicable = matches.filter(({ resource }) => resources.negated || types.has(resource));
+    if (applicable.length === 0) {
+      throw malformed(`Action does not apply to any resource(s) in statement: ${text}`);
+    }
+    const other = specific.find((one) => !applicable.some(({ keys }) => hasKey(keys, one)));
+    if (!other) continue;
+    throw malformed(
+      'Conditions do not apply to combination of actions and resources in statement: ' +
+        `${text} has no key ${other.name}`,
+    );
   }
+}
+
+/** @throws MalformedPolicy if the name or pattern matches no action */
+function findActions(text: string): PolicyAction[] {
+  const pattern = readPattern(text.toLowerCase());
+  const matches = POLICY_ACTIONS.filter(({ name }) => matchesPattern(pattern, name));
+  if (matches.length > 0) return matches;
+  throw malformed(`Policy has invalid action: ${text}`);
+}
+
+/** Global keys, and those of the services that describe a role's session (IAM user guide). */
+const GLOBAL_KEY = /^(?:aws|codebuild|ec2|glue|identitystore|lambda|ssm):/;
+
+const hasKey = (keys: readonly string[], { key }: Condition): boolean =>
+  keys.includes(key.replace(/\/.+/s, '/'));
+
+/** @throws MalformedPolicy if no action has the condition's key */
+function isActionSpecific(condition: Condition): boolean {
+  if (GLOBAL_KEY.test(condition.key) || hasKey(COMMON_KEYS, condition)) return false;
+  if (POLICY_ACTIONS.some(({ keys }) => hasKey(keys, condition))) return true;
+  throw malformed(`Policy has an invalid condition key: ${condition.name}`);
 }
 
 /** S3 user guide, "The meaning of public" */
