@@ -91,5 +91,8 @@ const isCondition = ({ part }: ExplainedPart): boolean =>
 function describeCondition({ part, wanted, given }: ExplainedPart): string {
   const quote = (values: readonly string[]): string =>
     values.map((value) => JSON.stringify(value)).join(', ');
-  return `${part} ${quote(wanted)}: the request has ${given === null ? 'no value' : quote(given)}`;
+  const value = given === null ? 'no value' : quote(given);
+  const isPlainHttp = / aws:SecureTransport$/i.test(part) && given?.[0] === 'false';
+  const advice = isPlainHttp ? ', so use the HTTPS URL from "keyspan env --tls"' : '';
+  return `${part} ${quote(wanted)}: the request has ${value}${advice}`;
 }
