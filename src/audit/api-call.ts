@@ -69,6 +69,8 @@ export interface ApiCallEvent {
   readonly message?: string | undefined;
   /** a reason that is withheld from the response, for example why a ciphertext was rejected */
   readonly reason?: string | undefined;
+  /** what Keyspan has accepted but does not act on */
+  readonly note?: string | undefined;
   /** why access was denied, and the statements that would allow it */
   readonly denial?: unknown;
   /** the enclave for which the response is encrypted */
@@ -245,6 +247,7 @@ function formatAdditionalData(event: ApiCallEvent): string {
   const to = answer?.['DestinationKeyMaterialId'];
   return JSON.stringify({
     reason: reason && cut(reason),
+    note: event.note,
     denial: event.denial,
     recipient: event.recipient,
     keyMaterialId: answer?.['KeyMaterialId'],

@@ -5,6 +5,7 @@ import { CHECKSUM_ALGORITHM, copyObject, DIRECTIVES } from './actions/copy-objec
 import { SOURCE_HEADERS } from './actions/copy-source.js';
 import { deleteObject, deleteObjects } from './actions/delete-objects.js';
 import { readObject } from './actions/get-object.js';
+import * as inert from './actions/inert-settings.js';
 import * as lists from './actions/list-objects.js';
 import { ATTRIBUTE_HEADERS, getObjectAttributes } from './actions/object-attributes.js';
 import * as access from './actions/public-access.js';
@@ -35,6 +36,7 @@ const query = (...names: readonly string[]): string[] => names.map((name) => `?$
 
 const VERSION = '?versionId';
 const ACL = 'x-amz-acl';
+const BYPASS = 'x-amz-bypass-governance-retention';
 const CONDITIONAL = ['if-match', 'if-none-match'];
 const NEW_OBJECT = [ACL, USER_METADATA, 'x-amz-storage-class', 'x-amz-tagging'].concat(
   ENCRYPTION_HEADERS,
@@ -52,6 +54,16 @@ const READ = [
 const LIST = [...query('max-keys', ...lists.LIST_PARAMETERS), lists.OPTIONAL_ATTRIBUTES];
 const PART = ['?partNumber', ...CUSTOMER_KEY_HEADERS];
 
+/** Headers that no operation reads, with the values that ask for what Keyspan does anyway. */
+export const HARMLESS_VALUES: Readonly<Record<string, readonly string[]>> = {
+  'x-amz-bucket-namespace': ['global'],
+  'x-amz-bucket-object-lock-enabled': ['false'],
+  [BYPASS]: ['false'],
+  'x-amz-confirm-remove-self-bucket-access': ['false'],
+  // no object has annotations
+  'x-amz-object-annotation-directive': ['copy', 'exclude'],
+};
+
 export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
   // buckets
   ListBuckets: [
@@ -64,7 +76,9 @@ export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
     buckets.createBucket,
     ACL,
     ...body,
-    ...Object.keys(buckets.FIXED_BUCKET_HEADERS),
+    buckets.OBJECT_OWNERSHIP,
+    'x-amz-bucket-namespace',
+    'x-amz-bucket-object-lock-enabled',
   ],
   HeadBucket: ['HEAD bucket', buckets.headBucket],
   DeleteBucket: ['DELETE bucket', buckets.deleteBucket],
@@ -74,7 +88,12 @@ export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
   PutBucketEncryption: ['PUT bucket?encryption', settings.putBucketEncryption, ...body],
   GetBucketEncryption: ['GET bucket?encryption', settings.getBucketEncryption],
   DeleteBucketEncryption: ['DELETE bucket?encryption', settings.deleteBucketEncryption],
-  PutBucketPolicy: ['PUT bucket?policy', settings.putBucketPolicy, ...body],
+  PutBucketPolicy: [
+    'PUT bucket?policy',
+    settings.putBucketPolicy,
+    'x-amz-confirm-remove-self-bucket-access',
+    ...body,
+  ],
   GetBucketPolicy: ['GET bucket?policy', settings.getBucketPolicy],
   DeleteBucketPolicy: ['DELETE bucket?policy', settings.deleteBucketPolicy],
   PutBucketVersioning: ['PUT bucket?versioning', settings.putBucketVersioning, ...body],
@@ -92,6 +111,19 @@ export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
     'DELETE bucket?ownershipControls',
     access.deleteOwnershipControls,
   ],
+  PutBucketLifecycleConfiguration: [
+    'PUT bucket?lifecycle',
+    inert.putLifecycle,
+    inert.MINIMUM_SIZE,
+    ...body,
+  ],
+  GetBucketLifecycleConfiguration: ['GET bucket?lifecycle', inert.getLifecycle],
+  DeleteBucketLifecycle: ['DELETE bucket?lifecycle', inert.deleteLifecycle],
+  PutBucketCors: ['PUT bucket?cors', inert.putCors, ...body],
+  GetBucketCors: ['GET bucket?cors', inert.getCors],
+  DeleteBucketCors: ['DELETE bucket?cors', inert.deleteCors],
+  PutBucketLogging: ['PUT bucket?logging', inert.putLogging, ...body],
+  GetBucketLogging: ['GET bucket?logging', inert.getLogging],
   PutBucketAcl: ['PUT bucket?acl', access.putBucketAcl, ACL, ...body],
   GetBucketAcl: ['GET bucket?acl', access.getBucketAcl],
   PutBucketTagging: ['PUT bucket?tagging', tags.putBucketTagging, ...body],
@@ -117,7 +149,7 @@ export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
   ],
 
   // objects
-  PutObject: ['PUT object', putObject, ...NEW_OBJECT, ...CONDITIONAL, ...body],
+  PutObject: ['PUT object', putObject, CHECKSUM_ALGORITHM, ...NEW_OBJECT, ...CONDITIONAL, ...body],
   CopyObject: [
     'PUT object copy',
     copyObject,
@@ -126,6 +158,7 @@ export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
     ...CONDITIONAL,
     ...SOURCE_HEADERS,
     ...DIRECTIVES,
+    'x-amz-object-annotation-directive',
   ],
   GetObject: ['GET object', readObject, ...READ],
   HeadObject: ['HEAD object', readObject, ...READ],
@@ -137,8 +170,8 @@ export const OPERATIONS: Readonly<Record<string, OperationRow>> = {
     ...CUSTOMER_KEY_HEADERS,
   ],
   UpdateObjectEncryption: ['PUT object?encryption', updateObjectEncryption, VERSION, ...body],
-  DeleteObject: ['DELETE object', deleteObject, VERSION, 'if-match'],
-  DeleteObjects: ['POST bucket?delete', deleteObjects, ...body],
+  DeleteObject: ['DELETE object', deleteObject, VERSION, BYPASS, 'if-match'],
+  DeleteObjects: ['POST bucket?delete', deleteObjects, BYPASS, ...body],
   PutObjectTagging: ['PUT object?tagging', tags.putObjectTagging, VERSION, ...body],
   GetObjectTagging: ['GET object?tagging', tags.getObjectTagging, VERSION],
   DeleteObjectTagging: ['DELETE object?tagging', tags.deleteObjectTagging, VERSION],

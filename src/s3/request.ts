@@ -60,6 +60,8 @@ export interface S3Response {
   readonly headers?: ResponseHeaders;
   /** a string is XML, unless the headers name another type */
   readonly body?: string | ByteStream | undefined;
+  /** for the audit record: what Keyspan has accepted but does not act on */
+  readonly note?: string | undefined;
 }
 
 export const NO_CONTENT: S3Response = { status: 204 };

@@ -4,7 +4,7 @@ import type { Operation } from './context.js';
 import { SSE } from './encryption/customer-key.js';
 import { invalidArgument, s3Error, unsupported } from './errors.js';
 import { USER_METADATA } from './formats/metadata.js';
-import { BODY, OPERATIONS } from './operation-table.js';
+import { BODY, HARMLESS_VALUES, OPERATIONS } from './operation-table.js';
 import type { S3Request } from './request.js';
 
 export interface Route {
@@ -65,8 +65,8 @@ export function refuseOperation(request: RequestHead): Error {
 }
 
 /** Headers whose meaning a client relies on. The other standard ones only describe the message. */
-const SIGNIFICANT = /^(?:x-amz-|if-|range$)/;
-const COMMON_HEADERS: ReadonlySet<string> = new Set([
+export const SIGNIFICANT = /^(?:x-amz-|if-|range$)/;
+export const COMMON_HEADERS: ReadonlySet<string> = new Set([
   EXPECTED_OWNER,
   // the signature and the body's framing
   'x-amz-content-sha256',
@@ -95,9 +95,13 @@ export function requireUnderstood({ query, headers, body }: S3Request, route: Ro
     if (name === 'tagKeys' || query.getAll(name).length === 1) continue;
     throw invalidArgument(name, `The query parameter ${name} must appear only once.`);
   }
-  for (const name of headers.keys()) {
+  for (const [name, value] of headers) {
+    if (!SIGNIFICANT.test(name) || COMMON_HEADERS.has(name)) continue;
+    if (HARMLESS_VALUES[name]?.includes(value.toLowerCase()) === false) {
+      throw unsupported(`${name}: ${value.slice(0, 64)}`);
+    }
     const kind = name.startsWith(USER_METADATA) ? USER_METADATA : name;
-    if (!SIGNIFICANT.test(name) || accepted.has(kind) || COMMON_HEADERS.has(name)) continue;
+    if (accepted.has(kind)) continue;
     if (!name.startsWith(SSE)) throw unsupported(`the header ${name} in ${operation}`);
     throw invalidArgument(name, `${name} header is not supported for this operation.`);
   }

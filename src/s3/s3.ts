@@ -147,6 +147,7 @@ export class S3 implements AsyncDisposable {
       caller: { ...caller, region: caller.region ?? this.#options.region },
       principalId: caller.signature && findUserId(identities, caller.principal),
       ...describeCall(action, request, response),
+      note: response?.note,
       code: error?.code,
       message: error?.message,
       denial: error?.options.denial,

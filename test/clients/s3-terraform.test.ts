@@ -31,38 +31,112 @@ resource "aws_s3_bucket_policy" "letters" {
     }]
   })
 }
+resource "aws_s3_bucket_lifecycle_configuration" "letters" {
+  bucket = aws_s3_bucket.letters.id
+  rule {
+    id     = "uploads"
+    status = "Enabled"
+    filter {}
+    abort_incomplete_multipart_upload { days_after_initiation = 7 }
+  }
+  rule {
+    id     = "archive"
+    status = "Enabled"
+    filter {
+      and {
+        prefix = "old/"
+        tags   = { read = "yes" }
+      }
+    }
+    transition {
+      days          = 30
+      storage_class = "GLACIER"
+    }
+    expiration { days = 365 }
+    noncurrent_version_expiration { noncurrent_days = 7 }
+  }
+}
+resource "aws_s3_bucket_logging" "letters" {
+  bucket        = aws_s3_bucket.letters.id
+  target_bucket = "state"
+  target_prefix = "log/"
+  target_object_key_format {
+    partitioned_prefix { partition_date_source = "EventTime" }
+  }
+}
+resource "aws_s3_bucket_cors_configuration" "letters" {
+  bucket = aws_s3_bucket.letters.id
+  cors_rule {
+    allowed_methods = ["GET", "PUT"]
+    allowed_origins = ["https://example.com"]
+    max_age_seconds = 60
+  }
+}
+resource "aws_s3_bucket_ownership_controls" "letters" {
+  bucket = aws_s3_bucket.letters.id
+  rule { object_ownership = "BucketOwnerPreferred" }
+}
+resource "aws_s3_bucket_acl" "letters" {
+  bucket = aws_s3_bucket_ownership_controls.letters.bucket
+  acl    = "private"
+}
 resource "aws_s3_object" "letter" {
   bucket  = aws_s3_bucket_server_side_encryption_configuration.letters.bucket
   key     = "letter"
   content = "dear bob"
 }`;
 
-test("Terraform applies the manual's example", { timeout: 900_000 }, async () => {
-  await using scene = await S3Scene.open({}, { buckets: [{ name: 'state' }] });
-  const { s3, url, daemon } = scene;
-  const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
-  const [printed = ''] = blocksByHeading('docs/s3.md', 'hcl').get('Terraform') ?? [];
-  shell.write('main.tf', printed.replace('http://127.0.0.1:4599', url) + COMPANIONS);
-  const [key, variables] = [await scene.key(), await awsEnvironment(daemon)];
-  const env = {
-    ...variables,
-    ...(await startProvider(shell, prefix, 'eval "$(npx keyspan env)"')),
-  };
+const PAGE = 'docs/s3.md';
 
-  await shell.run(`terraform init -backend-config=kms_key_id=${key}`, env);
-  await shell.run('terraform apply -auto-approve', env);
+test(
+  "Terraform applies the manual's example with Keyspan as its proxy",
+  { timeout: 900_000 },
+  async () => {
+    await using scene = await S3Scene.open({}, { buckets: [{ name: 'state' }] });
+    const { s3, daemon } = scene;
+    const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
+    const [printed = ''] = blocksByHeading(PAGE, 'hcl').get('Terraform') ?? [];
+    shell.write('main.tf', printed + COMPANIONS);
+    const [key, variables] = [await scene.key(), await awsEnvironment(daemon)];
+    const [apply = ''] = blocksByHeading(PAGE, 'bash').get('With a proxy') ?? [];
+    // the provider would inherit the recipe's variable if Terraform started it
+    const setup = `eval "$(npx keyspan env)"; export ${apply.replace(' terraform apply', '')}`;
+    const env = { ...variables, ...(await startProvider(shell, prefix, setup)) };
+
+    await shell.run(`terraform init -backend-config=kms_key_id=${key}`, env);
+    await shell.run(`${apply} -auto-approve`, env);
+    await shell.run('terraform plan -detailed-exitcode', env);
+
+    const state = s3.getObject({ Bucket: 'state', Key: 'terraform.tfstate' });
+    expect(await state).toMatchObject(withKms(key));
+    expect(await textOf(state)).toContain('aws_s3_bucket_server_side_encryption_configuration');
+    expect(scene.files().filter((file) => readFileSync(file).includes('aws_s3_bucket'))).toEqual(
+      [],
+    );
+    const letter = await s3.headObject({ Bucket: 'letters', Key: 'letter' });
+    expect(letter).toMatchObject({ ServerSideEncryption: 'aws:kms', BucketKeyEnabled: true });
+    const { TagSet } = await s3.getBucketTagging({ Bucket: 'letters' });
+    expect(TagSet).toEqual([{ Key: 'team', Value: 'post' }]);
+    expect(scene.audit().map(({ eventName }) => eventName)).toContain('ListTagsForResource');
+
+    await shell.run('terraform destroy -auto-approve -refresh=false', env);
+    expect((await s3.listBuckets()).Buckets?.map(({ Name }) => Name)).toEqual(['state']);
+  },
+);
+
+test('Terraform manages a bucket over TLS without a proxy', { timeout: 900_000 }, async () => {
+  await using scene = await S3Scene.open({ s3RequireTls: true });
+  const shell = await OfflineShell.open({ prefix, home: scene.daemon.home.root });
+  const [provider = ''] = blocksByHeading(PAGE, 'hcl').get('Without a proxy') ?? [];
+  const bucket = 'bucket = "letters"\ntags = { team = "post" }';
+  shell.write('main.tf', `${provider}\nresource "aws_s3_bucket" "letters" {\n${bucket}\n}`);
+  const env = await startProvider(shell, prefix, 'eval "$(npx keyspan env --tls)"');
+
+  await shell.run('terraform init && terraform apply -auto-approve', env);
   await shell.run('terraform plan -detailed-exitcode', env);
-
-  const state = s3.getObject({ Bucket: 'state', Key: 'terraform.tfstate' });
-  expect(await state).toMatchObject(withKms(key));
-  expect(await textOf(state)).toContain('aws_s3_bucket_server_side_encryption_configuration');
-  expect(scene.files().filter((file) => readFileSync(file).includes('aws_s3_bucket'))).toEqual([]);
-  const letter = await s3.headObject({ Bucket: 'letters', Key: 'letter' });
-  expect(letter).toMatchObject({ ServerSideEncryption: 'aws:kms', BucketKeyEnabled: true });
-  const { TagSet } = await s3.getBucketTagging({ Bucket: 'letters' });
+  const { TagSet } = await scene.s3.getBucketTagging({ Bucket: 'letters' });
   expect(TagSet).toEqual([{ Key: 'team', Value: 'post' }]);
-  expect(scene.audit().map(({ eventName }) => eventName)).toContain('ListTagsForResource');
 
   await shell.run('terraform destroy -auto-approve -refresh=false', env);
-  expect((await s3.listBuckets()).Buckets?.map(({ Name }) => Name)).toEqual(['state']);
+  expect((await scene.s3.listBuckets()).Buckets).toEqual([]);
 });

@@ -1,8 +1,10 @@
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { ALGORITHMS } from '../../src/s3/formats/checksums.js';
+import { OPERATIONS } from '../../src/s3/operation-table.js';
+import { COMMON_HEADERS, SIGNIFICANT } from '../../src/s3/routing.js';
 import { INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
-import { installS3Programs, openS3Shell } from '../support/s3-programs.js';
+import { installS3Programs, openS3Shell, readCliModel } from '../support/s3-programs.js';
 import { policy, S3Scene, withKms } from '../support/s3-scene.js';
 import { expectWalkthrough, readSteps } from '../support/walkthrough.js';
 
@@ -29,6 +31,7 @@ test("the manual's ten commands print what it shows", async () => {
 
 test('the AWS CLI syncs, copies in parts and presigns, with trailers over HTTPS', async () => {
   await using scene = await open('files');
+  await scene.s3.createBucket({ Bucket: 'mirror' });
   const printed = await scene.run(`
     eval "$(npx keyspan env --tls)"
     mkdir -p up/deep && head -c 9000000 /dev/urandom > up/large && echo 'dear bob' > 'up/deep/a b+é'
@@ -36,7 +39,8 @@ test('the AWS CLI syncs, copies in parts and presigns, with trailers over HTTPS'
     aws s3 sync up s3://files --sse aws:kms --only-show-errors
     aws s3 sync up s3://files --sse aws:kms
     aws s3 cp s3://files/large s3://files/copy --only-show-errors
-    aws s3 sync s3://files down --only-show-errors
+    aws s3 sync s3://files s3://mirror --only-show-errors
+    aws s3 sync s3://mirror down --only-show-errors
     cmp up/large down/copy && rm down/copy && diff -r up down
     curl -sS --cacert "$AWS_CA_BUNDLE" "$(aws s3 presign 's3://files/deep/a b+é')"`);
   expect(printed).toBe('dear bob\n');
@@ -47,6 +51,33 @@ test('the AWS CLI syncs, copies in parts and presigns, with trailers over HTTPS'
     ETag: expect.stringMatching(/-2"$/) as string,
     ChecksumCRC64NVME: expect.any(String) as string,
   });
+});
+
+/** What only grants, MFA delete, Object Lock, websites and directory buckets use. */
+const REFUSED = [
+  /^x-amz-(?:grant-(?:full-control|(?:read|write)(?:-acp)?)|mfa|website-redirect-location)$/,
+  /^x-amz-object-lock-(?:mode|retain-until-date|legal-hold|event-hold(?:-duration-\w+)?)$/,
+  /^x-amz-(?:if-match-(?:initiated-time|last-modified-time|size)|write-offset-bytes)$/,
+];
+
+test("each header and parameter in the AWS CLI's model is accepted or refused on purpose", () => {
+  const { operations, shapes } = readCliModel(prefix);
+  const unknown = Object.entries(OPERATIONS).flatMap(([name, [route, , ...accepted]]) => {
+    // S3 Control has another model
+    if (route.endsWith('control')) return [];
+    const fields = Object.values(shapes[operations[name]?.input.shape ?? '']?.members ?? {});
+    expect(fields, name).not.toEqual([]);
+    const known = [...accepted, ...COMMON_HEADERS, ...(/\?\S+/.exec(route) ?? [])];
+    return fields
+      .flatMap(({ location, locationName = '' }) => {
+        if (location === 'querystring') return [`?${locationName}`];
+        const header = locationName.toLowerCase();
+        return location?.startsWith('header') && SIGNIFICANT.test(header) ? [header] : [];
+      })
+      .filter((one) => !known.includes(one) && !REFUSED.some((pattern) => pattern.test(one)))
+      .map((one) => `${one} in ${name}`);
+  });
+  expect(unknown).toEqual([]);
 });
 
 test('boto3 transfers, presigns and pages, with every checksum', async () => {

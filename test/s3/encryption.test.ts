@@ -380,6 +380,25 @@ describe('a bucket policy', () => {
     expect(await outcome(s3.putObject({ ...object, Body, ...customerKey() }))).toMatch(/^403/);
   });
 
+  test('that requires SSE-C also requires it for completing an upload', async () => {
+    const name = 's3:x-amz-server-side-encryption-customer-algorithm';
+    const object = await protect(deny({ Null: { [name]: 'true' } }));
+    const upload = await uploadParts(s3, { ...object, ...customerKey() }, [Body]);
+    const { UploadId, MultipartUpload } = upload;
+    const withoutKey = s3.completeMultipartUpload({ ...object, UploadId, MultipartUpload });
+    expect(await outcome(withoutKey)).toMatch(/^403 AccessDenied/);
+    expect(await outcome(s3.completeMultipartUpload(upload))).toBe('ok');
+  });
+
+  test('that requires TLS is explained with the option that gives it', async () => {
+    const { Bucket: name } = await protect(deny({ Bool: { 'aws:SecureTransport': 'false' } }));
+    await outcome(s3.putObject({ Bucket: name, Key: 'a', Body }));
+    const records = () => scene.audit().map((record) => JSON.stringify(record));
+    await expect
+      .poll(() => records().findLast((record) => record.includes(name)))
+      .toContain('keyspan env --tls');
+  });
+
   test('is enough within the account, and is needed from another', async () => {
     const [shared, closed] = [
       await protect(share(USERS.nobody), share(OTHER_ACCOUNT)),

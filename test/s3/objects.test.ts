@@ -148,6 +148,7 @@ describe('an object', () => {
       [{ IfNoneMatch: ETag }, '304'],
       [{ IfModifiedSince: now }, '304'],
       [{ IfModifiedSince: earlier }, 'ok'],
+      [{ IfModifiedSince: new Date('2099-01-01') }, 'ok'],
       [{ IfUnmodifiedSince: earlier }, '412'],
       [{ IfMatch: ETag, IfUnmodifiedSince: earlier }, 'ok'],
       [{ IfNoneMatch: ETag, IfModifiedSince: earlier }, '304'],
@@ -382,3 +383,44 @@ describe('a multipart upload', () => {
     expect(await textOf(s3.getObject({ Bucket, Key: 'excerpt' }))).toBe('234');
   });
 });
+
+test('an object can be copied onto itself while the bucket has its encryption set', async () => {
+  const bucket = { Bucket: await scene.bucket() };
+  await s3.putObject({ ...bucket, Key: 'a', Body: 'one' });
+  const copy = () => s3.copyObject({ ...bucket, Key: 'a', CopySource: `${bucket.Bucket}/a` });
+  const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'AES256' as const } }];
+  await s3.putBucketEncryption({ ...bucket, ServerSideEncryptionConfiguration: { Rules } });
+  expect((await copy()).VersionId).toBeUndefined();
+  await s3.putBucketVersioning({ ...bucket, VersioningConfiguration: { Status: 'Suspended' } });
+  expect((await copy()).VersionId).toBe('null');
+  await s3.deleteBucketEncryption(bucket);
+  expect(await outcome(copy())).toMatch(/object to itself/);
+});
+
+test('a conditional completion conflicts with changes since the upload began', async () => {
+  const object = { Bucket, Key: 'contested' };
+  const complete = async (condition: object, change?: () => Promise<unknown>) => {
+    const upload = await uploadParts(s3, object, ['new']);
+    await change?.();
+    return await outcome(s3.completeMultipartUpload({ ...upload, ...condition }));
+  };
+  const write = () => s3.putObject({ ...object, Body: 'old' });
+  const [absent, unchanged] = [{ IfNoneMatch: '*' }, { IfMatch: md5('old') }];
+  expect(await complete(absent, write)).toMatch(/^412/);
+  expect(await complete(unchanged, write)).toMatch(/^409 ConditionalRequestConflict/);
+  expect(await complete(unchanged)).toBe('ok');
+  expect(await complete({}, write)).toBe('ok');
+  expect(await complete(absent, () => s3.deleteObject(object))).toMatch(/^409 Conditional/);
+  expect(await complete(absent)).toBe('ok');
+});
+
+test.each([undefined, 'SHA256'] as const)(
+  'a repeated completion returns the same checksum (%s)',
+  async (ChecksumAlgorithm) => {
+    const upload = await uploadParts(s3, { Bucket, Key: 'twice', ChecksumAlgorithm }, ['one']);
+    expect((await s3.listParts({ ...upload, PartNumberMarker: '' })).Parts).toHaveLength(1);
+    const { $metadata: _, ...first } = await s3.completeMultipartUpload(upload);
+    expect(first.ChecksumType).toBeDefined();
+    expect(await s3.completeMultipartUpload(upload)).toMatchObject(first);
+  },
+);

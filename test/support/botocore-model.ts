@@ -1,11 +1,18 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 
+interface ModelField {
+  readonly shape: string;
+  /** in REST protocols, such as `header` */
+  readonly location?: string;
+  readonly locationName?: string;
+}
+
 /** The parts of a shape in a service model that tests use. */
 export interface ModelShape {
   readonly type: string;
   readonly required?: readonly string[];
-  readonly members?: Readonly<Record<string, { readonly shape: string }>>;
+  readonly members?: Readonly<Record<string, ModelField>>;
   readonly member?: { readonly shape: string };
   readonly key?: { readonly shape: string };
   readonly value?: { readonly shape: string };

@@ -1,11 +1,21 @@
-import { writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ServiceModel } from './botocore-model.js';
 import { condaPackages } from './installed-programs.js';
 import { OfflineShell } from './offline-shell.js';
 
-/** Debian's AWS CLI and boto3 are older than S3's default checksums and its blocking of SSE-C. */
+/** The newest releases. Debian's predate S3's default checksums and its blocking of SSE-C. */
 export const installS3Programs = (): string =>
   condaPackages('awscli=2', 'boto3', 'rclone', 'minio-client');
+
+/** The model of S3's API that this AWS CLI uses. */
+export function readCliModel(prefix: string): ServiceModel {
+  const script = 'import sysconfig; print(sysconfig.get_path("purelib"), end="")';
+  const packages = execFileSync(join(prefix, 'bin/python'), ['-c', script], { encoding: 'utf8' });
+  const path = join(packages, 'awscli/botocore/data/s3/2006-03-01/service-2.json');
+  return JSON.parse(readFileSync(path, 'utf8')) as ServiceModel;
+}
 
 /** Runs scripts with those programs against the installation in `home`. */
 export async function openS3Shell(prefix: string, home: string) {

@@ -221,7 +221,7 @@ export function formatAuditLine(line: string): string {
 
 function formatCall(entry: Entry): string {
   const { type, arn, invokedBy } = (entry['userIdentity'] ?? {}) as Entry;
-  const { hsm, reason } = (entry['additionalEventData'] ?? {}) as Entry;
+  const { hsm, reason, note } = (entry['additionalEventData'] ?? {}) as Entry;
   const resources = (entry['resources'] ?? []) as Entry[];
   const about = resources.map(({ ARN }) => String(ARN).split(':').slice(5).join(':')).join(' ');
   const error = entry['errorCode'];
@@ -236,6 +236,7 @@ function formatCall(entry: Entry): string {
     about,
     outcome,
     reason,
+    note,
     hsm,
     entry['machine'],
   ];

@@ -5,6 +5,14 @@ export const S3_LIMITS = {
   s3_buckets_max: 10_000,
   s3_bucket_tags_max: 50,
   s3_policy_max_bytes: 20_480,
+  s3_lifecycle_rules_max: 1_000,
+  /** leaves room for the other settings in the bucket's record */
+  s3_lifecycle_max_bytes: 768 << 10,
+  s3_noncurrent_versions_kept_max: 100,
+  s3_cors_rules_max: 100,
+  s3_cors_max_bytes: 64 << 10,
+  /** of a lifecycle or CORS rule */
+  s3_rule_id_max_chars: 255,
   // objects
   s3_key_max_bytes: 1_024,
   s3_object_tags_max: 10,

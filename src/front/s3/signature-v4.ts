@@ -14,6 +14,7 @@ import {
 } from '../../protocol/aws/canonical-request.js';
 import { SCOPE_TERMINATOR, stringToSign } from '../../protocol/aws/signing.js';
 import { invalidRequest, S3Error, s3Error } from '../../s3/errors.js';
+import { FIRST_REGION } from '../../s3/records/buckets.js';
 import type { S3Caller } from '../../s3/request.js';
 import type { RequestHead } from '../aws/request-head.js';
 import type { Address } from './address.js';
@@ -113,17 +114,26 @@ function parseClaim(head: RequestHead): Claim | undefined {
   }
 }
 
-const malformed = ({ isPresigned }: { isPresigned: boolean }, reason: string): S3Error =>
-  isPresigned
-    ? new S3Error('AuthorizationQueryParametersError', reason)
-    : new S3Error(
-        'AuthorizationHeaderMalformed',
-        `The authorization header is malformed; ${reason}`,
-      );
+function malformed(
+  { isPresigned, Region }: { isPresigned: boolean; Region?: string | undefined },
+  reason: string,
+): S3Error {
+  const options = { details: { Region } };
+  if (isPresigned) return new S3Error('AuthorizationQueryParametersError', reason, options);
+  const message = `The authorization header is malformed; ${reason}`;
+  return new S3Error('AuthorizationHeaderMalformed', message, options);
+}
 
 function checkScope({ scope, terminator, date, presigned }: Claim): void {
-  const refuse = (reason: string): S3Error => malformed({ isPresigned: !!presigned }, reason);
-  if (!isRegion(scope.region)) throw refuse(`the region '${scope.region}' is wrong.`);
+  const refuse = (reason: string, Region?: string): S3Error =>
+    malformed({ isPresigned: !!presigned, Region }, reason);
+  if (!isRegion(scope.region)) {
+    // s3cmd signs for "US" first, and tries again with the region that the error names
+    throw refuse(
+      `the region '${scope.region}' is wrong; expecting '${FIRST_REGION}'`,
+      FIRST_REGION,
+    );
+  }
   if (terminator !== SCOPE_TERMINATOR) throw refuse(`incorrect terminal "${terminator}".`);
   if (scope.date !== date.slice(0, 8)) {
     throw refuse('Invalid credential date. Date is not the same as X-Amz-Date.');

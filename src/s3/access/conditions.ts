@@ -1,6 +1,6 @@
 import { aliasArn, keyArn } from '../../core/arn.js';
 import type { Conditions, Tag } from '../../iam/policies/action-conditions.js';
-import { CUSTOMER_KEY_HEADERS, SSE } from '../encryption/customer-key.js';
+import { SSE } from '../encryption/customer-key.js';
 import { KMS_KEY_ID } from '../encryption/encryption-headers.js';
 import type { S3Caller, S3Request } from '../request.js';
 
@@ -32,9 +32,11 @@ const HEADER_KEYS = [
   'if-match',
   'if-none-match',
   'x-amz-acl',
+  'x-amz-bucket-namespace',
   'x-amz-content-sha256',
   'x-amz-copy-source',
   'x-amz-metadata-directive',
+  'x-amz-object-annotation-directive',
   'x-amz-object-ownership',
   'x-amz-storage-class',
 ];
@@ -48,18 +50,30 @@ export const describeRequest = ({ headers, query }: S3Request): Conditions =>
     ...QUERY_KEYS.map((name) => [`s3:${name}`, query.get(name) ?? undefined] as const),
   ]);
 
+const CUSTOMER_ALGORITHM = `${SSE}-customer-algorithm`;
+
 /** The keys for encryption. They come only from the headers, never from the bucket's default. */
 export function describeEncryptionHeaders(
   { headers, caller }: Pick<S3Request, 'headers' | 'caller'>,
   region: string,
 ): [string, string][] {
-  const names = [SSE, KMS_KEY_ID, ...CUSTOMER_KEY_HEADERS.slice(0, 1)];
+  const names = [SSE, KMS_KEY_ID, CUSTOMER_ALGORITHM];
   return names.flatMap((name): [string, string][] => {
     const value = headers.get(name);
     if (value === undefined) return [];
     return [[`s3:${name}`, name === KMS_KEY_ID ? toArn(value, region, caller) : value]];
   });
 }
+
+/**
+ * The keys for encryption in the later requests of a multipart upload. They are those of its first
+ * request, except that each request must state SSE-C itself.
+ */
+export const describeUploadEncryption = ({ headers }: S3Request, first: Pairs): Conditions =>
+  toConditions([
+    ...first.filter(([key]) => key !== `s3:${CUSTOMER_ALGORITHM}`),
+    [`s3:${CUSTOMER_ALGORITHM}`, headers.get(CUSTOMER_ALGORITHM)],
+  ]);
 
 /** Policies compare the KMS key with an ARN. An alias stays an alias. */
 function toArn(keyId: string, region: string, { principal }: S3Caller): string {

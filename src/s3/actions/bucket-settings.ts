@@ -39,7 +39,8 @@ export const putBucketEncryption = setting('PutEncryptionConfiguration', ENCRYPT
   if (another) throw malformedXml('EncryptionType must appear only once');
   const bucketKey = rule.find('BucketKeyEnabled')?.flag ?? false;
   const chosen = usual ? readDefault(usual) : { algorithm: DEFAULT_ENCRYPTION.algorithm };
-  return { encryption: { ...chosen, bucketKey, blocksCustomerKeys: type === 'SSE-C' } };
+  const encryption = { ...chosen, bucketKey, blocksCustomerKeys: type === 'SSE-C' };
+  return { encryption, isEncryptionSet: true };
 });
 
 /** As on AWS, the key is not looked up until an object is written. */
@@ -74,6 +75,7 @@ export const getBucketEncryption: Operation = async (s3, request) => {
 
 export const deleteBucketEncryption = resetting('PutEncryptionConfiguration', {
   encryption: DEFAULT_ENCRYPTION,
+  isEncryptionSet: undefined,
 });
 
 const VERSIONING = 'VersioningConfiguration';

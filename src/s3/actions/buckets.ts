@@ -10,36 +10,33 @@ import { readSmallBody } from '../formats/stated-checksums.js';
 import { readTagSet } from '../formats/tags.js';
 import { parseXml } from '../formats/xml-reader.js';
 import { formatResult } from '../formats/xml-writer.js';
-import { bucketArn, isBucketName, NEW_BUCKET, type Bucket } from '../records/buckets.js';
-import { NO_CONTENT, parseCount, type S3Request } from '../request.js';
+import {
+  bucketArn,
+  FIRST_REGION,
+  isBucketName,
+  NEW_BUCKET,
+  type Bucket,
+} from '../records/buckets.js';
+import { OWNERSHIPS } from '../records/schemas.js';
+import { NO_CONTENT, parseCount, readChoice, type S3Request } from '../request.js';
 import { accessBucket, findBucket, formatOwner } from './lookup.js';
+import { noteOwnership } from './public-access.js';
 import { abortAllUploads } from './uploads.js';
 
-/** The region of buckets without a location constraint. Its endpoint creates them in any region. */
-const FIRST_REGION = 'us-east-1';
-
-/** Headers of CreateBucket, with the only value that is supported. */
-export const FIXED_BUCKET_HEADERS: Readonly<Record<string, string>> = {
-  'x-amz-bucket-namespace': 'global',
-  'x-amz-bucket-object-lock-enabled': 'false',
-  'x-amz-object-ownership': 'BucketOwnerEnforced',
-};
+export const OBJECT_OWNERSHIP = 'x-amz-object-ownership';
 
 export const createBucket: Operation = async (s3, request) => {
-  const { bucket: name, caller, headers } = request;
+  const { bucket: name, caller } = request;
   if (!isBucketName(name)) throw s3Error('InvalidBucketName', { BucketName: name });
   requirePrivateAcl(request);
-  for (const [header, fixed] of Object.entries(FIXED_BUCKET_HEADERS)) {
-    const value = headers.get(header) ?? fixed;
-    if (value.toLowerCase() !== fixed.toLowerCase()) throw unsupported(`${header}: ${value}`);
-  }
+  const ownership = readChoice(request, OBJECT_OWNERSHIP, OWNERSHIPS) ?? NEW_BUCKET.ownership;
   const { constraint, tags } = await readConfiguration(request);
   const conditions = toConditions([['s3:locationconstraint', constraint]]);
   authorize(s3, request, { action: 'CreateBucket', bucket: name, conditions });
   if (tags.length > 0) authorize(s3, request, { action: 'TagResource', bucket: name });
   const region = chooseRegion(constraint, caller.region ?? FIRST_REGION);
   const { account } = caller.principal;
-  const record = { ...NEW_BUCKET, account, region, createdAt: s3.simulated(), tags };
+  const record = { ...NEW_BUCKET, account, region, createdAt: s3.simulated(), tags, ownership };
   const existing = await s3.buckets.create(name, record);
   // for historical reasons, creating one's own bucket again succeeds in us-east-1
   const isRepeat = existing?.region === FIRST_REGION && region === FIRST_REGION && !tags.length;
@@ -47,7 +44,8 @@ export const createBucket: Operation = async (s3, request) => {
     const code = existing.account === account ? 'BucketAlreadyOwnedByYou' : 'BucketAlreadyExists';
     throw s3Error(code, { BucketName: name });
   }
-  return { headers: { Location: `/${name}`, 'x-amz-bucket-arn': bucketArn(name) } };
+  const headers = { Location: `/${name}`, 'x-amz-bucket-arn': bucketArn(name) };
+  return { headers, note: noteOwnership(ownership) };
 };
 
 async function readConfiguration(

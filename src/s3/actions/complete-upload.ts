@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Operation, S3Context } from '../context.js';
 import { describeEncryption } from '../encryption/encryption-headers.js';
 import type { SecretKey } from '../encryption/secret-key.js';
-import { invalidRequest, S3Error } from '../errors.js';
+import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import {
   CHECKSUM_TYPES,
   checksumHeader,
@@ -17,7 +17,13 @@ import type { Content, UploadRecord, Version } from '../records/schemas.js';
 import type { Part, Upload } from '../records/uploads.js';
 import { readChoice, type S3Request, type S3Response } from '../request.js';
 import { openTarget } from './lookup.js';
-import { checksumFields, openDigest, sealDigest, type Checksum } from './object-checksums.js';
+import {
+  checksumFields,
+  openChecksum,
+  openDigest,
+  sealDigest,
+  type Checksum,
+} from './object-checksums.js';
 import { discardUnused } from './object-data.js';
 import { matchParts, readPartList, type ListedPart } from './part-list.js';
 import { authorizeWrite, newVersionHeader } from './put-object.js';
@@ -38,16 +44,44 @@ export const completeMultipartUpload: Operation = async (s3, request) => {
     const found = await findUpload(s3, request, (target, conditions) =>
       authorizeWrite(s3, request, target, { conditions, creates: true }),
     );
-    return await complete(s3, request, found, { listed, condition: found.authorized });
+    const condition = found.authorized && refusingConflicts(found.upload, found.authorized);
+    return await complete(s3, request, found, { listed, condition });
   } catch (error) {
     const isUnknown = error instanceof S3Error && error.code === 'NoSuchUpload';
-    const earlier = isUnknown && (await s3.versions.find(await openTarget(s3, request)));
-    // a client whose response was lost repeats the request
-    const isRepeat = earlier && earlier.content?.id === request.query.get('uploadId');
-    if (!isRepeat || earlier.content?.etag !== combineEtags(listed)) throw error;
-    return formatCompletion(request, earlier);
+    const repeated = isUnknown && (await repeatCompletion(s3, request, listed));
+    if (repeated) return repeated;
+    throw error;
   }
 };
+
+/** A conditional completion also fails if the key was written or deleted since the upload began. */
+const refusingConflicts =
+  ({ key: Key, replaces }: Upload, condition: WriteCondition): WriteCondition =>
+  (current) => {
+    condition(current);
+    if (replaces === undefined || replaces === (current?.id ?? '')) return;
+    const Condition = current ? 'If-Match' : 'If-None-Match';
+    throw s3Error('ConditionalRequestConflict', { Condition, Key });
+  };
+
+/**
+ * A client whose response was lost repeats the request, and gets the same response.
+ * @returns undefined unless the key's latest version came from this upload and these parts
+ */
+async function repeatCompletion(
+  s3: S3Context,
+  request: S3Request,
+  listed: readonly ListedPart[],
+): Promise<S3Response | undefined> {
+  const target = await openTarget(s3, request);
+  const version = await s3.versions.find(target);
+  const content = version?.content;
+  if (!version || content?.id !== request.query.get('uploadId')) return undefined;
+  if (content.etag !== combineEtags(listed)) return undefined;
+  const isNeeded = content.checksum !== undefined;
+  using dataKey = await openUploadKey(s3, request, { target, upload: content }, { isNeeded });
+  return formatCompletion(request, version, dataKey && openChecksum(content, dataKey));
+}
 
 async function complete(
   s3: S3Context,

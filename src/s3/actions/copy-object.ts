@@ -8,7 +8,7 @@ import { formatResult } from '../formats/xml-writer.js';
 import type { Attributes } from '../records/schemas.js';
 import { readChoice, type S3Request } from '../request.js';
 import { accessSource, openSource, sourceVersionHeader, type CopySource } from './copy-source.js';
-import { forVersion } from './lookup.js';
+import { forVersion, versionHeader } from './lookup.js';
 import { checksumFields } from './object-checksums.js';
 import { retryIfReplaced } from './object-data.js';
 import { beginWrite, readAttributes, writeObject, type Write } from './put-object.js';
@@ -35,8 +35,10 @@ export const copyObject: Operation = (s3, request) =>
       ETag: written.etag,
       ...checksumFields(written.checksum),
     };
+    // unlike PutObject, a copy also names the version `null`
+    const version = versionHeader({ ...write.target, version: written.version });
     return {
-      headers: { ...written.headers, ...sourceVersionHeader(source) },
+      headers: { ...written.headers, ...version, ...sourceVersionHeader(source) },
       body: formatResult('CopyObjectResult', result),
     };
   });
@@ -53,7 +55,7 @@ function chooseAttributes(s3: S3Context, request: S3Request, source: CopySource)
   return { ...given, metadata, tags: (hasOwnTags ? given : content).tags };
 }
 
-/** A copy onto itself must change something. Encrypting it anew by the bucket's default counts. */
+/** A copy onto itself must change something. A default encryption that was set counts. */
 function requireChange(request: S3Request, source: CopySource, { target, choice }: Write): void {
   const isSelf = source.bucket.name === target.bucket.name && source.key === target.key;
   const changing = [...ENCRYPTION_HEADERS, 'x-amz-storage-class', CHECKSUM_ALGORITHM];
@@ -61,6 +63,7 @@ function requireChange(request: S3Request, source: CopySource, { target, choice 
     source.versionId !== undefined ||
     replaces(request, DIRECTIVES[0]) ||
     changing.some((name) => request.headers.has(name)) ||
+    target.bucket.isEncryptionSet ||
     choice.type !== 'SSE-S3' ||
     source.content.encryption.type !== 'SSE-S3';
   if (!isSelf || isChange) return;

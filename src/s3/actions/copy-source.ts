@@ -44,7 +44,8 @@ export async function accessSource(s3: S3Context, request: S3Request): Promise<C
   const { content, version } = found;
   requireCustomerKey(content.encryption, customerKey, 'copy source');
   if (content.encryption.type === 'SSE-KMS') requireKmsTransport(request, s3);
-  const unmodified = checkReadConditions(request, { ...content, ...version }, `${COPY_SOURCE}-`);
+  const options = { nowMs: s3.simulated(), prefix: `${COPY_SOURCE}-` };
+  const unmodified = checkReadConditions(request, { ...content, ...version }, options);
   if (unmodified) throw failed(unmodified);
   return { ...found, customerKey, versionId };
 }

@@ -62,7 +62,9 @@ export const readObject: Operation = (s3, request) =>
     const found = await accessReadable(s3, request);
     const { content, version } = found;
     using _held = s3.files.hold(content.id);
-    if (checkReadConditions(request, { ...content, ...version })) return notModified(found);
+    const nowMs = s3.simulated();
+    if (checkReadConditions(request, { ...content, ...version }, { nowMs }))
+      return notModified(found);
     const selected = await select(s3, request, found);
     const isGet = request.method === 'GET';
     const needsKey = isGet || (wantsChecksum && content.checksum);

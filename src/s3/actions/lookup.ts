@@ -136,7 +136,10 @@ export async function accessVersion(
 }
 
 /** Only buckets that have ever had versioning name versions. */
-export const versionHeader = ({ bucket, version }: FoundObject): ResponseHeaders => ({
+export const versionHeader = ({
+  bucket,
+  version,
+}: Omit<FoundObject, 'content'>): ResponseHeaders => ({
   'x-amz-version-id': bucket.versioning && version.id,
 });
 

@@ -1,9 +1,11 @@
 import type { Operation } from '../context.js';
-import { S3Error, s3Error, unsupported } from '../errors.js';
+import { S3Error, s3Error } from '../errors.js';
 import { requirePrivateAcl } from '../formats/metadata.js';
-import { readSmallBody } from '../formats/stated-checksums.js';
+import { readSmallBody, readXmlBody } from '../formats/stated-checksums.js';
+import { parseXml, type XmlElement } from '../formats/xml-reader.js';
 import { formatResult } from '../formats/xml-writer.js';
 import { NEW_BUCKET, type Bucket } from '../records/buckets.js';
+import { OWNERSHIPS } from '../records/schemas.js';
 import type { S3Request, S3Response } from '../request.js';
 import { resetting, setting } from './bucket-settings.js';
 import { accessBucket, accessObject, formatOwner } from './lookup.js';
@@ -32,24 +34,30 @@ export const deletePublicAccessBlock = resetting('PutBucketPublicAccessBlock', {
 const OWNERSHIP = 'OwnershipControls';
 const ENFORCED = 'BucketOwnerEnforced';
 
-export const putOwnershipControls = setting('PutBucketOwnershipControls', OWNERSHIP, (root) => {
-  const rule = root.only('Rule').require('Rule').only('ObjectOwnership');
-  const given = rule.require('ObjectOwnership');
-  const ownership = given.choice(ENFORCED, 'BucketOwnerPreferred', 'ObjectWriter');
-  if (ownership !== ENFORCED) throw unsupported(`the object ownership ${ownership}, or ACLs`);
-  return { hasOwnershipControls: true };
-});
+export const noteOwnership = (ownership: Bucket['ownership']): string | undefined =>
+  ownership === ENFORCED
+    ? undefined
+    : `${ownership} has no effect on objects in Keyspan: the bucket's owner owns them all.`;
+
+export const putOwnershipControls: Operation = async (s3, request) => {
+  const bucket = await accessBucket(s3, request, 'PutBucketOwnershipControls');
+  const rule = (await readXmlBody(request, OWNERSHIP)).only('Rule').require('Rule');
+  const ownership = rule
+    .only('ObjectOwnership')
+    .require('ObjectOwnership')
+    .choice(...OWNERSHIPS);
+  await s3.buckets.update(bucket, () => ({ ownership }));
+  return { note: noteOwnership(ownership) };
+};
 
 export const getOwnershipControls: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'GetBucketOwnershipControls');
-  if (!bucket.hasOwnershipControls) {
-    throw s3Error('OwnershipControlsNotFoundError', { BucketName: bucket.name });
-  }
-  return { body: formatResult(OWNERSHIP, { Rule: { ObjectOwnership: ENFORCED } }) };
+  const { name, ownership } = await accessBucket(s3, request, 'GetBucketOwnershipControls');
+  if (!ownership) throw s3Error('OwnershipControlsNotFoundError', { BucketName: name });
+  return { body: formatResult(OWNERSHIP, { Rule: { ObjectOwnership: ownership } }) };
 };
 
 export const deleteOwnershipControls = resetting('PutBucketOwnershipControls', {
-  hasOwnershipControls: false,
+  ownership: undefined,
 });
 
 const GRANTEE =
@@ -67,21 +75,37 @@ export const getBucketAcl: Operation = async (s3, request) =>
 export const getObjectAcl: Operation = async (s3, request) =>
   formatPrivateAcl((await accessObject(s3, request, { action: 'GetObjectAcl' })).bucket);
 
-/** Accepts the canned ACL that everything has already. */
-async function keepPrivate(request: S3Request): Promise<S3Response> {
+/** Whether an AccessControlPolicy gives full control to the owner, and nothing to others. */
+function isPrivate(policy: XmlElement, { account }: Bucket): boolean {
+  const owner = policy.only('Owner', 'AccessControlList').require('Owner');
+  const grants = policy.require('AccessControlList').only('Grant').children;
+  const isOwner = (user: XmlElement): boolean =>
+    user.find('ID')?.text === formatOwner(account)['ID'];
+  const isOwners = (grant: XmlElement): boolean =>
+    isOwner(grant.only('Grantee', 'Permission').require('Grantee')) &&
+    grant.require('Permission').text === 'FULL_CONTROL';
+  return isOwner(owner) && grants.length > 0 && grants.every(isOwners);
+}
+
+/** Accepts the ACL that everything has already, by its name or in XML. */
+async function keepPrivate(request: S3Request, bucket: Bucket): Promise<S3Response> {
   requirePrivateAcl(request);
   const body = await readSmallBody(request);
-  if (body.length === 0 && request.headers.has('x-amz-acl')) return {};
-  const message = 'The bucket does not allow ACLs: Keyspan supports only the canned ACL private.';
+  const isKept = request.headers.has('x-amz-acl')
+    ? body.length === 0
+    : body.length > 0 && isPrivate(parseXml(body, 'AccessControlPolicy'), bucket);
+  if (isKept) return {};
+  const message = 'The bucket does not allow ACLs: Keyspan supports only the ACL private.';
   throw new S3Error('AccessControlListNotSupported', message);
 }
 
 export const putBucketAcl: Operation = async (s3, request) => {
-  await accessBucket(s3, request, 'PutBucketAcl');
-  return await keepPrivate(request);
+  const bucket = await accessBucket(s3, request, 'PutBucketAcl');
+  if (bucket.ownership === ENFORCED) throw s3Error('AccessControlListNotSupported');
+  return await keepPrivate(request, bucket);
 };
 
 export const putObjectAcl: Operation = async (s3, request) => {
-  await accessObject(s3, request, { action: 'PutObjectAcl' });
-  return await keepPrivate(request);
+  const { bucket } = await accessObject(s3, request, { action: 'PutObjectAcl' });
+  return await keepPrivate(request, bucket);
 };

@@ -102,6 +102,7 @@ export const newVersionHeader = (version: Version | undefined): ResponseHeaders 
 });
 
 interface WrittenObject {
+  readonly version: Version;
   readonly etag: string;
   readonly modifiedAt: number;
   readonly checksum: Checksum;
@@ -136,7 +137,7 @@ export async function writeObject(
   );
   await discardUnused(s3, unused);
   const headers = { ...newVersionHeader(version), ...describeChoice(request, choice, encryption) };
-  return { ...written, headers };
+  return { ...written, version: version as Version, headers };
 }
 
 export const putObject: Operation = async (s3, request) => {

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
+import type { Conditions } from '../../iam/policies/action-conditions.js';
 import { authorize } from '../access/authorize.js';
-import { describeEncryptionHeaders, toConditions } from '../access/conditions.js';
+import { describeEncryptionHeaders, describeUploadEncryption } from '../access/conditions.js';
 import type { Operation, S3Context } from '../context.js';
 import { readCustomerKey } from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
@@ -37,6 +38,7 @@ export const createMultipartUpload: Operation = async (s3, request) => {
     encryption,
     checksum,
     conditions: describeEncryptionHeaders(request, target.bucket.region),
+    replaces: (await s3.versions.find(target))?.content?.id ?? '',
     ...attributes,
   });
   const result = { Bucket: target.bucket.name, Key: target.key, UploadId };
@@ -77,12 +79,15 @@ export interface FoundUpload {
 export async function findUpload<T>(
   s3: S3Context,
   request: S3Request,
-  authorizeWith: (target: Target, conditions: ReturnType<typeof toConditions>) => T,
+  authorizeWith: (target: Target, conditions: Conditions) => T,
 ): Promise<FoundUpload & { readonly authorized: T }> {
   const target = await openTarget(s3, request);
   const UploadId = request.query.get('uploadId') ?? '';
   const upload = await s3.uploads.find(target, UploadId);
-  const authorized = authorizeWith(target, toConditions(upload?.conditions ?? []));
+  const authorized = authorizeWith(
+    target,
+    describeUploadEncryption(request, upload?.conditions ?? []),
+  );
   if (!upload) throw s3Error('NoSuchUpload', { UploadId });
   return { target, upload, authorized };
 }
@@ -94,7 +99,7 @@ const accessUpload = (s3: S3Context, request: S3Request, action: string): Promis
 export async function openUploadKey(
   s3: S3Context,
   request: S3Request,
-  { target, upload }: FoundUpload,
+  { target, upload }: { readonly target: Target; readonly upload: Pick<Upload, 'encryption'> },
   { isNeeded }: { readonly isNeeded: boolean },
 ): Promise<SecretKey | undefined> {
   const key = readCustomerKey(request, { use: 'read', requiresTls: s3.requiresTls });
@@ -156,7 +161,8 @@ function describeUpload({ account }: Bucket, upload: Upload): XmlFields {
 }
 
 export const listParts: Operation = async (s3, request) => {
-  const count = (name: string): number | undefined => parseCount(name, request.query.get(name));
+  const count = (name: string): number | undefined =>
+    parseCount(name, request.query.get(name) || undefined);
   const MaxParts = Math.min(count('max-parts') ?? Infinity, LIMITS.s3_page_max);
   const PartNumberMarker = count('part-number-marker') ?? 0;
   const found = await accessUpload(s3, request, 'ListMultipartUploadParts');

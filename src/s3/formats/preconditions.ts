@@ -19,14 +19,15 @@ const matches = (list: string, etag: string): boolean =>
 /**
  * Evaluates the conditions of a read. As in HTTP, a condition on the entity tag overrides the one
  * on the date, and an invalid date is no condition.
- * @param prefix of the headers' names
+ * Nor is an If-Modified-Since in the future.
+ * @param options.prefix of the headers' names
  * @returns the header that says that the client has this version already, if there is one
  * @throws PreconditionFailed
  */
 export function checkReadConditions(
   { headers }: S3Request,
   { etag, modifiedAt }: Validators,
-  prefix = '',
+  { nowMs, prefix = '' }: { readonly nowMs: number; readonly prefix?: string },
 ): string | undefined {
   const read = (name: string): string | undefined => headers.get((prefix + name).toLowerCase());
   const date = (name: string): number => Date.parse(read(name) ?? '');
@@ -36,7 +37,8 @@ export function checkReadConditions(
     throw failed(`${prefix}If-Unmodified-Since`);
   }
   if (noneMatch === undefined) {
-    return modifiedAt <= date('If-Modified-Since') ? `${prefix}If-Modified-Since` : undefined;
+    const since = date('If-Modified-Since');
+    return modifiedAt <= since && since <= nowMs ? `${prefix}If-Modified-Since` : undefined;
   }
   return matches(noneMatch.replaceAll('W/', ''), etag) ? `${prefix}If-None-Match` : undefined;
 }
@@ -53,7 +55,9 @@ export function isRangeCurrent({ headers }: S3Request, { etag, modifiedAt }: Val
  * Checks the object that a change would replace or delete; undefined if there is none.
  * @throws PreconditionFailed, NoSuchKey
  */
-export type WriteCondition = (current: { readonly etag: string } | undefined) => void;
+export type WriteCondition = (
+  current: { readonly id: string; readonly etag: string } | undefined,
+) => void;
 
 export function readWriteCondition({ headers, key }: S3Request): WriteCondition | undefined {
   const [match, noneMatch] = [headers.get('if-match'), headers.get('if-none-match')];

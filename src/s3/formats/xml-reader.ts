@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { SaxesParser } from 'saxes';
 import { LIMITS } from '../../core/limits.js';
 import { S3Error } from '../errors.js';
+import { UNWRAPPED, type XmlValue } from './xml-writer.js';
 
 /** An element of a request. Its readers refuse whatever they were not told to expect. */
 export class XmlElement {
@@ -50,6 +51,17 @@ export class XmlElement {
     throw malformedXml(`${this.name} must be one of ${choices.join(', ')}`);
   }
 
+  get integer(): number {
+    if (/^-?\d{1,15}$/.test(this.text.trim())) return Number(this.text);
+    throw malformedXml(`${this.name} must be an integer`);
+  }
+
+  /** Its content, to be written back. Elements keep their order. */
+  get value(): XmlValue {
+    if (this.children.length === 0) return this.content;
+    return { [UNWRAPPED]: this.children.map(({ name, value }) => ({ [name]: value })) };
+  }
+
   get flag(): boolean {
     return this.choice('true', 'false') === 'true';
   }
@@ -84,10 +96,11 @@ function createParser(document: XmlElement): SaxesParser {
   parser.on('doctype', () => {
     throw malformedXml('a document type declaration is not allowed');
   });
-  parser.on('attribute', ({ name }) => {
-    if (!name.startsWith('xmlns')) throw malformedXml(`the attribute ${name} is not allowed`);
-  });
-  parser.on('opentag', ({ name }) => {
+  parser.on('opentag', ({ name, attributes }) => {
+    const isAllowed = (one: string): boolean =>
+      one.startsWith('xmlns') || (name === 'Grantee' && one === 'xsi:type');
+    const other = Object.keys(attributes).find((one) => !isAllowed(one));
+    if (other) throw malformedXml(`the attribute ${other} is not allowed`);
     count += 1;
     if (path.length > LIMITS.s3_xml_depth_max) throw malformedXml('it is nested too deeply');
     if (count > LIMITS.s3_xml_elements_max) throw malformedXml('it has too many elements');

@@ -8,12 +8,15 @@ import type { Entry } from '../../store/store.js';
 import { decodeValue } from '../../store/value.js';
 import { S3Error, s3Error } from '../errors.js';
 import { put, remove, unchanged, type RecordStore } from './record-store.js';
-import { bucketSchema, type BucketRecord } from './schemas.js';
+import { BUCKET_VERSION, bucketSchema, type BucketRecord } from './schemas.js';
 
 export interface Bucket extends BucketRecord {
   readonly name: string;
   readonly modRevision: number;
 }
+
+/** The region of buckets without a location constraint. Its endpoint creates them in any region. */
+export const FIRST_REGION = 'us-east-1';
 
 export const bucketArn = (name: string): string => `arn:aws:s3:::${name}`;
 export const objectArn = (bucket: string, key: string): string => `${bucketArn(bucket)}/${key}`;
@@ -44,7 +47,7 @@ export const NEW_BUCKET = {
     BlockPublicPolicy: true,
     RestrictPublicBuckets: true,
   },
-  hasOwnershipControls: true,
+  ownership: 'BucketOwnerEnforced',
 } as const satisfies Partial<BucketRecord>;
 
 function decodeBucket({ key, value, modRevision }: Entry): Bucket {
@@ -54,7 +57,7 @@ function decodeBucket({ key, value, modRevision }: Entry): Bucket {
 
 function rewrite({ name, modRevision, ...record }: Bucket): CommitPart {
   const key = KEYSPACE.s3Bucket(name);
-  return { compares: [{ key, modRevision }], writes: [put(key, record)] };
+  return { compares: [{ key, modRevision }], writes: [put(key, record, BUCKET_VERSION)] };
 }
 
 /** The part of a commit that adds something to a bucket. It makes a concurrent deletion fail. */
@@ -98,7 +101,10 @@ export class BucketRecords {
       const existing = await this.find(name);
       if (existing) return existing;
       await this.#requireRoom();
-      await this.#store.commit({ compares: [unchanged(key)], writes: [put(key, record)] });
+      await this.#store.commit({
+        compares: [unchanged(key)],
+        writes: [put(key, record, BUCKET_VERSION)],
+      });
       return undefined;
     };
     return this.#turns.run('', () => retryOnConflict(attempt));

@@ -18,10 +18,11 @@ export function withDeadlines(store: RecordStore): RecordStore {
   };
 }
 
-export const put = (key: string, record: object): Write => ({
+/** @param version of the format; it replaces that of a record that was read */
+export const put = (key: string, record: object, version = 1): Write => ({
   op: 'put',
   key,
-  value: encodeValue(1, record),
+  value: encodeValue(version, { ...record, v: version }),
 });
 
 export const remove = (key: string): Write => ({ op: 'delete', key });

@@ -28,8 +28,9 @@ const checksumKind = { algorithm: oneOf(...ALGORITHMS), type: oneOf(...CHECKSUM_
 
 type Fields<S> = Omit<Infer<S>, 'v'>;
 
-export const bucketSchema = object({
-  v,
+export const OWNERSHIPS = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
+
+const bucketFields = {
   account: string,
   region: string,
   createdAt: number,
@@ -51,11 +52,36 @@ export const bucketSchema = object({
       RestrictPublicBuckets: flag,
     }),
   ),
-  hasOwnershipControls: flag,
   /** DeleteBucket is checking that the bucket is empty; any write to the bucket clears this */
   isDeleting: optional(flag),
+};
+
+export const BUCKET_VERSION = 2;
+const currentBucket = object({
+  v: oneOf(BUCKET_VERSION),
+  ...bucketFields,
+  /** whether `encryption` was chosen, even if it equals the default */
+  isEncryptionSet: optional(flag),
+  ownership: optional(oneOf(...OWNERSHIPS)),
+  /** Settings that have no effect are kept as the XML that is returned. */
+  lifecycle: optional(object({ document: string, minimumSize: string })),
+  cors: optional(string),
+  logging: optional(string),
 });
-export type BucketRecord = Fields<typeof bucketSchema>;
+export type BucketRecord = Fields<typeof currentBucket>;
+
+const firstBucket = object({ v, ...bucketFields, hasOwnershipControls: flag });
+
+export const bucketSchema: Schema<BucketRecord> = (value) => {
+  if ((value as { v?: unknown } | null)?.v !== 1) return currentBucket(value);
+  const { hasOwnershipControls, ...bucket } = firstBucket(value);
+  const { algorithm, bucketKey, blocksCustomerKeys } = bucket.encryption;
+  return {
+    ...bucket,
+    isEncryptionSet: algorithm !== 'AES256' || bucketKey || !blocksCustomerKeys,
+    ownership: hasOwnershipControls ? 'BucketOwnerEnforced' : undefined,
+  };
+};
 
 /** How an object's data key is encrypted. */
 const ENCRYPTIONS = {
@@ -121,8 +147,9 @@ export const manifestSchema = object({
   checksums: optional(blob),
 });
 
+export const UPLOAD_VERSION = 2;
 export const uploadSchema = object({
-  v,
+  v: oneOf(1, UPLOAD_VERSION),
   initiatedAt: number,
   /** an ARN */
   initiator: string,
@@ -130,6 +157,8 @@ export const uploadSchema = object({
   checksum: optional(object(checksumKind)),
   /** the condition keys of the first request, which policies also apply to the later ones */
   conditions: pairs,
+  /** the id of the key's content when the upload began, or empty; unknown in version 1 */
+  replaces: optional(string),
   ...attributes,
 });
 export type UploadRecord = Fields<typeof uploadSchema>;

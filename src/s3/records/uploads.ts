@@ -10,7 +10,13 @@ import { useBucket, type BucketRecords } from './buckets.js';
 import { entryKey, listPage, type ListQuery, type Page } from './listing.js';
 import { putManifest, type Manifest } from './manifest.js';
 import { put, remove, removeAll, unchanged, type RecordStore } from './record-store.js';
-import { partSchema, uploadSchema, type PartRecord, type UploadRecord } from './schemas.js';
+import {
+  partSchema,
+  UPLOAD_VERSION,
+  uploadSchema,
+  type PartRecord,
+  type UploadRecord,
+} from './schemas.js';
 import { isOrderedId, newOrderedId } from './version-changes.js';
 import type { Target } from './versions.js';
 
@@ -49,7 +55,7 @@ export class UploadRecords {
   /** @returns the upload's id */
   async create(target: Target, record: UploadRecord): Promise<string> {
     const id = newOrderedId(Date.now());
-    const own = { compares: [], writes: [put(uploadPath(target, id), record)] };
+    const own = { compares: [], writes: [put(uploadPath(target, id), record, UPLOAD_VERSION)] };
     await this.#buckets.retrying(target.bucket, (bucket) =>
       this.#store.commit(joinParts(useBucket(bucket), own)),
     );

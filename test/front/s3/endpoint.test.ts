@@ -232,9 +232,26 @@ test.each([
   expect([status, answer]).toEqual([400, expect.stringContaining(expected)]);
 });
 
+test.each<[string, Record<string, string>]>([
+  ['PUT /letters/b', { 'x-amz-checksum-algorithm': 'SHA256' }],
+  [
+    'PUT /letters/b',
+    { 'x-amz-copy-source': 'letters/a', 'x-amz-object-annotation-directive': 'COPY' },
+  ],
+  ['DELETE /letters/b', { 'x-amz-bypass-governance-retention': 'False' }],
+])('%s with %j asks for what Keyspan does anyway', async (line, headers) => {
+  const { code } = await scene.raw(line, { headers: { 'content-length': '0', ...headers } });
+  expect(code).toBeUndefined();
+});
+
+test('a signature for something that is not a region is told which one to use', async () => {
+  const { text: answer } = await scene.raw('GET /', { region: 'US' });
+  expect(answer).toContain('<Region>us-east-1</Region>');
+});
+
 describe('what Keyspan lacks is refused by name', () => {
   test.each<[string, Record<string, string>, string]>([
-    ['PUT /letters?lifecycle', {}, 'PUT on the subresource &quot;lifecycle&quot;'],
+    ['PUT /letters?website', {}, 'PUT on the subresource &quot;website&quot;'],
     ['GET /letters?replication', {}, 'replication'],
     ['GET /letters/a?colour=red', {}, 'the query parameter &quot;colour&quot; in GetObject'],
     ['PUT /letters/a', { 'x-amz-object-lock-mode': 'a' }, 'x-amz-object-lock-mode in PutObject'],
@@ -243,19 +260,21 @@ describe('what Keyspan lacks is refused by name', () => {
     ['PUT /letters/a', { 'x-amz-storage-class': 'GLACIER' }, 'the storage class GLACIER'],
     ['PUT /letters/a', { 'if-unmodified-since': 'a' }, 'if-unmodified-since'],
     ['PUT /locked', { 'x-amz-bucket-object-lock-enabled': 'true' }, 'object-lock-enabled: true'],
+    ['DELETE /letters/a', { 'x-amz-bypass-governance-retention': 'true' }, 'retention: true'],
     ['GET /letters/a', { 'x-amz-server-side-encryption': 'AES256' }, 'is not supported for this'],
     ['POST /letters', { 'content-type': 'multipart/form-data' }, 'POST Object'],
   ])('%s with %j', async (line, headers, expected) => {
     expect((await scene.raw(line, { headers })).text).toContain(expected);
   });
 
+  /** for other hosts, or older names of the lifecycle operations */
+  const NO_OWN_ROUTE = /^(?:Write|ListDirectory|(?:Get|Put)BucketLifecycle$)/;
+
   test("for every other operation of AWS's model", async () => {
     type Modelled = { http: { method: string; requestUri: string } };
     const operations = Object.entries(serviceModel('s3', '2006-03-01').operations);
-    const others = operations.filter(
-      ([name]) => !/^(?:Write|ListDirectory)/.test(name) && !OPERATIONS[name],
-    );
-    expect(others.length).toBeGreaterThan(40);
+    const others = operations.filter(([name]) => !NO_OWN_ROUTE.test(name) && !OPERATIONS[name]);
+    expect(others.length).toBeGreaterThan(30);
     for (const [name, operation] of others) {
       const { method, requestUri } = (operation as unknown as Modelled).http;
       const target = requestUri.replace('{Bucket}', Bucket).replace('{Key+}', 'a');
