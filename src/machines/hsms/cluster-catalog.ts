@@ -5,6 +5,8 @@ import {
   type ClusterRecord,
   type HsmRecord,
 } from '../../cluster/records/cluster.js';
+import { deadlineIn, within } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
 import type { ClusterId } from '../../core/ids.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry, StoreReader } from '../../store/store.js';
@@ -42,7 +44,8 @@ export class ClusterCatalog extends EventEmitter<{ change: [] }> implements Asyn
   }
 
   async waitFor(revision: number): Promise<void> {
-    await Promise.all([this.#clusters.waitFor(revision), this.#hsms.waitFor(revision)]);
+    const shown = Promise.all([this.#clusters.waitFor(revision), this.#hsms.waitFor(revision)]);
+    await within(shown, deadlineIn(LIMITS.request_timeout_ms), 'reading the list of clusters');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,4 @@
-import { deadlineIn, hasPassed, within } from '../../core/deadline.js';
+import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Method } from '../peers/messages.js';
@@ -47,8 +47,7 @@ export class Barrier {
   async #waitForAll(revision: number): Promise<void> {
     try {
       // a machine that takes its lease after this revision catches up by itself
-      const deadline = deadlineIn(LIMITS.request_timeout_ms);
-      await within(this.#roster.waitFor(revision), deadline, 'reading the list of machines');
+      await this.#roster.waitFor(revision);
       await Promise.all(this.#roster.machines.map(({ id }) => this.#waitFor(id, revision)));
       this.#passed = Math.max(this.#passed, revision);
     } finally {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { monotonic } from '../../core/clock.js';
 import type { Write } from '../../core/commit.js';
+import { deadlineIn, within } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { bytes, object, oneOf, text, type Infer } from '../../protocol/schema.js';
@@ -127,7 +128,8 @@ export class StoredLogins
 
   async #commit(writes: readonly Write[]): Promise<void> {
     const commits = [...divideWrites(writes)].map((part) => this.#store.commit(part));
-    await this.#records.waitFor(Math.max(0, ...(await Promise.all(commits))));
+    const shown = this.#records.waitFor(Math.max(0, ...(await Promise.all(commits))));
+    await within(shown, deadlineIn(LIMITS.request_timeout_ms), 'reading the stored logins');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

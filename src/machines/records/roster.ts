@@ -1,4 +1,6 @@
+import { deadlineIn, within } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
 import { Condition } from '../../core/tasks/condition.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry, StoreReader } from '../../store/store.js';
@@ -94,8 +96,10 @@ export class Roster implements AsyncDisposable {
     return this.machine(id)?.name ?? id;
   }
 
+  /** @throws KeyspanError KeyspanDeadlineExceeded */
   waitFor(revision: number): Promise<void> {
-    return this.#entries.waitFor(revision);
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    return within(this.#entries.waitFor(revision), deadline, 'reading the list of machines');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
