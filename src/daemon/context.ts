@@ -62,6 +62,8 @@ export interface DaemonContext {
   readonly host?: HsmHost;
   /** true for the leader's services, which have no listeners and get their requests forwarded */
   readonly isUnlisted?: boolean;
+  /** true for the services of a leader that was already serving clients when it was elected */
+  readonly isTakingOver?: boolean;
   readonly locateEni?: (member: Member) => EniLocation;
   readonly streamRelay?: StreamRelay;
   /** has all machines store when keys were last used */

@@ -6,6 +6,8 @@ export const MACHINE_LIMITS = {
   machine_retry_ms: 100,
   /** how long a machine that failed as the leader leaves the election to the others */
   leader_backoff_ms: 2_000,
+  /** how long a machine that takes over as the leader waits for a cluster's HSMs */
+  takeover_wait_ms: 2_000,
   /** for a call that another machine answers from memory */
   peer_call_timeout_ms: 2_000,
   peer_ping_interval_ms: 500,

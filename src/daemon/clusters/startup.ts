@@ -1,7 +1,9 @@
 import { EventEmitter } from 'node:events';
 import type { Clusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { pause } from '../../core/deadline.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
 import { isLoopback } from '../../core/system/server.js';
 import type { HsmState } from '../../protocol/keyspan/admin.js';
 import type { DaemonContext } from '../context.js';
@@ -60,10 +62,23 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
 }
 
 /**
+ * Waits until a cluster is ready. A leader that takes over waits only briefly, and lets a slow
+ * cluster finish in the background, because all changes are held up meanwhile.
+ */
+export async function waitForCluster(
+  context: DaemonContext,
+  cluster: RunningCluster,
+): Promise<void> {
+  const starting = completeStartup(context, cluster);
+  if (!context.isTakingOver) return await starting;
+  await Promise.race([starting, pause(LIMITS.takeover_wait_ms, context.ending.signal)]);
+}
+
+/**
  * Only the installation's own cluster can prevent startup. Not even that stops a leader with other
  * machines, because without a leader the operator could neither start HSMs nor remove a machine.
  */
-export async function waitForCluster(
+async function completeStartup(
   { config, ending, host, log }: DaemonContext,
   cluster: RunningCluster,
 ): Promise<void> {

@@ -50,6 +50,7 @@ export async function lead(
     const context = await createContext(term, machine, {
       ...daemon,
       cleanup,
+      isTakingOver: daemon.state() === 'READY' && machine.roster.machines.length > 1,
       state: () => state,
       describeMachines: (status) => describeMachines(status, machine, fitness.warnings),
     });

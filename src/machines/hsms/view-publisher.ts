@@ -2,6 +2,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import { OBJECT_PURPOSE } from '../../cluster/keys/key-ledger.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { isExpected } from '../../cluster/sessions/wait-for-hsm.js';
 import { USER_PURPOSE } from '../../cluster/users/key-creator.js';
 import type { Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -85,6 +86,9 @@ export class ViewPublisher implements Disposable {
     const hsms = describeHsms(cluster, before);
     const { keys, users } = this.#watch(cluster);
     const term = this.#term.number;
+    // the previous leader's view stays in force while this one is still connecting to the HSMs
+    const isUnreached = !cluster.isServing && cluster.members.some(isExpected);
+    if (before && before.term < term && isUnreached && keys.size + users.size === 0) return;
     const mtls = findPolicy(cluster, before);
     const isSame =
       before?.term === term &&
