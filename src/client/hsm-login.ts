@@ -81,6 +81,8 @@ export class HsmLogin {
   #password: string;
   /** the id that the daemon assigned to the login */
   #loginId = '';
+  /** shows the daemon that a repeated login is not a guess, so that it cannot lock the user */
+  #receipt: string | undefined;
   #isLoggedOut = false;
   /** a pending login, shared by all requests that wait for it */
   #pendingLogin: Promise<void> | undefined;
@@ -188,10 +190,11 @@ export class HsmLogin {
     const { username, role } = this;
     const { cluster } = this.#options;
     const mfa = await this.#signTokens();
-    const user = { cluster, username, role, password: this.#password, mfa };
+    const user = { cluster, username, role, password: this.#password, mfa, receipt: this.#receipt };
     try {
-      const { session } = await callDataPlane(this.#caller, 'UserLogin', user);
+      const { session, receipt } = await callDataPlane(this.#caller, 'UserLogin', user);
       this.#loginId = session;
+      this.#receipt = receipt;
     } catch (error) {
       if (isRefusal(error)) this.#refusal = error;
       throw error;

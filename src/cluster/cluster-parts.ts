@@ -171,7 +171,7 @@ export abstract class ClusterParts {
     const { joinQueue = new KeyedQueue() } = options;
     this.membership = new Membership({ ...shared, joinQueue, applyChange, host });
     this.logins = this.#createLogins(report);
-    const session = this.logins.open(USERS.kms, stored.kms ?? '');
+    const session = this.logins.openAgain(USERS.kms, stored.kms ?? '');
     this.holdsKmsKeys = stored.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);
     this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt, cluster: this });

@@ -22,8 +22,6 @@ export interface ClusterFollower {
     cluster: ClusterId,
     request: UserChangeRequest,
   ): Promise<PromiseSettledResult<unknown>[]>;
-  /** Resolves once this machine knows of the changes to users that have begun. It never rejects. */
-  awaitUsers(cluster: ClusterId): Promise<void>;
   /** Has the leader store that the HSMs have locked a user, if they have. It never rejects. */
   syncLock(cluster: ClusterId, username: string): Promise<void>;
   /** @throws KeyspanError VaultUnavailable if this machine may have missed a change */
@@ -33,9 +31,8 @@ export interface ClusterFollower {
 export const bindFollower = (
   follower: ClusterFollower,
   cluster: ClusterId,
-): Pick<LoginsOptions, 'changeUser' | 'awaitUsers' | 'syncLock'> => ({
+): Pick<LoginsOptions, 'changeUser' | 'syncLock'> => ({
   changeUser: (request) => follower.changeUser(cluster, request),
-  awaitUsers: () => follower.awaitUsers(cluster),
   syncLock: (username) => follower.syncLock(cluster, username),
 });
 
@@ -48,6 +45,7 @@ export async function enterAsFollower(
   const user = {
     username: USERS.appliance,
     password: await secrets.getPassword(id, USERS.appliance),
+    isRepeated: true,
   };
   member.appliance = await Member.login(channel, user, deadlineIn(LIMITS.request_timeout_ms));
   await users.reload([]);

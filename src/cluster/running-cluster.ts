@@ -101,6 +101,11 @@ export class RunningCluster extends ClusterParts implements AsyncDisposable {
     return this.logins.login(...user);
   }
 
+  /** See `Logins.loginAgain`. */
+  loginAgain(username: string, password: string): Promise<ClusterSession> {
+    return this.logins.loginAgain(username, password);
+  }
+
   /** See `Logins.logout`. */
   logout(session: ClusterSession): void {
     this.logins.logout(session);

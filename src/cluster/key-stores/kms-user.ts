@@ -163,7 +163,9 @@ async function completeChange(
 async function acceptsPassword(channel: Channel, password: string): Promise<boolean> {
   const deadline = deadlineIn(LIMITS.request_timeout_ms);
   try {
-    const { session } = await Member.login(channel, { username: USERNAME, password }, deadline);
+    // only a probe: if the former password is wrong too, that counts
+    const user = { username: USERNAME, password, isRepeated: true };
+    const { session } = await Member.login(channel, user, deadline);
     await channel.request({ operation: 'logout', fields: {}, session, deadline });
     return true;
   } catch (error) {
@@ -214,7 +216,7 @@ function keepPassword(cluster: RunningCluster, session: ClusterSession, password
 /** Logs in `kmsuser` on every active or starting HSM, with the password that KMS gave it. */
 export function resumeKmsUser(cluster: RunningCluster, secret: Uint8Array): ClusterSession {
   const password = decodeSecret(secret);
-  const session = cluster.logins.open(USERNAME, password);
+  const session = cluster.logins.openAgain(USERNAME, password);
   keepPassword(cluster, session, password);
   void cluster.logins.complete(session);
   return session;

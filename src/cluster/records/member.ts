@@ -89,8 +89,8 @@ export class Member {
     user: HsmFields<'login'>,
     deadline: Deadline,
   ): Promise<HsmLogin> {
-    const { username, password, mfa } = user;
-    const fields = { username, password, ...(mfa && { mfa }) };
+    const { username, password, mfa, isRepeated } = user;
+    const fields = { username, password, ...(mfa && { mfa }), ...(isRepeated && { isRepeated }) };
     const answer = await channel.request({ operation: 'login', fields, deadline });
     if (answer.session <= 0) throw new KeyspanError('HsmProtocol');
     return { channel, session: answer.session, role: answer.role };

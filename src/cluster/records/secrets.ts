@@ -1,12 +1,19 @@
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import type { CommitPart } from '../../core/commit.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 import type { KeyAndCertificate } from '../trust/certificates.js';
+
+type AcceptedLogin = Readonly<Record<'cluster' | 'username' | 'password', string>>;
+
+/** What a receipt authenticates. No key of the store looks like this. */
+const describeLogin = ({ cluster, username, password }: AcceptedLogin): string =>
+  `login receipt ${cluster} ${username} ${createHash('sha256').update(password).digest('hex')}`;
 
 /** The installation's secrets, kept encrypted in the store. */
 export class Secrets {
@@ -63,6 +70,19 @@ export class Secrets {
 
   async getPassword(cluster: ClusterId, user: string): Promise<string> {
     return Buffer.from(await this.get(KEYSPACE.userSecret(cluster, user))).toString('utf8');
+  }
+
+  /** Returns proof that the HSMs have accepted a password. It reveals nothing about it. */
+  issueReceipt(login: AcceptedLogin): string {
+    return asBuffer(this.#sealer.seal(new Uint8Array(), describeLogin(login))).toString(
+      'base64url',
+    );
+  }
+
+  isReceipt(receipt: string, login: AcceptedLogin): boolean {
+    const open = (): Uint8Array =>
+      this.#sealer.open(Buffer.from(receipt, 'base64url'), describeLogin(login));
+    return tryOr(open, undefined) !== undefined;
   }
 
   newAuthority(name: string, authority: KeyAndCertificate): CommitPart {

@@ -71,7 +71,7 @@ export class MemberStartup {
       }));
     }
     const password = await secrets.getPassword(id, USERS.appliance);
-    const user = { username: USERS.appliance, password };
+    const user = { username: USERS.appliance, password, isRepeated: true };
     const appliance = await Member.login(channel, user, deadlineIn(STEP_MS));
     await this.#options.age.compare(member.id, appliance);
     member.appliance = appliance;

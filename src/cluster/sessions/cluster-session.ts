@@ -14,7 +14,7 @@ import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
-import { SessionLogins, type SessionLoginsOptions } from './session-logins.js';
+import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 
 export interface ClusterSessionOptions extends SessionLoginsOptions {
   /** see `selectHsm`; applies to the shortest operations */
@@ -43,6 +43,7 @@ export interface ClusterSessionOptions extends SessionLoginsOptions {
 export interface UserChangeRequest {
   readonly username: string;
   readonly password: string;
+  readonly logins: ReadonlyMap<HsmId, LoginReference>;
   readonly operation: HsmOperation;
   readonly fields: HsmFields<HsmOperation>;
 }
@@ -275,7 +276,12 @@ export class ClusterSession extends SessionLogins {
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     const { changeUser } = this.#options;
     if (changeUser && USER_CHANGES.has(operation) && typeof fieldsOrFactory !== 'function') {
-      const change = { ...this.credentials, operation, fields: fieldsOrFactory };
+      const change = {
+        ...this.credentials,
+        logins: this.references,
+        operation,
+        fields: fieldsOrFactory,
+      };
       this.#changesSent += 1;
       const outcomes = await changeUser(change).finally(() => (this.#changesSent -= 1));
       return outcomes as PromiseSettledResult<HsmResults[Op]>[];
@@ -326,10 +332,7 @@ export class ClusterSession extends SessionLogins {
     });
   }
 
-  /**
-   * Logs out the user's other sessions, which the HSMs have already dropped. Renewing them would
-   * count as wrong passwords and lock the user out.
-   */
+  /** Logs out the user's other sessions, which the HSMs have already dropped. */
   #endOthers({ username }: AffectedUser): void {
     for (const other of this.#options.sessions?.() ?? []) {
       if (other !== this && other.username.toLowerCase() === username) other.logout();

@@ -7,7 +7,7 @@ import type { Channel } from '../../hsm/supervision/channel.js';
 import type { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
 import { ClusterSession, type ClusterSessionOptions } from './cluster-session.js';
-import type { UserLogin } from './session-logins.js';
+import type { SessionLoginsOptions, UserLogin } from './session-logins.js';
 import { mostDecisive } from './failures.js';
 import type { UserTable } from './user-table.js';
 import { waitForAnyHsm } from './wait-for-hsm.js';
@@ -26,7 +26,7 @@ export const isRefusedLogin = (error: unknown): boolean =>
 
 export interface LoginsOptions extends Pick<
   ClusterSessionOptions,
-  'members' | 'hsmsWithout' | 'hsmsBehind' | 'report' | 'changeUser' | 'awaitUsers'
+  'members' | 'hsmsWithout' | 'hsmsBehind' | 'report' | 'changeUser'
 > {
   readonly users: UserTable;
   /** takes the place of `users.syncLock`, if another daemon stores the users */
@@ -55,13 +55,23 @@ export class Logins {
 
   /** Opens a session that logs in on every HSM that starts from now on, until `logout`. */
   open(...[username, password, mfa]: UserLogin): ClusterSession {
+    return this.#open({ username, password, mfa });
+  }
+
+  /**
+   * Like `open`, for a password that the HSMs have accepted before. If it is outdated, that does
+   * not count toward the lockout, so it must never be one that a client has only just presented.
+   */
+  openAgain(username: string, password: string): ClusterSession {
+    return this.#open({ username, password, isRepeated: true });
+  }
+
+  #open(user: SessionLoginsOptions): ClusterSession {
     const session = new ClusterSession({
       ...this.#options,
-      username,
-      password,
-      mfa,
+      ...user,
       fillTo: LIMITS.vault_inflight_per_hsm_max,
-      ownsKeys: username === USERS.kms,
+      ownsKeys: user.username === USERS.kms,
       sessions: () => this.#sessions,
     });
     this.#sessions.push(session);
@@ -72,17 +82,27 @@ export class Logins {
    * Logs in an HSM user on all active HSMs, and on others as they start, until `logout`.
    * @throws the HSMs' error if all of them reject the user
    */
-  async login(...user: UserLogin): Promise<ClusterSession> {
+  login(...[username, password, mfa]: UserLogin): Promise<ClusterSession> {
+    return this.#login({ username, password, mfa });
+  }
+
+  /** Like `login`, with a password as for `openAgain`. */
+  loginAgain(username: string, password: string): Promise<ClusterSession> {
+    return this.#login({ username, password, isRepeated: true });
+  }
+
+  async #login(user: SessionLoginsOptions): Promise<ClusterSession> {
     const { members, users, syncLock = (name) => users.syncLock(name) } = this.#options;
     await waitForAnyHsm(members, deadlineIn(LIMITS.request_timeout_ms));
-    const session = this.open(...user);
+    const session = this.#open(user);
     const outcomes = await this.complete(session);
     if (session.size > 0) return session;
     // the password was changed or the user was deleted while the login was in progress
     const otherwise = session.isLoggedOut ? 'HsmCredentialsRefused' : 'VaultUnavailable';
     this.logout(session);
     const refusal = mostDecisive(outcomes) ?? new KeyspanError(otherwise);
-    if (isKeyspanError(refusal, 'HsmCredentialsRefused')) await syncLock(user[0]);
+    const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
+    if (isCounted) await syncLock(user.username);
     throw refusal;
   }
 

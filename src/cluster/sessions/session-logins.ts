@@ -22,16 +22,25 @@ export interface SessionLoginsOptions {
   readonly mfa?: readonly SignedToken[] | undefined;
   /** distributes user changes to offline HSMs, which would otherwise miss them */
   readonly users?: Pick<UserTable, 'change' | 'missedBy'> | undefined;
-  /** waits until this daemon knows of the changes to users that another daemon has begun */
-  readonly awaitUsers?: (() => Promise<void>) | undefined;
+  /** whether an earlier login has shown that the password was once correct */
+  readonly isRepeated?: boolean | undefined;
 }
 
 /** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
 export type UserLogin = [username: string, password: string, mfa?: readonly SignedToken[]];
 
+/** A login on one process of an HSM. */
+export interface LoginReference {
+  readonly boot: BootId | undefined;
+  readonly session: number;
+}
+
 /** Login errors that do not depend on the password. */
-const isInconclusive = (error: unknown): boolean =>
-  isKeyspanError(error, 'KeyspanConnection') || isKeyspanError(error, 'HsmBusy');
+const INCONCLUSIVE: ReadonlySet<string> = new Set([
+  'KeyspanConnection',
+  'HsmBusy',
+  'HsmDeadlineExceeded',
+]);
 
 /** A user's logins, one on each HSM of a cluster. `ClusterSession` runs operations on them. */
 export class SessionLogins {
@@ -41,11 +50,9 @@ export class SessionLogins {
   /** the same logins as an array, from which each request selects one */
   protected order: readonly MemberLogin[] = [];
   readonly #users: SessionLoginsOptions['users'];
-  readonly #awaitUsers: SessionLoginsOptions['awaitUsers'];
-  /**
-   * the boot of each HSM that rejected the password; it is not retried there, to avoid locking the
-   * user out
-   */
+  /** once an HSM has accepted the password, no refusal of it counts toward the lockout */
+  #isRepeated: boolean;
+  /** the boot of each HSM that rejected the password, which is not retried there */
   readonly #refused = new Map<HsmId, BootId | undefined>();
   /** logins that are being renewed */
   readonly #renewals = new Map<HsmId, Promise<void>>();
@@ -58,13 +65,20 @@ export class SessionLogins {
   constructor(options: SessionLoginsOptions) {
     this.username = options.username;
     this.#users = options.users;
-    this.#awaitUsers = options.awaitUsers;
+    this.#isRepeated = options.isRepeated ?? false;
     this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
     this.#password = options.password;
   }
 
   protected get credentials(): { readonly username: string; readonly password: string } {
     return { username: this.username, password: this.#password };
+  }
+
+  /** the logins by HSM, for another daemon that acts on this session's behalf */
+  protected get references(): Map<HsmId, LoginReference> {
+    return new Map(
+      this.order.map(({ id, channel, session }) => [id, { boot: channel.peer.boot, session }]),
+    );
   }
 
   get isLoggedOut(): boolean {
@@ -102,18 +116,18 @@ export class SessionLogins {
     if (this.#users?.missedBy(username).includes(member.id)) {
       throw new KeyspanError('HsmCredentialsRefused');
     }
-    const password = this.#password;
     const mfa = this.#factors.get(member.id);
+    const user = { ...this.credentials, mfa, isRepeated: this.#isRepeated };
     this.#factors.delete(member.id);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     this.attaching += 1;
     try {
-      this.#addLogin(member, await Member.login(channel, { username, password, mfa }, deadline));
+      this.#addLogin(member, await Member.login(channel, user, deadline));
+      this.#isRepeated = true;
     } catch (error) {
       // an inconclusive login may be retried
-      // a follower restarts no HSM, so it must be able to try the same process again
-      const isLate = this.#awaitUsers && isKeyspanError(error, 'HsmDeadlineExceeded');
-      if (!isInconclusive(error) && !isLate) this.#refused.set(member.id, boot);
+      if (!isKeyspanError(error) || !INCONCLUSIVE.has(error.code))
+        this.#refused.set(member.id, boot);
       throw error;
     } finally {
       this.attaching -= 1;
@@ -158,8 +172,7 @@ export class SessionLogins {
   protected async renew(login: MemberLogin): Promise<MemberLogin | undefined> {
     const { id } = login;
     if (this.logins.get(id) === login && !this.#isLoggedOut) {
-      // share one attempt among all waiting operations, because each rejection counts as a wrong
-      // password
+      // share one attempt among all waiting operations
       const renewal = this.#renewals.get(id) ?? this.#attachAgain(login);
       this.#renewals.set(id, renewal);
       await renewal;
@@ -170,8 +183,6 @@ export class SessionLogins {
   }
 
   async #attachAgain({ member, channel }: MemberLogin): Promise<void> {
-    // the change may have ended this session, whose password would then count as a wrong one
-    if (this.#awaitUsers) await this.#awaitUsers();
     await this.attach(member, channel).catch(() => undefined);
   }
 }

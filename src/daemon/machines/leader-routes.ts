@@ -5,12 +5,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CHANGE_OBJECT, changeObject } from '../../machines/hsms/forwarded-objects.js';
 import { CHANGE_TOKEN, changeToken } from '../../machines/hsms/forwarded-tokens.js';
-import {
-  AWAIT_USERS,
-  CHANGE_USER,
-  changeUser,
-  SYNC_LOCK,
-} from '../../machines/hsms/forwarded-users.js';
+import { CHANGE_USER, changeUser, SYNC_LOCK } from '../../machines/hsms/forwarded-users.js';
 import { JOIN } from '../../machines/joining/admission.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -138,9 +133,6 @@ export class LeaderRoutes {
     this.#route(CHANGE_USER, (request, { hsms }) => changeUser(request, hsms.clusters));
     this.#route(SYNC_LOCK, async ({ cluster, username }, { hsms }) => {
       await hsms.clusters.get(cluster)?.users.syncLock(username);
-    });
-    this.#route(AWAIT_USERS, async (cluster, { hsms }) => {
-      await hsms.clusters.get(cluster)?.users.betweenChanges(() => Promise.resolve());
     });
   }
 }

@@ -10,7 +10,7 @@ import { LIMITS } from '../../core/limits.js';
 
 type LoginCluster = Pick<
   RunningCluster,
-  'id' | 'record' | 'login' | 'logout' | 'keys' | 'keyCreator' | 'mtls'
+  'id' | 'record' | 'login' | 'loginAgain' | 'logout' | 'keys' | 'keyCreator' | 'mtls'
 >;
 
 /** The owner of a login session. */
@@ -121,9 +121,13 @@ export class LoginSessions implements Disposable {
       readonly username: string;
       readonly password: string;
       readonly mfa?: readonly SignedToken[] | undefined;
+      /** see `Logins.loginAgain` */
+      readonly isRepeated?: boolean;
     },
   ): Promise<string> {
-    const session = await cluster.login(user.username, user.password, user.mfa);
+    const session = await (user.isRepeated
+      ? cluster.loginAgain(user.username, user.password)
+      : cluster.login(user.username, user.password, user.mfa));
     const token = randomBytes(TOKEN_BYTES).toString('base64url');
     this.#add(token, { cluster, session, owner: undefined, touchedAt: monotonic() });
     return token;
@@ -176,12 +180,12 @@ export class LoginSessions implements Disposable {
     { cluster, owner }: Pick<Login, 'cluster' | 'owner'>,
   ): Promise<void> {
     try {
-      const session = await cluster.login(username, password);
+      const session = await cluster.loginAgain(username, password);
       this.#add(token, { cluster, session, owner, touchedAt: -Infinity });
       if (!this.#shared?.find(token)) this.release(token);
     } catch (error) {
       if (!isRefusedLogin(error)) throw error;
-      // each further attempt would count as a wrong password
+      // the user's other logins are outdated too
       await this.#shared?.withdrawUser(cluster.id, username);
       throw new KeyspanError('HsmNotLoggedIn');
     }

@@ -39,15 +39,17 @@ export function userActions(options: UserContext): UserActions {
       if (session !== undefined) sessions.use(session);
       return { users: await getUsers(findCluster(cluster)).userList() };
     },
-    UserLogin: async ({ cluster: id, username, role, password, mfa }) => {
+    UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }) => {
       const cluster = findCluster(id);
       const user = username.toLowerCase();
       const event = { cluster: cluster.id, user, role };
       try {
         await getUsers(cluster).expect(user, role);
-        const session = await sessions.open(cluster, { username: user, password, mfa });
+        const login = { cluster: cluster.id, username: user, password };
+        const isRepeated = !mfa && receipt !== undefined && secrets.isReceipt(receipt, login);
+        const session = await sessions.open(cluster, { ...login, mfa, isRepeated });
         events.loginEvent(event);
-        return { session, username: user, role };
+        return { session, username: user, role, receipt: secrets.issueReceipt(login) };
       } catch (error) {
         const code = error instanceof KeyspanError ? error.code : 'InternalFailure';
         events.loginEvent({ ...event, code });

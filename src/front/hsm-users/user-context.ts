@@ -24,7 +24,7 @@ export type HsmSessionHandlers = {
 
 /** The dependencies of these actions. */
 export interface UserContext extends Pick<ClusterUsersOptions, 'activated'> {
-  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword'>;
+  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword' | 'issueReceipt' | 'isReceipt'>;
   /**
    * Finds the cluster with this id or, without an id, the installation's own.
    * @throws KeyspanError for an unknown cluster

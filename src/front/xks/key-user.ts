@@ -9,7 +9,7 @@ import type { KnownObject } from '../p11-rpc/known-object.js';
 import { TenantKeys } from './tenant-keys.js';
 
 export interface KeyUserOptions {
-  readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects' | 'users' | 'mtls'>;
+  readonly cluster: Pick<RunningCluster, 'loginAgain' | 'logout' | 'objects' | 'users' | 'mtls'>;
   /** in lower case */
   readonly username: string;
   /** returns the current password */
@@ -23,7 +23,7 @@ export class KeyUser implements Disposable {
   readonly #unwatch: () => void;
   #session: ClusterSession | undefined;
   #opening: Promise<ClusterSession> | undefined;
-  /** not tried again until the user changes: after five wrong passwords the HSMs lock the user */
+  /** not tried again until the user changes, because each attempt costs the HSMs a hash */
   #refused: { readonly password: string; readonly error: KeyspanError } | undefined;
   /** counts changes of the user, after which a refused password may be correct */
   #changes = 0;
@@ -67,7 +67,7 @@ export class KeyUser implements Disposable {
     if (this.#refused?.password === password) throw this.#refused.error;
     const changes = this.#changes;
     try {
-      const session = await cluster.login(username, password);
+      const session = await cluster.loginAgain(username, password);
       if (this.#isDisposed) cluster.logout(session);
       else this.#session = session;
       return session;

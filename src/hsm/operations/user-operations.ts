@@ -56,6 +56,7 @@ async function performLogin(
     throw new KeyspanError('HsmCredentialsRefused');
   }
   requireFactor(user, fields);
+  if (fields.isRepeated && !matches) throw new KeyspanError('HsmCredentialsRefused');
   const proves = isFactorValid(machine.tokens, user, fields.mfa);
   const outcome = endLogin(user, matches && proves);
   if (outcome.persist) machine.putUser(outcome.persist);
@@ -210,6 +211,6 @@ export async function changePassword(
       quorum: now.quorum === true && !deregisterQuorum,
     });
   });
-  machine.closeUserSessions(user.username, session.id);
+  machine.closeUserSessions(user.username, fields.onBehalfOf ?? session.id);
   return {};
 }

@@ -19,7 +19,7 @@ import type { ClusterCatalog } from './cluster-catalog.js';
 import { FollowingLink } from './following-link.js';
 import { ForwardedObjects, type Forwarding } from './forwarded-objects.js';
 import { forwardTokens } from './forwarded-tokens.js';
-import { AWAIT_USERS, forwardUserChange, SYNC_LOCK } from './forwarded-users.js';
+import { forwardUserChange, SYNC_LOCK } from './forwarded-users.js';
 import type { HsmAccess } from './hsm-access.js';
 import { isUserObject } from './view-publisher.js';
 
@@ -101,7 +101,6 @@ export class FollowedClusters implements AsyncDisposable {
       createObjects: (options) => new ForwardedObjects(options, this.#options),
       changeTokens: (cluster) => forwardTokens(cluster, this.#options),
       changeUser: (cluster, request) => forwardUserChange(leader, { ...request, cluster }),
-      awaitUsers: (cluster) => leader.call(AWAIT_USERS, cluster, soon()).catch(() => undefined),
       syncLock: (cluster, username) =>
         leader.call(SYNC_LOCK, { cluster, username }, soon()).catch(() => undefined),
       requireCurrent: () => {

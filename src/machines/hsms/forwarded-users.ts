@@ -2,7 +2,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import type { UserChangeRequest } from '../../cluster/sessions/cluster-session.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { ClusterId } from '../../core/ids.js';
+import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { LeaderLink } from '../peers/leader-link.js';
 import { decodeError, encodeError, type Method } from '../peers/messages.js';
@@ -13,8 +13,6 @@ type Outcome = { readonly value: unknown } | { readonly error: string };
 type Request = UserChangeRequest & { readonly cluster: ClusterId };
 
 export const CHANGE_USER: Method<Request, Outcome[]> = { name: 'change-user' };
-/** Returns once the changes to a cluster's users that have begun are known on every machine. */
-export const AWAIT_USERS: Method<ClusterId, void> = { name: 'await-users' };
 
 export const SYNC_LOCK: Method<{ cluster: ClusterId; username: string }, void> = {
   name: 'sync-lock',
@@ -36,9 +34,16 @@ export async function forwardUserChange(
 export async function changeUser(request: Request, clusters: Clusters): Promise<Outcome[]> {
   const cluster = clusters.get(request.cluster);
   if (!cluster) throw new KeyspanError('VaultUnavailable');
-  const session = await cluster.login(request.username, request.password);
+  const session = await cluster.loginAgain(request.username, request.password);
+  // a new password ends the user's other logins, which must not include the one that asked for it
+  const createFields = (hsm: HsmId): Request['fields'] => {
+    const login = request.logins.get(hsm);
+    const boot = cluster.members.find(({ id }) => id === hsm)?.boot;
+    const isKept = request.operation === 'user-change-password' && login && login.boot === boot;
+    return isKept ? { ...request.fields, onBehalfOf: login.session } : request.fields;
+  };
   try {
-    const outcomes = await session.runOnEach(request.operation, request.fields);
+    const outcomes = await session.runOnEach(request.operation, createFields);
     return outcomes.map((outcome) =>
       outcome.status === 'fulfilled'
         ? { value: outcome.value }

@@ -135,7 +135,16 @@ export const HSM_OPERATIONS = {
     AU,
   ),
   // users
-  login: operation(object({ username, password, mfa: factor }), 'anyone'),
+  login: operation(
+    object({
+      username,
+      password,
+      mfa: factor,
+      /** the password was accepted before, so its refusal does not count toward the lockout */
+      isRepeated: optional(flag),
+    }),
+    'anyone',
+  ),
   /** the challenge that a user with a second factor signs to log in */
   'mfa-challenge': operation(QUORUM_FIELDS['mfa-challenge'], 'anyone'),
   logout: operation(noFields, ANY_USER),
@@ -167,6 +176,8 @@ export const HSM_OPERATIONS = {
       approval,
       deregisterMfa: optional(flag),
       deregisterQuorum: optional(flag),
+      /** the session that stays open instead of the caller's, which only acts for it */
+      onBehalfOf: optional(int({ min: 1 })),
     }),
     ['admin', 'crypto-user', 'appliance-user'],
     mutating,

@@ -120,7 +120,13 @@ export interface HsmSessionResults {
   QuorumList: { readonly tokens: readonly ListedToken[] };
   QuorumListValues: QuorumValues;
   UserMfaTokens: { readonly tokens: readonly UnsignedToken[] };
-  UserLogin: { readonly session: string; readonly username: string; readonly role: CliRole };
+  UserLogin: {
+    readonly session: string;
+    readonly username: string;
+    readonly role: CliRole;
+    /** to be sent when this login is repeated */
+    readonly receipt: string;
+  };
   UserLogout: Empty;
   UserCreate: ChangedUser;
   UserDelete: ChangedUser;

@@ -115,7 +115,15 @@ export const HSM_SESSION_ACTIONS = {
   MtlsGetEnforcement: object({ cluster, session: optional(session) }),
   /** a challenge from each HSM, for a login with a second factor */
   UserMfaTokens: object({ cluster, username, role }),
-  UserLogin: object({ cluster, username, role, password, mfa: optional(signedTokens) }),
+  UserLogin: object({
+    cluster,
+    username,
+    role,
+    password,
+    mfa: optional(signedTokens),
+    /** from an earlier login with this password, whose refusal then is not counted as a guess */
+    receipt: optional(text({ max: 128 })),
+  }),
   UserLogout: object({ session }),
   // user management: only for admins, except for changing one's own password, second factor and key
   UserCreate: object({ session, username, role, password: chosenPassword, approval: approved }),

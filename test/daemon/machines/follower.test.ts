@@ -136,3 +136,26 @@ test("a remote application keeps its session when its ENI's HSM is killed", asyn
     await allActive();
   }
 });
+
+test('an application keeps its session keys when it changes its PIN, unlike others', async () => {
+  const { admin } = await follower.operate('Credentials');
+  const { session: asAdmin } = await follower.operate('UserLogin', { ...admin, role: 'admin' });
+  const user = { username: 'app', role: 'crypto-user', password: 'old-password' };
+  await follower.operate('UserCreate', { session: asAdmin, ...user });
+  const [before, after] = ['app:old-password', 'app:new-password'];
+  const start = async () => {
+    const client = await P11Client.connect(follower.started.endpoints.pkcs11);
+    onTestFinished(() => client.close());
+    const session = await client.open((await client.slots())[0] ?? 0);
+    await client.login(session, before);
+    const attributes = template({ [CKA.TOKEN]: false, [CKA.VALUE_LEN]: 32, [CKA.ENCRYPT]: true });
+    const key = await client.generateKey(session, { type: CKM.AES_KEY_GEN }, attributes);
+    const encrypt = () => client.encrypt(session, { type: CKM.AES_ECB }, key, TEXT);
+    return { client, session, encrypt };
+  };
+  const [own, other] = [await start(), await start()];
+  const expected = await own.encrypt();
+  await own.client.call('C_SetPIN', [own.session, Buffer.from(before), Buffer.from(after)]);
+  expect(await own.encrypt()).toEqual(expected);
+  await expect(other.encrypt()).rejects.toThrow('CKR_');
+});

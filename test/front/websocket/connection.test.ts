@@ -162,3 +162,34 @@ test('an ENI defaults to its own cluster', async () => {
   const { users } = (await client.call('UserList', { session })).result;
   expect(users).toHaveLength(2);
 });
+
+describe('a login that a client repeats', () => {
+  const GUESSES = LIMITS.hsm_login_failures_max;
+
+  async function createUser(username: string) {
+    const user = { username, role: 'crypto-user', password: 'old-password' } as const;
+    const session = await login(socket);
+    await socket.call('UserCreate', { session, ...user });
+    return { user, session };
+  }
+
+  test('does not lock the user after a password change', async () => {
+    const { user, session } = await createUser('dave');
+    await using client = await KeyspanClient.connect({ endpoints: urls, ...daemon.pems() });
+    const sessions = await Promise.all(Array.from({ length: GUESSES }, () => client.session(user)));
+    await socket.call('UserChangePassword', { session, ...user, password: 'new-password' });
+    for (const one of sessions) {
+      await expect(one.find()).rejects.toMatchObject({ code: 'HsmCredentialsRefused' });
+    }
+    await login(socket, { ...user, password: 'new-password' });
+  });
+
+  test("counts as a guess if the receipt is another password's", async () => {
+    const { user } = await createUser('erin');
+    const receipt = (await socket.call('UserLogin', user)).result?.['receipt'];
+    for (let count = 0; count < GUESSES; count += 1) {
+      await socket.call('UserLogin', { ...user, password: 'a-wrong-guess', receipt });
+    }
+    expect(await socket.refusal('UserLogin', { ...user, receipt })).toBe('HsmUserLocked');
+  });
+});

@@ -3,6 +3,8 @@ import { Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { changePassword } from '../../../src/cluster/users/user-changes.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { KeyUser } from '../../../src/front/xks/key-user.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { newCall } from '../../support/parts-fixture.js';
 import { METADATA, type XksCaller, type XksResponse } from '../../support/xks-caller.js';
@@ -320,6 +322,18 @@ describe('users', () => {
       const answer = await lost.onKey('orders', 'metadata', {}, { prefix: '/wrong' });
       expect(refusal(answer)).toMatch(/^400 InvalidStateException: .* cannot log in/);
     }
+  });
+
+  test('are not locked by an outdated password, however often it is tried', async () => {
+    const { cluster } = fixture.hsms;
+    const password = () => Promise.resolve('an-earlier-password');
+    // as after each restart, and on each machine
+    for (let count = 0; count < LIMITS.hsm_login_failures_max; count += 1) {
+      using user = new KeyUser({ cluster, username: 'bob', password });
+      const login = user.session(newCall());
+      await expect(login).rejects.toMatchObject({ code: 'HsmCredentialsRefused' });
+    }
+    cluster.logout(await cluster.login('bob', PASSWORD));
   });
 
   test('log in again with a new password', async () => {

@@ -1,13 +1,18 @@
 import { createConnection } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { resumeKmsUser } from '../../../src/cluster/key-stores/kms-user.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { getHsmSocket } from '../../../src/cluster/startup/launch.js';
 import { deregisterAnchor, registerAnchor } from '../../../src/cluster/users/mtls-changes.js';
-import { changePassword } from '../../../src/cluster/users/user-changes.js';
+import { changePassword, createUser } from '../../../src/cluster/users/user-changes.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { ClusterCatalog } from '../../../src/machines/hsms/cluster-catalog.js';
 import { FollowedClusters } from '../../../src/machines/hsms/followed-clusters.js';
 import { ViewPublisher } from '../../../src/machines/hsms/view-publisher.js';
+import { CLUSTER_VIEW } from '../../../src/machines/records/records.js';
+import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { currentRevision } from '../../../src/store/revision.js';
 import { waitForAllCaches } from '../../../src/store/watch-cache.js';
 import { ClusterFixture } from '../../support/cluster-fixture.js';
@@ -94,6 +99,37 @@ test('KMS logs in on an HSM once the leader has repeated the password that it mi
   await expect.poll(() => session.size).toBe(2);
 });
 
+test('sessions that have not heard of a new password do not lock their user', async () => {
+  const user = { username: 'service', role: 'crypto-user' } as const;
+  await createUser(admin, { ...user, password: 'old-password' });
+  const { follower } = await follow({ reachesHsms: true });
+  await expect.poll(() => follower.members.every(({ channel }) => channel)).toBe(true);
+  const length = LIMITS.hsm_login_failures_max;
+  const sessions = await Promise.all(
+    Array.from({ length }, () => follower.login(user.username, 'old-password')),
+  );
+  // the leader dies before it publishes the change
+  views[Symbol.dispose]();
+  onTestFinished(async () => void (views = await publishViews(1, fixture.cluster)));
+  await changePassword(admin, { ...user, password: 'new-password' });
+  for (const session of sessions) {
+    const call = { requestId: 'r', deadline: deadlineIn(30_000) };
+    const work = session.run('random', { length: 1 }, call);
+    await expect(work).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
+  }
+  expect((await follower.login(user.username, 'new-password')).size).toBe(2);
+});
+
+test("a key store's outdated password does not lock kmsuser", async () => {
+  const { cluster, secrets } = fixture;
+  for (let count = 0; count < LIMITS.hsm_login_failures_max; count += 1) {
+    const session = resumeKmsUser(cluster, Buffer.from('an-earlier-password'));
+    await cluster.logins.complete(session);
+    cluster.logout(session);
+  }
+  cluster.logout(await cluster.login(USERS.kms, await secrets.getPassword(cluster.id, USERS.kms)));
+});
+
 test('a policy for mutual TLS binds on a follower that reaches no current HSM', async () => {
   const { cluster } = fixture;
   using authorities = new OpensslAuthorities();
@@ -116,4 +152,29 @@ test('a policy for mutual TLS binds on a follower that reaches no current HSM', 
   views = await publishViews(2, unaware);
   await confirm();
   expect(follower.mtls.policy.anchors).toHaveLength(1);
+});
+
+test("a new leader keeps a cluster's view until it reaches one of its HSMs", async () => {
+  const { cluster, store } = fixture;
+  const readView = async () =>
+    CLUSTER_VIEW.decode(
+      (await store.get(KEYSPACE.machineView(cluster.id))) ?? expect.unreachable(),
+    );
+  views[Symbol.dispose]();
+  views = await publishViews(3, cluster);
+  await views.publish();
+  const before = await readView();
+  views[Symbol.dispose]();
+  const { objects, users, mtls } = cluster;
+  const supervisor = { isExpected: true };
+  const members = cluster.members.map(({ id }) => ({ id, supervisor }));
+  views = await publishViews(4, { id: cluster.id, objects, users, mtls, members });
+  await views.publish();
+  expect(await readView()).toEqual(before);
+  supervisor.isExpected = false;
+  await views.publish();
+  expect(Object.values((await readView()).hsms)).toMatchObject([
+    { isCurrent: false },
+    { isCurrent: false },
+  ]);
 });
