@@ -27,11 +27,13 @@ test('the page states the limits that apply', () => {
   expect(values.map(([, value = '']) => Number(value.replace(',', '')))).toEqual([
     LIMITS.partitions_max,
     LIMITS.partition_objects_max,
+    LIMITS.partition_session_objects_max_bytes >> 20,
     LIMITS.partition_file_max_bytes >> 10,
     LIMITS.p11_sessions_max,
     LIMITS.p11_connections_max,
     LIMITS.p11_attributes_max,
     LIMITS.p11_body_max_bytes >> 20,
+    LIMITS.partition_attribute_buffers_max_bytes >> 20,
     LIMITS.p11_replay_max_bytes >> 20,
     LIMITS.partition_generate_timeout_ms / 1_000,
   ]);

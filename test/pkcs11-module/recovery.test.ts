@@ -131,6 +131,28 @@ describe.each(['softhsm', 'pkcs11'] as const)('in the %s profile', (profile) => 
     expect([readState(), sign(key).length]).toEqual([RW_USER, 32]);
   });
 
+  test('too much input for AES-GCM in parts ends the operation', () => {
+    logIn();
+    const key = createKey('session', ck.CKK_AES);
+    const parameter = {
+      type: ck.CK_PARAMS_AES_GCM_v240,
+      iv: DATA.subarray(0, 12),
+      ivBits: 96,
+      tagBits: 128,
+    };
+    const start = (): void =>
+      module.C_DecryptInit(session, { mechanism: ck.CKM_AES_GCM, parameter }, key);
+    const output = Buffer.alloc(2 * TOO_MUCH.length);
+    start();
+    // SoftHSM2 returns all the plaintext at the end
+    expect(() => {
+      for (let i = 0; i < 2; i += 1)
+        module.C_DecryptUpdate(session, TOO_MUCH.subarray(8 << 20), output);
+      module.C_DecryptFinal(session, output);
+    }).toThrow('DATA_LEN_RANGE');
+    start();
+  });
+
   test("too much input from p11-kit's client ends the operation, and nothing else", async () => {
     const { client, handle } = await openWithStockClient();
     await client.call('C_DigestInit', [handle, { type: CKM.SHA256 }]);

@@ -67,6 +67,8 @@ export const PKCS11_LIMITS = {
   partition_objects_max: 10_000,
   /** the values of one application's session objects in one partition */
   partition_session_objects_max_bytes: 64 << 20,
+  /** the buffers of one C_GetAttributeValue, which the HSM must allocate */
+  partition_attribute_buffers_max_bytes: 64 << 20,
   /** one token object as SoftHSM2 stores it */
   partition_file_max_bytes: 393_216,
   partition_pin_min_bytes: 4,

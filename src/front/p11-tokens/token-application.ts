@@ -3,6 +3,7 @@ import type { Partition } from '../../cluster/partitions/partition.js';
 import type { Partitions } from '../../cluster/partitions/partitions.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKR } from '../../core/pkcs11.js';
+import type { P11AttributeBuffer } from '../../protocol/p11/attributes.js';
 import type { P11Args, P11CkVersion, P11Values } from '../../protocol/p11/calls.js';
 import { updatedParameter } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
@@ -85,6 +86,7 @@ export class TokenApplication {
       if (!this.#options.isLocal) throw fail('FUNCTION_REJECTED');
       return session.client.permitDirect(session, args as P11Args<'C_DirectUse'>);
     }
+    if (call === 'C_GetAttributeValue') checkBuffers(args[2] as readonly P11AttributeBuffer[]);
     const relayed = RELAYED_CALLS[call];
     if (!relayed) throw fail('FUNCTION_NOT_SUPPORTED');
     const values = session.client.relay(session, request, relayed);
@@ -143,6 +145,16 @@ export class TokenApplication {
     }
     return [];
   }
+}
+
+const sumCapacities = (buffers: readonly P11AttributeBuffer[]): number =>
+  buffers.reduce((sum, { capacity, nested = [] }) => sum + capacity + sumCapacities(nested), 0);
+
+/** @throws P11Failure DEVICE_MEMORY if the HSM would have to allocate too much for these buffers */
+function checkBuffers(buffers: readonly P11AttributeBuffer[]): void {
+  const max = LIMITS.partition_attribute_buffers_max_bytes;
+  if (sumCapacities(buffers) <= max) return;
+  throw fail('DEVICE_MEMORY', `the buffers of one call hold at most ${max >> 20} MiB`);
 }
 
 /**

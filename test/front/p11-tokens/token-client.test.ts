@@ -111,6 +111,14 @@ describe("SoftHSM2's own behaviour", () => {
     expect(encryptLocally(1, data).equals(encrypted)).toBe(true);
   });
 
+  test('buffers for attributes have a limit on their total size', async () => {
+    const user = await fixture.openNew();
+    const buffer = { type: CKA.LABEL, capacity: LIMITS.partition_attribute_buffers_max_bytes / 4 };
+    const buffers = Array.from({ length: 5 }, () => buffer);
+    const reading = user.client.attributesInto(user.session, await createAes(user, 1), buffers);
+    expect(await refusal(reading)).toBe(CKR.DEVICE_MEMORY);
+  });
+
   test('a token object above the size limit is refused, and nothing else is lost', async () => {
     const user = await fixture.openNew();
     const create = (label: string, size: number): Promise<number> =>
