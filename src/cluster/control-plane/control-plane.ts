@@ -12,6 +12,7 @@ import type { Logger } from '../../core/system/log.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { Store } from '../../store/store.js';
 import { shownBackupState, type BackupRecord } from '../backups/backup-record.js';
+import { KMS_PURPOSE } from '../keys/key-ledger.js';
 import type { BackupJobs } from './backup-jobs.js';
 import type { Backups } from '../backups/backups.js';
 import { claim, prepareClaim, type Claim } from './claiming.js';
@@ -399,6 +400,8 @@ export class ControlPlane implements AsyncDisposable {
 }
 
 /** Whether the cluster holds live keys for KMS. */
-const backsKms = ({ record, ledger, holdsKmsKeys }: RunningCluster): boolean =>
+const backsKms = ({ ledger, holdsKmsKeys }: RunningCluster): boolean =>
   holdsKmsKeys &&
-  [...ledger.all()].some(([id, { state }]) => state === 'live' && id !== record.clusterKey);
+  [...ledger.all().values()].some(
+    ({ state, purpose }) => state === 'live' && purpose === KMS_PURPOSE,
+  );

@@ -76,6 +76,8 @@ export interface Intent {
 /** Called after entries have changed. It must not throw. */
 type Listener = (ids: readonly HsmKeyId[]) => void;
 
+/** The purpose value for the material of KMS keys. */
+export const KMS_PURPOSE = 'kms';
 /** The purpose value for certificates and data objects, which do not count as keys. */
 export const OBJECT_PURPOSE = 'object';
 

@@ -39,7 +39,7 @@ import type { HsmFields, HsmOperation, HsmResults, SealedData } from '../../prot
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import type { Member } from '../records/member.js';
 import type { ClusterSession } from './cluster-session.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
+import { KMS_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
 import {
   buildKeyAttributes,
@@ -243,7 +243,7 @@ export class ClusterVault
       return { masked, proof };
     };
     try {
-      const prepared = await this.#replicator.create('kms', generate, call);
+      const prepared = await this.#replicator.create(KMS_PURPOSE, generate, call);
       return publicKey ? { ...prepared, publicKey } : prepared;
     } catch (error) {
       throw this.#toVaultError(error, call);
