@@ -2,7 +2,17 @@ import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bytesOf, md5, MIB, outcome, S3Scene, textOf, uploadParts } from '../support/s3-scene.js';
+import {
+  bytesOf,
+  md5,
+  MIB,
+  outcome,
+  policy,
+  S3Scene,
+  textOf,
+  uploadParts,
+  withKms,
+} from '../support/s3-scene.js';
 
 let scene: S3Scene;
 let s3: S3Scene['s3'];
@@ -424,3 +434,18 @@ test.each([undefined, 'SHA256'] as const)(
     expect(await s3.completeMultipartUpload(upload)).toMatchObject(first);
   },
 );
+
+test('a completion can be repeated under a policy that requires SSE-KMS', async () => {
+  const strict = { Bucket: await scene.bucket() };
+  const Policy = policy({
+    Effect: 'Deny',
+    Principal: '*',
+    Action: 's3:PutObject',
+    Resource: `arn:aws:s3:::${strict.Bucket}/*`,
+    Condition: { StringNotEquals: { 's3:x-amz-server-side-encryption': 'aws:kms' } },
+  });
+  await s3.putBucketPolicy({ ...strict, Policy });
+  const upload = await uploadParts(s3, { ...strict, Key: 'twice', ...withKms() }, ['one']);
+  const { ETag } = await s3.completeMultipartUpload(upload);
+  expect(await s3.completeMultipartUpload(upload)).toMatchObject({ ETag });
+});

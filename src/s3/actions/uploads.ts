@@ -5,6 +5,7 @@ import { describeEncryptionHeaders, describeUploadEncryption } from '../access/c
 import type { Operation, S3Context } from '../context.js';
 import { readCustomerKey } from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
+import { describeEncryption } from '../encryption/encryption-headers.js';
 import type { SecretKey } from '../encryption/secret-key.js';
 import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { ALGORITHMS, CHECKSUM_TYPES, getPolynomial } from '../formats/checksums.js';
@@ -84,12 +85,22 @@ export async function findUpload<T>(
   const target = await openTarget(s3, request);
   const UploadId = request.query.get('uploadId') ?? '';
   const upload = await s3.uploads.find(target, UploadId);
-  const authorized = authorizeWith(
-    target,
-    describeUploadEncryption(request, upload?.conditions ?? []),
-  );
+  const first = upload?.conditions ?? (await recallConditions(s3, target, UploadId));
+  const authorized = authorizeWith(target, describeUploadEncryption(request, first));
   if (!upload) throw s3Error('NoSuchUpload', { UploadId });
   return { target, upload, authorized };
+}
+
+/** The condition keys of an upload that has become an object, for a repeated completion. */
+async function recallConditions(
+  s3: S3Context,
+  target: Target,
+  uploadId: string,
+): Promise<UploadRecord['conditions']> {
+  const content = (await s3.versions.find(target))?.content;
+  if (content?.id !== uploadId) return [];
+  const headers = Object.entries(describeEncryption(content.encryption));
+  return headers.flatMap(([name, value]) => (value ? [[`s3:${name}`, String(value)]] : []));
 }
 
 const accessUpload = (s3: S3Context, request: S3Request, action: string): Promise<FoundUpload> =>
