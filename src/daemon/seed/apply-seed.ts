@@ -97,7 +97,8 @@ async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promis
   const { account, region } = target.own ?? target.config;
   const { context } = await target.served.s3.load();
   const { seedBuckets } = await import('./seed-buckets.js');
-  await seedBuckets(context.buckets, buckets, { account, region, createdAt: context.simulated() });
+  const usual = { account, region, createdAt: context.simulated() };
+  await seedBuckets(context.buckets, buckets, usual, target.log);
 }
 
 async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise<SeedResult> {

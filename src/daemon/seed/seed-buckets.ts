@@ -1,6 +1,7 @@
 import { isAccount, isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
 import {
   flag,
   list,
@@ -11,7 +12,12 @@ import {
   type Infer,
   type Schema,
 } from '../../protocol/schema.js';
-import { isPublic, normalizePolicy, parseBucketPolicy } from '../../s3/access/bucket-policy.js';
+import {
+  isPublic,
+  normalizePolicy,
+  parseBucketPolicy,
+  readBucketPolicy,
+} from '../../s3/access/bucket-policy.js';
 import { S3Error } from '../../s3/errors.js';
 import { requireValidTags } from '../../s3/formats/tags.js';
 import { isBucketName, NEW_BUCKET, type BucketRecords } from '../../s3/records/buckets.js';
@@ -35,7 +41,7 @@ export type SeededBucket = Infer<typeof fields>;
 const bucketSchema: Schema<SeededBucket> = (value) => {
   const bucket = fields(value);
   within('tags', () => requireValidTags(bucket.tags, 'Bucket'));
-  within('policy', () => bucket.policy && parseBucketPolicy(bucket.policy.trim(), bucket.name));
+  within('policy', () => bucket.policy && readBucketPolicy(bucket.policy.trim(), bucket.name));
   return bucket;
 };
 
@@ -63,13 +69,25 @@ export async function seedBuckets(
   records: BucketRecords,
   buckets: readonly SeededBucket[],
   usual: Pick<BucketRecord, 'account' | 'region' | 'createdAt'>,
+  log: Logger,
 ): Promise<void> {
   for (const [at, bucket] of buckets.entries()) {
+    warnOfPolicy(bucket, log);
     const record = toRecord(bucket, usual);
     const { account } = (await records.create(bucket.name, record)) ?? record;
     if (account === record.account) continue;
     const reason = `the account ${account} has a bucket with this name`;
     throw new KeyspanError('KeyspanConfig', `The seed cannot be used: buckets[${at}]: ${reason}.`);
+  }
+}
+
+/** Seeds of 0.3.0 may have such policies, and must keep working. */
+function warnOfPolicy({ name, policy }: SeededBucket, log: Logger): void {
+  try {
+    if (policy) parseBucketPolicy(policy.trim(), name);
+  } catch (error) {
+    if (!(error instanceof S3Error)) throw error;
+    log.warn({ bucket: name, reason: error.message }, "AWS would refuse a seeded bucket's policy");
   }
 }
 
@@ -90,6 +108,6 @@ function toRecord(
     policy,
     tags: bucket.tags,
     // a seed that asks for a public policy gets it
-    ...(policy && isPublic(parseBucketPolicy(policy, name)) && { publicAccessBlock: undefined }),
+    ...(policy && isPublic(readBucketPolicy(policy, name)) && { publicAccessBlock: undefined }),
   };
 }

@@ -15,6 +15,16 @@ const malformed = (message: string): S3Error => new S3Error('MalformedPolicy', m
  * @throws MalformedPolicy
  */
 export function parseBucketPolicy(text: string, bucket: string): PolicyDocument {
+  const document = readBucketPolicy(text, bucket);
+  for (const statement of document.statements) checkActions(statement, bucketArn(bucket));
+  return document;
+}
+
+/**
+ * Validates a policy's syntax, size and resources, but not its actions and condition keys.
+ * @throws MalformedPolicy
+ */
+export function readBucketPolicy(text: string, bucket: string): PolicyDocument {
   if (!text.startsWith('{')) {
     throw malformed("Policies must be valid JSON and the first byte must be '{'");
   }
@@ -23,7 +33,11 @@ export function parseBucketPolicy(text: string, bucket: string): PolicyDocument 
   if (Buffer.byteLength(normalizePolicy(text)) > max) {
     throw malformed(`Normalized policy document exceeds the maximum allowed size of ${max} bytes`);
   }
-  for (const statement of document.statements) checkStatement(statement, bucketArn(bucket));
+  const arn = bucketArn(bucket);
+  const named = document.statements.flatMap(({ resources }) => resources.texts);
+  if (!named.every((resource) => resource === arn || resource.startsWith(`${arn}/`))) {
+    throw malformed('Policy has invalid resource');
+  }
   return document;
 }
 
@@ -38,15 +52,11 @@ function parse(text: string): PolicyDocument {
   }
 }
 
-function checkStatement({ actions, resources, conditions }: Statement, arn: string): void {
+function checkActions({ actions, resources, conditions }: Statement, arn: string): void {
   const named = actions.texts.map((text) => ({ text, matches: findActions(text) }));
-  const isObjects = (resource: string): boolean => resource.startsWith(`${arn}/`);
-  if (!resources.texts.every((resource) => resource === arn || isObjects(resource))) {
-    throw malformed('Policy has invalid resource');
-  }
   const specific = conditions.filter(isActionSpecific);
   if (actions.negated) return;
-  const types = new Set(resources.texts.map((one) => (isObjects(one) ? 'object' : 'bucket')));
+  const types = new Set(resources.texts.map((one) => (one === arn ? 'bucket' : 'object')));
   for (const { text, matches } of named) {
     const applicable = matches.filter(({ resource }) => resources.negated || types.has(resource));
     if (applicable.length === 0) {
