@@ -73,7 +73,7 @@ test('with --auth any and no HSMs, SSE-S3 works for anyone', async () => {
   await s3.putObject({ Bucket, Key: 'a', Body: 'dear bob' });
   expect(await (await fetch(`${scene.url}/letters/a`)).text()).toBe('dear bob');
   const put = s3.putObject({ Bucket, Key: 'a', Body: 'dear bob', ...withKms() });
-  expect(await outcome(put)).toMatch(/^503 KMS.KeyUnavailableException/);
+  expect(await outcome(put)).toMatch(/^400 KMS.UnsupportedOperationException.*--no-cluster/);
 });
 
 test('an object under a key in a custom key store needs the store to be connected', async () => {

@@ -1,6 +1,7 @@
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
+import { mtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { sealedUsers } from '../../protocol/hsm/quorum-frames.js';
 import {
   flag,
@@ -9,6 +10,7 @@ import {
   mapOf,
   object,
   oneOf,
+  optional,
   orElse,
   text,
   type Infer,
@@ -18,7 +20,7 @@ import type { Member } from '../records/member.js';
 
 /** The store's record of a cluster's users and policies, and of what each HSM has missed. */
 
-/** Version 1 lacks `missedPolicies`. */
+/** Version 1 lacks `mtls` and `missedPolicies`. */
 const VERSION = 2;
 /**
  * an HSM that misses changes to more users than this gets a full copy of all users when it restarts
@@ -31,6 +33,8 @@ const tableSchema = object({
   stamp: int({ min: 1 }),
   /** all users and policies after the change, encrypted by an HSM with the mask-seal key */
   sealed: sealedUsers,
+  /** the policy in `sealed`, which the daemon must enforce before any HSM has started */
+  mtls: optional(mtlsPolicy),
   /** by HSM id */
   hsms: mapOf(
     object({
@@ -50,8 +54,8 @@ export type MemberState = Table['hsms'][string];
 
 export const decodeTable = (value: Uint8Array): Table => decodeValue(value, tableSchema);
 
-export const encodeTable = ({ stamp, sealed, hsms }: Table): Uint8Array =>
-  encodeValue(VERSION, { stamp, sealed, hsms });
+export const encodeTable = ({ stamp, sealed, mtls, hsms }: Table): Uint8Array =>
+  encodeValue(VERSION, { stamp, sealed, ...(mtls && { mtls }), hsms });
 
 /** What a change affects. */
 export interface AffectedUser {

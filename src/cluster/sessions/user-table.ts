@@ -121,13 +121,18 @@ export class UserTable {
 
   /**
    * Reads the stored policy of mutual TLS. Undefined if there is none, or the store is an old copy.
-   * @param reader decrypts the table
+   * @param reader decrypts a table of version 1
    */
-  async readMtls(reader: HsmId): Promise<MtlsPolicy | undefined> {
+  async readMtls(reader?: HsmId): Promise<MtlsPolicy | undefined> {
     const { table } = await this.#read();
     if (!table || this.#options.age.isBehind) return undefined;
-    const fields = { stamp: ANY_STAMP, earlier: table.sealed };
-    return (await this.#seal([reader], () => fields)).policies.mtls;
+    if (table.mtls || reader === undefined) return table.mtls;
+    return (await this.#open(table, reader)).mtls;
+  }
+
+  /** Has an HSM decrypt the policies in a table. */
+  async #open({ sealed }: Table, reader: HsmId): Promise<Policies> {
+    return (await this.#seal([reader], () => ({ stamp: ANY_STAMP, earlier: sealed }))).policies;
   }
 
   /** Exports an HSM's users with the changes that it has missed. Undefined if it missed none. */
@@ -291,8 +296,8 @@ export class UserTable {
     if (!table) return;
     const { stamp, missed, missedPolicies } = expectedState(table, member.id);
     const isTaken = await this.#apply(member, table, stamp);
-    if (isTaken && (missed.length > 0 || missedPolicies))
-      await this.#turns.run(() => this.#clearMissed(member.id));
+    if (!missedPolicies && !(isTaken && missed.length > 0)) return;
+    await this.#turns.run(() => this.#clearMissed(member, { hasUsers: isTaken }));
   }
 
   async #read(): Promise<{ table: Table | undefined; modRevision: number | null }> {
@@ -312,13 +317,14 @@ export class UserTable {
     this.#table = table;
   }
 
-  /** Called after an HSM has received all users. */
-  async #clearMissed(id: HsmId): Promise<void> {
+  /** Takes an HSM off the lists of what it missed, as far as it has caught up. */
+  async #clearMissed(member: Member, { hasUsers }: { hasUsers: boolean }): Promise<void> {
     const { table, modRevision } = await this.#read();
-    const known = table?.hsms[id];
+    const known = table?.hsms[member.id];
     if (!known) return;
-    const hsms = { ...table.hsms, [id]: upToDate(known.stamp) };
-    await this.#write({ ...table, hsms }, modRevision);
+    if (!hasUsers && !(await hasPolicies(member, await this.#open(table, member.id)))) return;
+    const state = hasUsers ? upToDate(known.stamp) : { ...known, missedPolicies: false };
+    await this.#write({ ...table, hsms: { ...table.hsms, [member.id]: state } }, modRevision);
   }
 
   async #storeAndDistribute(change: Change): Promise<void> {
@@ -367,7 +373,7 @@ export class UserTable {
           return [member.id, state];
         }),
       );
-      const table = { stamp, sealed, hsms: Object.fromEntries(hsms) };
+      const table = { stamp, sealed, mtls: policies.mtls, hsms: Object.fromEntries(hsms) };
       try {
         await this.#write(table, modRevision, commit);
         return table;

@@ -20,8 +20,8 @@ interface Member {
 
 /** The stored user table, which has the last acknowledged policy even if its HSMs are gone. */
 interface StoredPolicy {
-  /** @param reader decrypts the table */
-  readMtls(reader: HsmId): Promise<MtlsPolicy | undefined>;
+  /** @param reader decrypts the table if necessary */
+  readMtls(reader?: HsmId): Promise<MtlsPolicy | undefined>;
   hasMissedPolicies(hsm: HsmId): boolean;
 }
 
@@ -86,6 +86,12 @@ export class Mtls {
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  /** Reads the stored policy, which applies to requests that wait for the first HSM. */
+  async load(): Promise<void> {
+    this.#stored = await this.#table?.().readMtls();
+    this.#adoptNewest();
   }
 
   /** Reads an HSM's policy. This must succeed before the HSM enters service. */

@@ -81,6 +81,7 @@ export async function openClusterServices(
       membersChanged: (id) => wanted.jobs?.request(id),
     }),
   );
+  await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
   await ensureOwn(clusters, block, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(

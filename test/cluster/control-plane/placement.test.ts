@@ -1,4 +1,8 @@
-import { CreateHsmCommand, DescribeBackupsCommand } from '@aws-sdk/client-cloudhsm-v2';
+import {
+  CreateClusterCommand,
+  CreateHsmCommand,
+  DescribeBackupsCommand,
+} from '@aws-sdk/client-cloudhsm-v2';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { REGION, type CloudHsmAccount } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
@@ -92,6 +96,18 @@ describe('a cluster in the subnets of EC2', () => {
       );
     }
     expect(await ec2.count()).toEqual(before);
+  });
+
+  test('cannot be in a subnet of another region, or in a deleted one', async () => {
+    const { SubnetIds: own } = await ec2.createNetwork('a');
+    const refusal = {
+      name: 'CloudHsmInvalidRequestException',
+      message: `The subnet ID '${own[0]}' does not exist`,
+    };
+    const command = new CreateClusterCommand({ HsmType: 'hsm2m.medium', SubnetIds: own });
+    await expect(account.in('eu-west-1').send(command)).rejects.toMatchObject(refusal);
+    await ec2.code('DeleteSubnet', { SubnetId: own[0] });
+    await expect(account.client.send(command)).rejects.toMatchObject(refusal);
   });
 
   test('gives concurrent new HSMs different addresses, until the subnet is full', async () => {

@@ -1,5 +1,12 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { findCluster, KeyspanClient } from '../../../src/client/client.js';
+import { decodeTable } from '../../../src/cluster/sessions/stored-users.js';
+import type { ClusterId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
+import { changeValue } from '../../../src/store/change.js';
+import { KEYSPACE } from '../../../src/store/keyspace.js';
+import { openStore } from '../../../src/store/open.js';
+import { encodeValue } from '../../../src/store/value.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
@@ -9,6 +16,11 @@ import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
 const ALICE = { username: 'alice', role: 'crypto-user', password: 'alice-password' } as const;
 const SECOND = { username: 'second', role: 'admin', password: ADMIN_PASSWORD } as const;
 const MISSED = /quorum values or mutual TLS/;
+
+const authorities = new OpensslAuthorities();
+const root = authorities.certify('root', { extensions: CA });
+const certificate = authorities.certify('client', { issuer: 'root' }) + root;
+const mtls = { certificate, privateKey: authorities.privateKey('client') };
 
 let scene: KeyStoreScene;
 let stale: string;
@@ -21,24 +33,38 @@ beforeAll(async () => {
   await scene.asAdmin('UserCreate', ALICE);
   await scene.asAdmin('UserCreate', SECOND);
 });
-afterAll(() => scene?.[Symbol.asyncDispose]());
+afterAll(async () => {
+  authorities[Symbol.dispose]();
+  await scene?.[Symbol.asyncDispose]();
+});
 
-const waitForHsms = (count: number): Promise<true> =>
+const waitForState = (id: string, state: string): Promise<unknown> =>
   eventually(async () => {
-    const { hsms } = await scene.operate('HsmInfo', { cluster: scene.cluster });
-    return hsms.length === count || undefined;
-  }, `${count} HSMs are in service`);
+    const hsms = (await scene.operate('Status')).clusters.flatMap((cluster) => cluster.hsms);
+    return hsms.find((hsm) => hsm.id === id && hsm.state === state);
+  }, `${id} is ${state}`);
+
+async function stop(id: string): Promise<void> {
+  await scene.operate('HsmStop', { id });
+  await waitForState(id, 'STOPPED');
+}
+
+async function start(id: string): Promise<void> {
+  await scene.operate('HsmStart', { id });
+  await waitForState(id, 'ACTIVE');
+}
 
 async function without(id: string, work: () => Promise<void>): Promise<void> {
-  await scene.operate('HsmStop', { id });
+  await stop(id);
   try {
-    await waitForHsms(1);
     await work();
   } finally {
-    await scene.operate('HsmStart', { id });
-    await waitForHsms(2);
+    await start(id);
   }
 }
+
+const register = (): Promise<void> =>
+  scene.asAdmin('MtlsRegisterTrustAnchor', { certificate: root });
 
 async function lockAlice(): Promise<void> {
   for (let attempt = 0; attempt < LIMITS.hsm_login_failures_max; attempt += 1) {
@@ -54,16 +80,69 @@ test('a user stays locked on an HSM that missed the lockout, until the password 
   await without(current, async () => void (await scene.login(ALICE)));
 });
 
+test('an HSM can work alone if the changes that it missed cancel out', async () => {
+  await without(stale, async () => {
+    await register();
+    await scene.asAdmin('MtlsDeregisterTrustAnchor', { reference: 1 });
+  });
+  await without(current, () => scene.asAdmin('UserChangePassword', ALICE));
+  await scene.asAdmin('UserChangePassword', ALICE);
+});
+
 test('the only HSM with a trust anchor can be removed once the change is repeated', async () => {
-  using authorities = new OpensslAuthorities();
-  const certificate = authorities.certify('root', { extensions: CA });
-  const register = (): Promise<void> => scene.asAdmin('MtlsRegisterTrustAnchor', { certificate });
   await without(stale, register);
   await expect(scene.operate('HsmRemove', { id: current })).rejects.toThrow(MISSED);
   await expect(register()).rejects.toThrow('already installed');
   await scene.operate('HsmRemove', { id: current });
   current = (await scene.account.createHsm(scene.cluster)).HsmId ?? '';
   await scene.account.active(scene.cluster, 2);
+});
+
+async function enforce(level: string): Promise<void> {
+  const found = await findCluster({
+    home: scene.account.daemon.home.root,
+    clusterId: scene.cluster,
+  });
+  await using client = await KeyspanClient.connect({
+    endpoints: found?.endpoints ?? [],
+    ca: scene.trustAnchor,
+    credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
+    mtls,
+  });
+  const { session } = (await client.call('UserLogin', { ...SECOND, username: 'admin' })).result;
+  await client.call('MtlsSetEnforcement', { session, level });
+}
+
+test('mutual TLS stays enforced without the HSM that has the change, or any HSM', async () => {
+  const required = { code: 'HsmMtlsRequired' };
+  await stop(stale);
+  await enforce('cluster');
+  await stop(current);
+  await scene.restart();
+  await expect(scene.login(ALICE)).rejects.toMatchObject(required);
+  await start(stale);
+  await expect(scene.login(ALICE)).rejects.toMatchObject(required);
+});
+
+test('it also stays enforced with the stored users of version 1', async () => {
+  const { daemon } = scene.account;
+  await daemon.down();
+  {
+    await using store = await openStore({ kind: 'sqlite', directory: daemon.home.store });
+    await changeValue(store, KEYSPACE.userTable(scene.cluster as ClusterId), (entry) => {
+      const { stamp, sealed, hsms } = decodeTable(entry?.value ?? expect.fail());
+      const states = Object.entries(hsms).map(([id, one]) => [
+        id,
+        { stamp: one.stamp, missed: one.missed },
+      ]);
+      return encodeValue(1, { stamp, sealed, hsms: Object.fromEntries(states) });
+    });
+  }
+  await scene.account.up();
+  await expect(scene.login(ALICE)).rejects.toMatchObject({ code: 'HsmMtlsRequired' });
+  await start(current);
+  await expect(scene.operate('HsmRemove', { id: current })).rejects.toThrow(MISSED);
+  await enforce('none');
 });
 
 async function takeDailyBackup(): Promise<string> {
