@@ -12,7 +12,7 @@ import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { TokenApplication } from '../p11-tokens/token-application.js';
-import type { Catalogs } from './catalog.js';
+import type { Catalogs } from '../../cluster/objects/catalog.js';
 import { fail } from './failure.js';
 import { InputBudget } from './hsm-stream.js';
 import {

@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { CKM } from '../../core/pkcs11.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
 import { fail } from './failure.js';
-import type { KnownObject } from './known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import type { InputBudget } from './hsm-stream.js';
 import { keyBytes } from './key-use.js';
 import { blockBytes, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';

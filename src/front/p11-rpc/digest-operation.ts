@@ -6,7 +6,7 @@ import { muHash } from '../../core/post-quantum.js';
 import { extractPublicKeyBits } from '../../core/spki.js';
 import { fail } from './failure.js';
 import { HsmStream, inChunks, type InputBudget } from './hsm-stream.js';
-import type { KnownObject } from './known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import type { MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
 import type { TokenView } from './token-view.js';

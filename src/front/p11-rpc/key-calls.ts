@@ -13,11 +13,11 @@ import {
   type ObjectClass,
 } from '../../protocol/hsm/objects.js';
 import { nameClass, nameKeyType, nameMechanism } from '../../protocol/p11/names.js';
-import { encodeExtra } from './attribute-values.js';
+import { encodeExtra } from '../../cluster/objects/attribute-values.js';
 import type { Application } from './application.js';
 import { fail, withReturnValues } from './failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
-import type { KnownObject } from './known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { keyBytes, keyFor, nameObject, requireMechanismFlag } from './key-use.js';
 import { type MechanismInfo, type Profile } from '../../protocol/p11/mechanism-table.js';
 import { registerObjects, CREATION_ERRORS } from './object-calls.js';

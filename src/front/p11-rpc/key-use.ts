@@ -2,9 +2,9 @@ import { CKA } from '../../core/pkcs11.js';
 import { CURVES } from '../../core/curves.js';
 import type { FlagName } from '../../protocol/hsm/objects.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
-import { getAttribute } from './attribute-values.js';
+import { getAttribute } from '../../cluster/objects/attribute-values.js';
 import { fail } from './failure.js';
-import type { KnownObject } from './known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { CKF_MECHANISM, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { TokenView } from './token-view.js';
 

@@ -18,10 +18,15 @@ import {
 } from '../../protocol/hsm/objects.js';
 import { NO_POINTER, P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { nameAttribute } from '../../protocol/p11/names.js';
-import { getAttribute, encodeExtra, supportsAttribute, sameValue } from './attribute-values.js';
+import {
+  getAttribute,
+  encodeExtra,
+  supportsAttribute,
+  sameValue,
+} from '../../cluster/objects/attribute-values.js';
 import { fail, withReturnValues } from './failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
-import { KnownObject } from './known-object.js';
+import { KnownObject } from '../../cluster/objects/known-object.js';
 import { importedObject, splitSecretAttributes } from './key-material.js';
 import { nameObject } from './key-use.js';
 import {

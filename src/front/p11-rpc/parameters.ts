@@ -23,7 +23,7 @@ import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
 import { fail } from './failure.js';
 import { keyFor } from './key-use.js';
-import type { KnownObject } from './known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { IV_BYTES, type TokenView } from './token-view.js';
 
 /**

@@ -3,7 +3,7 @@ import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
 import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { P11Options, Slot } from './application.js';
-import { Catalogs } from './catalog.js';
+import { Catalogs } from '../../cluster/objects/catalog.js';
 import { P11Connection } from './connection.js';
 import type { P11User } from './token-view.js';
 

@@ -6,7 +6,7 @@ import { isMlDsa, signatureBytes } from '../../core/post-quantum.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
 import { DigestOperation, MessageRepresentative } from './digest-operation.js';
 import { fail } from './failure.js';
-import type { KnownObject } from './known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { HsmStream, inChunks, type InputBudget } from './hsm-stream.js';
 import { keyBytes } from './key-use.js';
 import {

@@ -19,7 +19,7 @@ import {
 } from '../../protocol/hsm/objects.js';
 import type { UnnamedKey } from '../../cluster/users/key-creator.js';
 import { nameAttribute, nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
-import { encodeExtra } from './attribute-values.js';
+import { encodeExtra } from '../../cluster/objects/attribute-values.js';
 import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
 

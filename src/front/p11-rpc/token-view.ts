@@ -8,10 +8,10 @@ import { hasFlag, type ObjectClass } from '../../protocol/hsm/objects.js';
 import type { CloudHsmSettings } from '../../protocol/keyspan/client-frames.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import { KeyAvailability } from '../p11-availability.js';
-import { getAttribute, sameValue } from './attribute-values.js';
-import type { Catalog, Catalogs } from './catalog.js';
+import { getAttribute, sameValue } from '../../cluster/objects/attribute-values.js';
+import type { Catalog, Catalogs } from '../../cluster/objects/catalog.js';
 import { fail } from './failure.js';
-import { KnownObject } from './known-object.js';
+import { KnownObject } from '../../cluster/objects/known-object.js';
 
 /** The type of a logged-in user (CKU_USER, CKU_SO). */
 export type P11User = 'user' | 'so';

@@ -5,7 +5,7 @@ import { hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
 import type { XksResponses } from '../../protocol/xks/responses.js';
 import { boundData, integrityValue } from '../../protocol/xks/integrity.js';
 import type { XksRequests } from '../../protocol/xks/requests.js';
-import type { KnownObject } from '../p11-rpc/known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { getKeyReference } from './tenant-keys.js';
 import { XksRefusal } from './failure.js';
 import type { KeyUser } from './key-user.js';

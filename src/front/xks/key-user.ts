@@ -5,7 +5,7 @@ import { within } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import type { KnownObject } from '../p11-rpc/known-object.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 import { TenantKeys } from './tenant-keys.js';
 
 export interface KeyUserOptions {

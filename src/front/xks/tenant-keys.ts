@@ -3,8 +3,8 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Call } from '../../core/call.js';
 import { CKA } from '../../core/pkcs11.js';
 import { isKeyReference } from '../../protocol/hsm/objects.js';
-import { Catalog } from '../p11-rpc/catalog.js';
-import type { KnownObject } from '../p11-rpc/known-object.js';
+import { Catalog } from '../../cluster/objects/catalog.js';
+import type { KnownObject } from '../../cluster/objects/known-object.js';
 
 type Cluster = Pick<RunningCluster, 'objects'>;
 

@@ -1,4 +1,4 @@
-import type { ObjectPage, PageRequest } from '../../cluster/users/user-objects.js';
+import type { ObjectPage, PageRequest } from '../users/user-objects.js';
 import type { Call } from '../../core/call.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
