@@ -101,7 +101,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'src/console/': 'test/console/console.test.ts',
   'src/protocol/keyspan/console-api.ts': 'test/console/console.test.ts',
   'src/machines/': 'test/daemon/machines/machines.test.ts',
-  'src/s3/': 'test/s3/objects.test.ts',
+  'src/aws/s3/': 'test/aws/s3/objects.test.ts',
   'src/daemon/': 'test/daemon/daemon.test.ts',
   'src/front/': 'test/front/websocket/websocket.test.ts',
   'src/testing/global-setup.ts': 'test/testing/examples.test.ts',

@@ -7,7 +7,7 @@ import type { Eni } from '../cluster/records/eni-addresses.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyCluster, certifyServer, privateKeyPem } from '../cluster/trust/certificates.js';
-import type { ServerIdentity } from '../front/aws/listener.js';
+import type { ServerIdentity } from '../aws/endpoint/listener.js';
 import type { TlsIdentity } from '../front/websocket/eni-listener.js';
 import type { DaemonConfig } from './config.js';
 

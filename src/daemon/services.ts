@@ -1,4 +1,4 @@
-import type { AwsServer } from '../front/aws/server.js';
+import type { AwsServer } from '../aws/endpoint/server.js';
 import { DataPlane } from '../front/hsm-users/data-plane.js';
 import type { LoginSessions } from '../front/hsm-users/login-sessions.js';
 import type { AdminServer } from '../front/operator/admin.js';

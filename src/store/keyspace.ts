@@ -180,7 +180,7 @@ export const KEYSPACE = {
   s3: 's3/',
   s3Buckets: 's3/bucket/',
   s3Bucket: (name: string): string => `s3/bucket/${name}`,
-  /** the versions of objects, and multipart uploads; src/s3/records/listing.ts adds the rest */
+  /** the versions of objects, and multipart uploads; src/aws/s3/records/listing.ts adds the rest */
   allS3Versions: 's3/object/',
   s3Versions: (bucket: string): string => `s3/object/${bucket}/`,
   allS3Uploads: 's3/upload/',

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { makeAttestation } from '../../src/cli/kms/attest.js';
-import { verifyAttestation } from '../../src/kms/recipients/attestation.js';
+import { verifyAttestation } from '../../src/aws/kms/recipients/attestation.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-attest-'));

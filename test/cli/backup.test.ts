@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { authenticatedData, parseCiphertext } from '../../src/kms/formats/ciphertext.js';
+import { authenticatedData, parseCiphertext } from '../../src/aws/kms/formats/ciphertext.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/admin.js';
 import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
 import type { Outcome } from '../support/command.js';

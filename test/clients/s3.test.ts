@@ -1,8 +1,8 @@
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { ALGORITHMS } from '../../src/s3/formats/checksums.js';
-import { OPERATIONS } from '../../src/s3/operation-table.js';
-import { COMMON_HEADERS, SIGNIFICANT } from '../../src/s3/routing.js';
+import { ALGORITHMS } from '../../src/aws/s3/formats/checksums.js';
+import { OPERATIONS } from '../../src/aws/s3/operation-table.js';
+import { COMMON_HEADERS, SIGNIFICANT } from '../../src/aws/s3/routing.js';
 import { INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
 import { installS3Programs, openS3Shell, readCliModel } from '../support/s3-programs.js';
 import { policy, S3Scene, withKms } from '../support/s3-scene.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { parsePolicy } from '../../src/iam/policies/policy-document.js';
+import { parsePolicy } from '../../src/auth/policies/policy-document.js';
 import { awsCli } from '../support/aws-cli.js';
 import { Installation } from '../support/installation.js';
 import { outputIn } from '../support/installed-project.js';

@@ -1,10 +1,10 @@
-import { evaluate, type DenyReason } from '../../src/iam/policies/evaluate.js';
+import { evaluate, type DenyReason } from '../../src/auth/policies/evaluate.js';
 import {
   parsePolicy,
   parseSeededPolicy,
   type PolicyDocument,
-} from '../../src/iam/policies/policy-document.js';
-import { parsePrincipal } from '../../src/iam/principal.js';
+} from '../../src/auth/policies/policy-document.js';
+import { parsePrincipal } from '../../src/auth/principal.js';
 
 export const OWN = '111122223333';
 export const OTHER = '444455556666';

@@ -1,5 +1,5 @@
 import type { KeyStoreConnectors } from '../../src/core/key-stores/connector.js';
-import type { ExternalKeyStores } from '../../src/xks/external-key-stores.js';
+import type { ExternalKeyStores } from '../../src/aws/xks/client/external-key-stores.js';
 import { eventually } from './daemon-fixture.js';
 import { connectorTo } from './external-key-stores.js';
 import { KmsFixture } from './kms-fixture.js';

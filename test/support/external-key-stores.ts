@@ -2,8 +2,8 @@ import type { KeyStoreId } from '../../src/core/ids.js';
 import type { KeyStore, ProxyLocation } from '../../src/core/key-stores/connector.js';
 import type { VaultDirectory } from '../../src/core/vault.js';
 import type { Store } from '../../src/store/store.js';
-import { AllowedAddresses } from '../../src/xks/allowed-addresses.js';
-import { ExternalKeyStores } from '../../src/xks/external-key-stores.js';
+import { AllowedAddresses } from '../../src/aws/xks/client/allowed-addresses.js';
+import { ExternalKeyStores } from '../../src/aws/xks/client/external-key-stores.js';
 import { silentLog } from './silent-log.js';
 import type { XksProxy } from './xks-proxy.js';
 

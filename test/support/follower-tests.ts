@@ -15,19 +15,19 @@ const PLACES = [
   'test/daemon/clusters/',
   'test/daemon/kms/',
   'test/daemon/xks/',
-  'test/front/aws/',
-  'test/front/cloudhsm/',
-  'test/front/ec2/',
+  'test/aws/endpoint/',
+  'test/aws/cloudhsm/',
+  'test/aws/ec2/',
   'test/front/hsm-users/',
-  'test/front/iam/',
+  'test/aws/iam/',
   'test/front/kms-endpoints',
   'test/front/p11-',
-  'test/front/s3/',
+  'test/aws/s3/endpoint/',
   'test/front/websocket/',
-  'test/front/xks/',
-  'test/kms/',
+  'test/aws/xks/proxy/',
+  'test/aws/kms/',
   'test/pkcs11-module/',
-  'test/s3/',
+  'test/aws/s3/',
 ];
 
 /** The part that every run of the suite repeats through a follower. Keep it under a minute. */
@@ -36,7 +36,7 @@ export const QUICK_FOLLOWER_TESTS: readonly string[] = [
   'test/clients/kms-sdk.test.ts',
   'test/client/hsm-session.test.ts',
   'test/front/p11-rpc/objects.test.ts',
-  'test/s3/encryption.test.ts',
+  'test/aws/s3/encryption.test.ts',
 ];
 
 const STARTS_DAEMON = /\bDaemonFixture\.(?:start|prepare|ofTest)\(/;

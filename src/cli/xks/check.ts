@@ -11,12 +11,12 @@ import { parseInputJson } from '../../core/text/input-json.js';
 import { line } from '../../core/text/printable-text.js';
 import { accept, open, text } from '../../protocol/schema.js';
 import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
-import { AllowedAddresses } from '../../xks/allowed-addresses.js';
-import { examine, type Finding } from '../../xks/check/examination.js';
-import { measureLatency, type LatencyReport } from '../../xks/check/latency.js';
-import type { ConnectionSettings } from '../../xks/https-connection.js';
-import { ProxyClient } from '../../xks/proxy-client.js';
-import type { ProxyAccess } from '../../xks/signed-request.js';
+import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
+import { examine, type Finding } from '../../aws/xks/check/examination.js';
+import { measureLatency, type LatencyReport } from '../../aws/xks/check/latency.js';
+import type { ConnectionSettings } from '../../aws/xks/client/https-connection.js';
+import { ProxyClient } from '../../aws/xks/client/proxy-client.js';
+import type { ProxyAccess } from '../../aws/xks/client/signed-request.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 

@@ -1,5 +1,5 @@
-import type { LinkedService } from '../../iam/policies/identities.js';
-import type { Kms } from '../../kms/kms.js';
+import type { LinkedService } from '../../auth/policies/identities.js';
+import type { Kms } from '../../aws/kms/kms.js';
 import type { HsmServices } from '../clusters/startup.js';
 
 /**

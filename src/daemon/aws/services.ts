@@ -1,9 +1,9 @@
 import { toClusterView } from '../../cluster/clusters.js';
 import type { ClusterView } from '../../cluster/records/api-description.js';
-import { operationsAt } from '../../front/aws/audited-operations.js';
-import type { AwsServerOptions } from '../../front/aws/server.js';
-import type { AwsOperations, AwsQueryService, AwsService } from '../../front/aws/service.js';
-import type { Kms } from '../../kms/kms.js';
+import { operationsAt } from '../../aws/endpoint/audited-operations.js';
+import type { AwsServerOptions } from '../../aws/endpoint/server.js';
+import type { AwsOperations, AwsQueryService, AwsService } from '../../aws/endpoint/service.js';
+import type { Kms } from '../../aws/kms/kms.js';
 import { isSilent } from '../../protocol/aws/kms.js';
 import { isSlow } from '../../protocol/aws/slow-requests.js';
 import type { HsmServices } from '../clusters/startup.js';
@@ -41,7 +41,7 @@ function createCloudHsmService(options: AwsOptions): AwsService {
   const { control, backups } = options.hsms;
   const open = async (): Promise<AwsOperations> => {
     const [{ cloudHsmService }, { ResourceTags }] = await Promise.all([
-      import('../../front/cloudhsm/cloudhsm.js'),
+      import('../../aws/cloudhsm/cloudhsm.js'),
       import('../../cluster/records/resource-tags.js'),
     ]);
     const clusters = (): ClusterView[] =>
@@ -56,7 +56,7 @@ function createCloudHsmService(options: AwsOptions): AwsService {
 
 function createStsService({ callers, simulated, events, log }: AwsOptions): AwsQueryService {
   const open = async (): Promise<AwsOperations> => {
-    const { stsService } = await import('../../front/iam/sts.js');
+    const { stsService } = await import('../../aws/iam/sts.js');
     const { directory, sessions, acceptsAny: rootMayAssume } = callers;
     return stsService({ directory, sessions, simulated, rootMayAssume }, { events, log });
   };
@@ -71,7 +71,7 @@ function createStsService({ callers, simulated, events, log }: AwsOptions): AwsQ
 function createIamService(options: AwsOptions): AwsQueryService {
   const { callers, simulated, events, log } = options;
   const open = async (): Promise<AwsOperations> => {
-    const { iamService } = await import('../../front/iam/iam.js');
+    const { iamService } = await import('../../aws/iam/iam.js');
     const findResources = findServiceResources.bind(undefined, options);
     const parts = { directory: callers.directory, simulated, findServiceResources: findResources };
     return iamService(parts, { events, log });
@@ -87,7 +87,7 @@ function createIamService(options: AwsOptions): AwsQueryService {
 function createEc2Service(options: AwsOptions): AwsQueryService {
   const { config, hsms, callers, simulated, events, log } = options;
   const open = async (): Promise<AwsOperations> => {
-    const { ec2Service } = await import('../../front/ec2/ec2.js');
+    const { ec2Service } = await import('../../aws/ec2/ec2.js');
     return ec2Service({
       networks: async () => (await hsms.networks.open()).networks,
       finishDeletions: () => hsms.control.finishDeletions(),

@@ -1,7 +1,7 @@
 import type { ViewHandlers } from '../../front/console/page-actions.js';
 import type { TrafficReading } from '../../front/console/traffic-meter.js';
 import type { AdminServer } from '../../front/operator/admin.js';
-import type { Kms } from '../../kms/kms.js';
+import type { Kms } from '../../aws/kms/kms.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';

@@ -2,9 +2,9 @@ import { BACKUP_INTERVAL_MS, findLatestBackup } from '../../cluster/backups/back
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Kms } from '../../kms/kms.js';
-import type { DueKey } from '../../kms/records/due-keys.js';
-import { simulatedMs } from '../../kms/records/records.js';
+import type { Kms } from '../../aws/kms/kms.js';
+import type { DueKey } from '../../aws/kms/records/due-keys.js';
+import { simulatedMs } from '../../aws/kms/records/records.js';
 import type { DueItem } from '../../protocol/keyspan/console-api.js';
 import type { AwsOptions } from '../aws/services.js';
 

@@ -1,15 +1,15 @@
 import { formatBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ViewHandlers } from '../../front/console/page-actions.js';
-import { parseCiphertext } from '../../kms/formats/ciphertext.js';
+import { parseCiphertext } from '../../aws/kms/formats/ciphertext.js';
 import type {
   ObjectDetails,
   ObjectSummary,
   OBJECT_VIEWS,
 } from '../../protocol/keyspan/object-views.js';
-import type { S3Context } from '../../s3/context.js';
-import type { Content } from '../../s3/records/schemas.js';
-import type { Target } from '../../s3/records/versions.js';
+import type { S3Context } from '../../aws/s3/context.js';
+import type { Content } from '../../aws/s3/records/schemas.js';
+import type { Target } from '../../aws/s3/records/versions.js';
 import type { S3Service } from '../s3/s3-service.js';
 
 /** The views behind the console's page of S3 objects. */
@@ -73,7 +73,7 @@ async function describeKeys(
   { encryption }: Content,
 ): Promise<Pick<ObjectDetails, 'encryptedDataKey' | 'kms'>> {
   if (encryption.type !== 'SSE-KMS') return { encryptedDataKey: formatBase64(encryption.wrapped) };
-  const { buildContext } = await import('../../s3/encryption/data-keys.js');
+  const { buildContext } = await import('../../aws/s3/encryption/data-keys.js');
   const { ciphertext, wrapped } = encryption;
   const kms = {
     context: buildContext(target, { ...encryption, bucketKey: wrapped !== undefined }),

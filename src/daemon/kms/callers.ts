@@ -1,7 +1,7 @@
-import { StoredAccessKeys, type AccessKeyPair } from '../../iam/callers/access-keys.js';
-import { PermissiveKeys, CallerKeys } from '../../iam/callers/caller-keys.js';
-import { Directory } from '../../iam/directory/directory.js';
-import { Sessions } from '../../iam/callers/sessions.js';
+import { StoredAccessKeys, type AccessKeyPair } from '../../auth/callers/access-keys.js';
+import { PermissiveKeys, CallerKeys } from '../../auth/callers/caller-keys.js';
+import { Directory } from '../../auth/directory/directory.js';
+import { Sessions } from '../../auth/callers/sessions.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 

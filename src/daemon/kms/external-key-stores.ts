@@ -1,8 +1,8 @@
 import type { Logger } from '../../core/system/log.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
-import { AllowedAddresses } from '../../xks/allowed-addresses.js';
-import { ExternalKeyStores } from '../../xks/external-key-stores.js';
+import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
+import { ExternalKeyStores } from '../../aws/xks/client/external-key-stores.js';
 import type { DaemonConfig } from '../config.js';
 import { readCaSetting, readIdentity } from '../xks/tls.js';
 

@@ -3,8 +3,8 @@ import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.j
 import { KeyspanError } from '../../core/errors.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { CompletedRequests } from '../../front/websocket/idempotency.js';
-import type { KmsForwarder } from '../../kms/following.js';
-import { Kms } from '../../kms/kms.js';
+import type { KmsForwarder } from '../../aws/kms/following.js';
+import { Kms } from '../../aws/kms/kms.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';

@@ -4,7 +4,7 @@ import type { CommitPart } from '../../core/commit.js';
 import type { HsmId } from '../../core/ids.js';
 import type { EniCaller } from '../../front/hsm-users/data-plane.js';
 import type { RequestIdentity } from '../../front/websocket/idempotency.js';
-import type { KmsCall } from '../../kms/following.js';
+import type { KmsCall } from '../../aws/kms/following.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import type { AdminAction, SeedResult } from '../../protocol/keyspan/admin.js';

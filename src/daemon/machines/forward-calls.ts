@@ -3,7 +3,7 @@ import type { Completion } from '../../core/completion.js';
 import { remainingMs } from '../../core/deadline.js';
 import { isInternal, isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { CompletedRequests, RequestIdentity } from '../../front/websocket/idempotency.js';
-import { needsLeader, type KmsForwarder } from '../../kms/following.js';
+import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { KMS, type Answer, type SentCall } from './calls.js';
 import type { Machine } from './machine.js';

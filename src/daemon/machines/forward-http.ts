@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { limitBodyTime } from '../../front/aws/request-body.js';
+import { limitBodyTime } from '../../aws/endpoint/request-body.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { AWS, CONFIRM } from './calls.js';
 import type { Machine } from './machine.js';

@@ -3,11 +3,11 @@ import { rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Clusters } from '../../cluster/clusters.js';
-import type { StreamingEndpoint } from '../../front/aws/s3-requests.js';
-import type { AccessKeys } from '../../iam/callers/credentials.js';
-import type { Identities } from '../../iam/policies/identities.js';
-import type { Kms } from '../../kms/kms.js';
-import type { S3 } from '../../s3/s3.js';
+import type { StreamingEndpoint } from '../../aws/endpoint/s3-requests.js';
+import type { AccessKeys } from '../../auth/callers/credentials.js';
+import type { Identities } from '../../auth/policies/identities.js';
+import type { Kms } from '../../aws/kms/kms.js';
+import type { S3 } from '../../aws/s3/s3.js';
 import type { DaemonContext } from '../context.js';
 
 interface S3Parts {
@@ -62,7 +62,7 @@ export class S3Service implements AsyncDisposable {
   async #openS3(): Promise<S3> {
     const { config, store, sealer, simulated, events, log, endpoints } = this.#context;
     const { kms, callers, clusters } = this.#parts;
-    const { S3 } = await import('../../s3/s3.js');
+    const { S3 } = await import('../../aws/s3/s3.js');
     return new S3({
       store,
       sealer,
@@ -86,7 +86,7 @@ export class S3Service implements AsyncDisposable {
     const { config, clock, events, log } = this.#context;
     const [s3, { S3Endpoint }] = await Promise.all([
       this.load(),
-      import('../../front/s3/endpoint.js'),
+      import('../../aws/s3/endpoint/endpoint.js'),
     ]);
     return new S3Endpoint({
       s3,

@@ -2,7 +2,7 @@ import { describeMaterial, secretLengths } from '../../cluster/sessions/vault-ke
 import { parseBase64, parseHex } from '../../core/bytes.js';
 import { explainInput } from '../../core/text/input-text.js';
 import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
-import { readPairMaterial } from '../../kms/formats/custom-tags.js';
+import { readPairMaterial } from '../../aws/kms/formats/custom-tags.js';
 import { SchemaError, type Schema } from '../../protocol/schema.js';
 
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;

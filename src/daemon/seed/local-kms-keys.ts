@@ -4,7 +4,7 @@ import { deriveSpki, detectPairSpec } from '../../core/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import type { PairSpec } from '../../core/vault.js';
-import { readKeyKind, toVaultKeyKind } from '../../kms/formats/key-spec.js';
+import { readKeyKind, toVaultKeyKind } from '../../aws/kms/formats/key-spec.js';
 import { KEY_SPECS, KEY_USAGES } from '../../protocol/aws/kms-fields.js';
 import {
   SchemaError,

@@ -1,7 +1,7 @@
 import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
-import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
+import { parseSeededPolicy } from '../../auth/policies/policy-document.js';
 import {
   SchemaError,
   int,

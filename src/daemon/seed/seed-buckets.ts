@@ -17,11 +17,11 @@ import {
   normalizePolicy,
   parseBucketPolicy,
   readBucketPolicy,
-} from '../../s3/access/bucket-policy.js';
-import { S3Error } from '../../s3/errors.js';
-import { requireValidTags } from '../../s3/formats/tags.js';
-import { isBucketName, NEW_BUCKET, type BucketRecords } from '../../s3/records/buckets.js';
-import type { BucketRecord } from '../../s3/records/schemas.js';
+} from '../../aws/s3/access/bucket-policy.js';
+import { S3Error } from '../../aws/s3/errors.js';
+import { requireValidTags } from '../../aws/s3/formats/tags.js';
+import { isBucketName, NEW_BUCKET, type BucketRecords } from '../../aws/s3/records/buckets.js';
+import type { BucketRecord } from '../../aws/s3/records/schemas.js';
 import { checked, policy, strictObject, tags } from './seed-schemas.js';
 
 const fields = strictObject({

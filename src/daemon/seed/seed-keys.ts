@@ -2,12 +2,12 @@ import { isAccount, isRegion } from '../../core/arn.js';
 import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { VaultKeySpec } from '../../core/vault.js';
-import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
-import { digestGrantTerms, type GrantTerms } from '../../kms/records/grant-records.js';
-import { readTerms } from '../../kms/grants/grant-terms.js';
-import { MATERIAL_TAG } from '../../kms/formats/custom-tags.js';
-import { readKeyKind, toVaultKeyKind } from '../../kms/formats/key-spec.js';
-import type { KeySeed } from '../../kms/jobs/seeding.js';
+import { parseSeededPolicy } from '../../auth/policies/policy-document.js';
+import { digestGrantTerms, type GrantTerms } from '../../aws/kms/records/grant-records.js';
+import { readTerms } from '../../aws/kms/grants/grant-terms.js';
+import { MATERIAL_TAG } from '../../aws/kms/formats/custom-tags.js';
+import { readKeyKind, toVaultKeyKind } from '../../aws/kms/formats/key-spec.js';
+import type { KeySeed } from '../../aws/kms/jobs/seeding.js';
 import {
   SchemaError,
   flag,

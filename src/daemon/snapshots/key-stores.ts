@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { decodeRecord, type StoredRecord } from '../../kms/records/records.js';
+import { decodeRecord, type StoredRecord } from '../../aws/kms/records/records.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { StateImage } from '../../store/state-image.js';
 

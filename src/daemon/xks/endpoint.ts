@@ -4,9 +4,9 @@ import { isLoopback } from '../../core/system/server.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
 import { selectCluster } from '../../front/operator/cluster-actions.js';
 import { xksHandlers, type XksAction } from '../../front/operator/xks-actions.js';
-import { XksServer } from '../../front/xks/server.js';
-import { XksProxy } from '../../front/xks/proxy.js';
-import { XksTenants } from '../../iam/xks/tenants.js';
+import { XksServer } from '../../aws/xks/proxy/server.js';
+import { XksProxy } from '../../aws/xks/proxy/proxy.js';
+import { XksTenants } from '../../aws/xks/tenants/tenants.js';
 import { describeEndpoint, type DaemonContext } from '../context.js';
 import { loadXksTls } from './tls.js';
 

@@ -6,7 +6,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import { newRequestId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Principal } from '../../iam/principal.js';
+import type { Principal } from '../../auth/principal.js';
 import { validate } from '../../protocol/schema.js';
 import {
   HSM_SESSION_ACTIONS,

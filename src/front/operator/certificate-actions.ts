@@ -6,7 +6,7 @@ import type { ControlPlane } from '../../cluster/control-plane/control-plane.js'
 import { certifyClient, issue, privateKeyPem } from '../../cluster/trust/certificates.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
-import { parsePrincipal } from '../../iam/principal.js';
+import { parsePrincipal } from '../../auth/principal.js';
 import { basicConstraints, readSubject } from '../../protocol/x509.js';
 import type { AdminHandlers } from './admin.js';
 

@@ -2,7 +2,7 @@ import type { Events } from '../../audit/events.js';
 import type { Clusters } from '../../cluster/clusters.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
-import type { AccessKeyPair } from '../../iam/callers/access-keys.js';
+import type { AccessKeyPair } from '../../auth/callers/access-keys.js';
 import type { AdminHandlers } from './admin.js';
 import { selectCluster } from './cluster-actions.js';
 import { findNamedCaller, type CallerParts } from './operator-caller.js';

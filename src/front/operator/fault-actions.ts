@@ -3,7 +3,7 @@ import type { FaultInjector } from '../../cluster/records/fault-injector.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { FaultRule, ListedFault } from '../../core/fault-rules.js';
-import type { Principal } from '../../iam/principal.js';
+import type { Principal } from '../../auth/principal.js';
 import { faultRule, readFaultRule } from '../../protocol/fault.js';
 import { SchemaError, object, text } from '../../protocol/schema.js';
 import type { AdminHandlers } from './admin.js';

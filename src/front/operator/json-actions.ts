@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { encodeMessage } from '../../protocol/keyspan/client-frames.js';
 import { validate, type Schema } from '../../protocol/schema.js';
-import { readBody } from '../aws/request-body.js';
+import { readBody } from '../../aws/endpoint/request-body.js';
 
 /**
  * Answers a POST request with a JSON body, in the format that the operator's socket and the console

@@ -3,10 +3,10 @@ import { deadlineIn } from '../../core/deadline.js';
 import type { Clusters } from '../../cluster/clusters.js';
 import { newRequestId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Kms } from '../../kms/kms.js';
+import type { Kms } from '../../aws/kms/kms.js';
 import { isSlow } from '../../protocol/aws/slow-requests.js';
 import { toKeyReference, type KeyResults } from '../../protocol/keyspan/key-actions.js';
-import { LOCAL_ORIGIN } from '../aws/service.js';
+import { LOCAL_ORIGIN } from '../../aws/endpoint/service.js';
 import type { AdminHandlers } from './admin.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
 

@@ -1,9 +1,9 @@
 import { lastPart } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { AccessKeys } from '../../iam/callers/credentials.js';
-import type { Sessions } from '../../iam/callers/sessions.js';
-import type { Directory } from '../../iam/directory/directory.js';
-import { parsePrincipal, readPrincipal, type Principal } from '../../iam/principal.js';
+import type { AccessKeys } from '../../auth/callers/credentials.js';
+import type { Sessions } from '../../auth/callers/sessions.js';
+import type { Directory } from '../../auth/directory/directory.js';
+import { parsePrincipal, readPrincipal, type Principal } from '../../auth/principal.js';
 import type { OperatorAccessKey } from '../../protocol/aws/policy-explanation.js';
 
 export interface CallerParts {

@@ -1,9 +1,9 @@
 import { KeyspanError } from '../../core/errors.js';
-import { parsePrincipal } from '../../iam/principal.js';
-import type { Kms } from '../../kms/kms.js';
-import type { S3 } from '../../s3/s3.js';
+import { parsePrincipal } from '../../auth/principal.js';
+import type { Kms } from '../../aws/kms/kms.js';
+import type { S3 } from '../../aws/s3/s3.js';
 import type { AdminHandlers } from './admin.js';
-import { LOCAL_ORIGIN } from '../aws/service.js';
+import { LOCAL_ORIGIN } from '../../aws/endpoint/service.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
 
 /**

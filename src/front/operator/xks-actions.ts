@@ -3,7 +3,7 @@ import { USERS } from '../../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { XksTenant, XksTenants } from '../../iam/xks/tenants.js';
+import type { XksTenant, XksTenants } from '../../aws/xks/tenants/tenants.js';
 import type { XksTenantStatus } from '../../protocol/keyspan/admin.js';
 import type { AdminHandlers } from './admin.js';
 

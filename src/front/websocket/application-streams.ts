@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
-import type { Principal } from '../../iam/principal.js';
+import type { Principal } from '../../auth/principal.js';
 import {
   P11_RESUME_HEADER,
   P11_STREAM_HEADER,

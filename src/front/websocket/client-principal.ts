@@ -1,5 +1,5 @@
 import type { TLSSocket } from 'node:tls';
-import { readPrincipal, type Principal } from '../../iam/principal.js';
+import { readPrincipal, type Principal } from '../../auth/principal.js';
 
 /**
  * A subject alternative name as node:tls prints it: `KIND:…`, in JSON quotes if it contains a comma

@@ -9,10 +9,10 @@ import { isInternal, KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { newRequestId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import type { Principal } from '../../iam/principal.js';
-import type { KmsCaller } from '../../kms/requests/request.js';
-import { THROTTLED } from '../../kms/requests/vault-errors.js';
-import type { Kms } from '../../kms/kms.js';
+import type { Principal } from '../../auth/principal.js';
+import type { KmsCaller } from '../../aws/kms/requests/request.js';
+import { THROTTLED } from '../../aws/kms/requests/vault-errors.js';
+import type { Kms } from '../../aws/kms/kms.js';
 import {
   clientRequest,
   decodeMessage,

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { KeyspanError } from '../../core/errors.js';
 import { extractQuery, readHeaders } from '../../protocol/aws/canonical-request.js';
-import { INVALID_TOKEN, type AccessKeys } from '../../iam/callers/credentials.js';
-import type { Principal } from '../../iam/principal.js';
-import { verifySignature } from '../../iam/callers/sigv4.js';
+import { INVALID_TOKEN, type AccessKeys } from '../../auth/callers/credentials.js';
+import type { Principal } from '../../auth/principal.js';
+import { verifySignature } from '../../auth/callers/sigv4.js';
 
 /** What is needed to verify the signature of an upgrade request. */
 export interface SignatureVerification {

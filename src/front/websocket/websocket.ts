@@ -9,7 +9,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Principal } from '../../iam/principal.js';
+import type { Principal } from '../../auth/principal.js';
 import {
   cloudHsmSettings,
   ENDPOINTS_EVENT,

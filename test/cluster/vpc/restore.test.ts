@@ -4,7 +4,7 @@ import type { Network } from '../../../src/cluster/vpc/network.js';
 import { Networks } from '../../../src/cluster/vpc/networks.js';
 import { revertNetworks } from '../../../src/cluster/vpc/restore.js';
 import { joinParts } from '../../../src/core/commit.js';
-import { createVpc } from '../../../src/front/ec2/vpcs.js';
+import { createVpc } from '../../../src/aws/ec2/vpcs.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { NETWORK_PREFIXES, StateMirror } from '../../../src/store/state-image.js';
 

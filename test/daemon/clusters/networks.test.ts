@@ -12,6 +12,6 @@ test("a daemon starts without loading EC2's code", () => {
   const isEc2 = (path: string): boolean => /^src\/(?:cluster\/vpc|front\/ec2)\//.test(path);
   const listEc2 = (graph: ImportGraph): string[] =>
     [...graph.loadedWith('src/daemon/daemon.ts')].filter(isEc2);
-  expect(listEc2(new ImportGraph(files))).toContain('src/front/ec2/ec2.ts');
+  expect(listEc2(new ImportGraph(files))).toContain('src/aws/ec2/ec2.ts');
   expect(listEc2(new ImportGraph(eager))).toEqual([]);
 });

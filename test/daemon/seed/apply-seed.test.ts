@@ -7,7 +7,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import type { SeededKey } from '../../../src/daemon/seed/seed-keys.js';
 import type { Seed } from '../../../src/daemon/seed/seed-file.js';
 import { applySeed, type SeedTarget } from '../../../src/daemon/seed/apply-seed.js';
-import type { Directory } from '../../../src/iam/directory/directory.js';
+import type { Directory } from '../../../src/auth/directory/directory.js';
 import {
   ACCOUNT,
   makeCaller,

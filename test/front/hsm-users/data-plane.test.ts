@@ -11,7 +11,7 @@ import {
   type EniCaller,
 } from '../../../src/front/hsm-users/data-plane.js';
 import type { HsmSessionHandlers } from '../../../src/front/hsm-users/user-context.js';
-import { parsePrincipal } from '../../../src/iam/principal.js';
+import { parsePrincipal } from '../../../src/auth/principal.js';
 
 const seen: { action: string; params: object }[] = [];
 const lines: RequestEvent[] = [];

@@ -6,7 +6,7 @@ import {
   performFault,
   type FaultControl,
 } from '../../../src/front/operator/fault-actions.js';
-import { parsePrincipal } from '../../../src/iam/principal.js';
+import { parsePrincipal } from '../../../src/auth/principal.js';
 import { expectCode } from '../../support/store-calls.js';
 
 const root = parsePrincipal('arn:aws:iam::123456789012:root');

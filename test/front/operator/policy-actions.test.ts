@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { LOCAL_ORIGIN } from '../../../src/front/aws/service.js';
+import { LOCAL_ORIGIN } from '../../../src/aws/endpoint/service.js';
 import { policyHandlers } from '../../../src/front/operator/policy-actions.js';
-import type { KmsCaller } from '../../../src/kms/requests/request.js';
+import type { KmsCaller } from '../../../src/aws/kms/requests/request.js';
 import { ALICE, allow, KmsFixture, makePolicy, REGION, ROOT } from '../../support/kms-fixture.js';
 import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../../support/principals-fixture.js';
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { ApplicationStreams } from '../../../src/front/websocket/application-streams.js';
-import { readPrincipal, type Principal } from '../../../src/iam/principal.js';
+import { readPrincipal, type Principal } from '../../../src/auth/principal.js';
 import { ResumableStream } from '../../../src/protocol/keyspan/resumable-stream.js';
 
 const alice = readPrincipal('arn:aws:iam::111122223333:user/alice') as Principal;

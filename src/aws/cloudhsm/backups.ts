@@ -1,0 +1,225 @@
+import {
+  backupArn,
+  describeBackup,
+  newestFirst,
+  shownBackupState,
+  type BackupSortKey,
+  type BackupRecord,
+} from '../../cluster/backups/backup-record.js';
+import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
+import { isKeyspanError, type KeyspanError } from '../../core/errors.js';
+import { lastPart } from '../../core/arn.js';
+import { evaluate } from '../../auth/policies/evaluate.js';
+import {
+  cachedPolicy,
+  parsePolicy,
+  type PolicyDocument,
+} from '../../auth/policies/policy-document.js';
+import type { CloudHsmBackup, CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
+import { firstPage } from '../../protocol/aws/pagination.js';
+import { accessRequest, accountPolicies } from '../endpoint/account-access.js';
+import type { AwsCaller } from '../endpoint/service.js';
+import { readFilters, type FilterTable } from './filters.js';
+import { readTags } from './request-tags.js';
+import {
+  invalidRequest,
+  isOwn,
+  notFound,
+  parsePageToken,
+  type CloudHsmParts,
+  type Operation,
+} from './operation.js';
+
+/**
+ * The filters of DescribeBackups (CloudHSM V2 API), each with the value that it matches against.
+ */
+const FILTERS: FilterTable<BackupRecord> = {
+  backupIds: ({ id }) => id,
+  sourceBackupIds: ({ source }) => source?.backup ?? '',
+  clusterIds: ({ cluster }) => cluster,
+  states: shownBackupState,
+  neverExpires: ({ neverExpires }) => String(neverExpires),
+};
+const PER_PAGE = 50;
+
+/** The backups of the caller's account and region. */
+export const ownBackups = (parts: CloudHsmParts, caller: AwsCaller): BackupRecord[] =>
+  parts.backups.present().filter((record) => isOwn(record, caller));
+
+/**
+ * Lists backups, newest first. Backups shared by other accounts are not listed, because AWS lists
+ * them only through a resource share, which only AWS RAM can create.
+ */
+export const describeBackups: Operation<'DescribeBackups'> = async (parts, params, caller) => {
+  const nowMs = parts.simulated();
+  const isWanted = readFilters(params.Filters, FILTERS);
+  const sign = params.SortAscending === true ? -1 : 1;
+  const order = (a: BackupSortKey, b: BackupSortKey): number => sign * newestFirst(a, b);
+  const after = parsePageToken(params.NextToken, parseBackupSortKey);
+  const listed = params.Shared === true ? [] : ownBackups(parts, caller);
+  const selected = listed
+    .filter((record) => isWanted(record, nowMs))
+    .filter((record) => after === undefined || order(record, after) > 0)
+    .toSorted(order);
+  const { MaxResults = PER_PAGE } = params;
+  const { items, next } = firstPage(selected, MaxResults, (last) => `${last.createdMs} ${last.id}`);
+  const Backups = await Promise.all(
+    items.map((record) => describeBackupWithTags(parts, record, caller)),
+  );
+  return { Backups, ...(next !== undefined && { NextToken: next }) };
+};
+
+function parseBackupSortKey(last: string): BackupSortKey | undefined {
+  const match = /^(\d{1,16}) (backup-\w+)$/.exec(last);
+  return match ? { createdMs: Number(match[1]), id: match[2] as BackupRecord['id'] } : undefined;
+}
+
+/** @throws CloudHsmTagException */
+export const copyBackupToRegion: Operation<'CopyBackupToRegion'> = async (
+  parts,
+  params,
+  caller,
+) => {
+  const given = params.TagList && readTags(params.TagList);
+  const record = requireBackup(parts, params.BackupId, caller);
+  const copy = await parts.backups.copy(record, params.DestinationRegion);
+  const tags = given ?? (await parts.tags.of(record.id));
+  if (tags.length > 0) await parts.tags.add(copy.id, tags);
+  return {
+    DestinationBackup: {
+      CreateTimestamp: record.createdMs / 1_000,
+      SourceRegion: record.region,
+      SourceBackup: record.id,
+      SourceCluster: record.cluster,
+    },
+  };
+};
+
+/** Creates an operation that changes one of the caller's backups and returns it. */
+const backupOperation =
+  <P extends { readonly BackupId: string }>(
+    change: (backups: BackupRequests, record: BackupRecord, params: P) => Promise<BackupRecord>,
+  ) =>
+  async (
+    parts: CloudHsmParts,
+    params: P,
+    caller: AwsCaller,
+  ): Promise<{ readonly Backup: CloudHsmBackup }> => {
+    const record = requireBackup(parts, params.BackupId, caller);
+    const changed = await change(parts.backups, record, params);
+    return { Backup: await describeBackupWithTags(parts, changed, caller) };
+  };
+
+export const deleteBackup = backupOperation((backups, record) => backups.delete(record));
+export const restoreBackup = backupOperation((backups, record) => backups.restore(record));
+export const modifyBackupAttributes = backupOperation(
+  (backups, record, { NeverExpires }: CloudHsmParams<'ModifyBackupAttributes'>) =>
+    backups.setNeverExpires(record, NeverExpires),
+);
+
+export const putResourcePolicy: Operation<'PutResourcePolicy'> = async (parts, params, caller) => {
+  const record = backupByArn(parts, params.ResourceArn, caller);
+  const { Policy } = params;
+  if (Policy === undefined) throw invalidRequest('Policy is required.');
+  readPolicy(Policy, parsePolicy);
+  await parts.backups.setPolicy(record, Policy);
+  return { ResourceArn: params.ResourceArn, Policy };
+};
+
+export const getResourcePolicy: Operation<'GetResourcePolicy'> = async (parts, params, caller) => ({
+  Policy: requirePolicy(backupByArn(parts, params.ResourceArn, caller)),
+});
+
+export const deleteResourcePolicy: Operation<'DeleteResourcePolicy'> = async (
+  parts,
+  params,
+  caller,
+) => {
+  const record = backupByArn(parts, params.ResourceArn, caller);
+  const Policy = requirePolicy(record);
+  await parts.backups.setPolicy(record, null);
+  return { ResourceArn: params.ResourceArn, Policy };
+};
+
+/**
+ * Finds the source backup for a new cluster: one that the caller owns in this region, or one shared
+ * with the caller.
+ * @throws CloudHsmResourceNotFoundException if it does not exist or the caller may not use it
+ */
+export function sourceBackup(parts: CloudHsmParts, name: string, caller: AwsCaller): BackupRecord {
+  const record = parts.backups.find(lastPart(name));
+  const { partition } = caller.principal;
+  const isNamed = record && (name === record.id || name === backupArn(record, partition));
+  if (!isNamed || record.region !== caller.region) throw backupNotFound(name);
+  // a backup of another account must be named by its full ARN
+  if (isOwn(record, caller) || (name !== record.id && isShared(parts, record, caller))) {
+    return record;
+  }
+  throw backupNotFound(name);
+}
+
+function isShared(
+  parts: CloudHsmParts,
+  { policy, ...record }: BackupRecord,
+  caller: AwsCaller,
+): boolean {
+  if (policy === null) return false;
+  const resource = backupArn(record, caller.principal.partition);
+  const request = accessRequest(parts, { action: 'cloudhsm:CreateCluster', resource }, caller);
+  const shared = { document: readPolicy(policy, cachedPolicy), account: record.account };
+  return evaluate(request, { ...accountPolicies(parts, caller), resource: shared }).allowed;
+}
+
+/** @param read `parsePolicy` for a new policy, `cachedPolicy` for a stored one */
+function readPolicy(policy: string, read: typeof parsePolicy): PolicyDocument {
+  try {
+    return read(policy, 'resource');
+  } catch (error) {
+    if (!isKeyspanError(error, 'MalformedPolicyDocumentException')) throw error;
+    throw invalidRequest(error.message);
+  }
+}
+
+function requirePolicy({ id, policy }: BackupRecord): string {
+  if (policy !== null) return policy;
+  throw notFound(`Backup '${id}' has no resource policy.`);
+}
+
+/**
+ * Finds one of the caller's backups.
+ * @throws CloudHsmResourceNotFoundException if it does not exist or belongs to someone else
+ */
+function requireBackup(parts: CloudHsmParts, id: string, caller: AwsCaller): BackupRecord {
+  const record = ownBackups(parts, caller).find((one) => one.id === id);
+  if (record) return record;
+  throw backupNotFound(id);
+}
+
+/**
+ * @throws CloudHsmInvalidRequestException if the ARN is not a backup ARN; the same errors as
+ * `requireBackup`
+ */
+function backupByArn(
+  parts: CloudHsmParts,
+  arn: string | undefined,
+  caller: AwsCaller,
+): BackupRecord {
+  const id = /:backup\/(backup-\w+)$/.exec(arn ?? '')?.[1];
+  if (arn === undefined || id === undefined)
+    throw invalidRequest('ResourceArn is not the ARN of a backup.');
+  const record = requireBackup(parts, id, caller);
+  if (backupArn(record, caller.principal.partition) === arn) return record;
+  throw backupNotFound(arn);
+}
+
+async function describeBackupWithTags(
+  parts: CloudHsmParts,
+  record: BackupRecord,
+  { principal }: AwsCaller,
+): Promise<CloudHsmBackup> {
+  const tags = await parts.tags.of(record.id);
+  return describeBackup(record, tags, parts.simulated(), principal.partition);
+}
+
+const backupNotFound = (name: string): KeyspanError =>
+  notFound(`Backup '${name}' does not exist, or you may not use it.`);

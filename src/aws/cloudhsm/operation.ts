@@ -1,0 +1,61 @@
+import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
+import type { ControlPlane } from '../../cluster/control-plane/control-plane.js';
+import type { ClusterView } from '../../cluster/records/api-description.js';
+import type { ResourceTags } from '../../cluster/records/resource-tags.js';
+import { KeyspanError } from '../../core/errors.js';
+import type {
+  CloudHsmAction,
+  CloudHsmAnswer,
+  CloudHsmParams,
+} from '../../protocol/aws/cloudhsm.js';
+import { readToken } from '../../protocol/aws/pagination.js';
+import type { AccessParts } from '../endpoint/account-access.js';
+import type { AwsCaller } from '../endpoint/service.js';
+
+/** The dependencies of CloudHSM's operations. */
+export interface CloudHsmParts extends AccessParts {
+  /** the clusters of all accounts */
+  readonly clusters: () => readonly ClusterView[];
+  readonly tags: ResourceTags;
+  readonly control: ControlPlane;
+  readonly backups: BackupRequests;
+}
+
+/**
+ * One action of the CloudHSM API.
+ * @throws CloudHsmInvalidRequestException, CloudHsmResourceNotFoundException, and any errors that
+ * the action documents
+ */
+export type Operation<A extends CloudHsmAction> = (
+  parts: CloudHsmParts,
+  params: CloudHsmParams<A>,
+  caller: AwsCaller,
+) => Promise<CloudHsmAnswer<A>>;
+
+/** Whether a cluster or a backup belongs to the caller's account and the region of the request. */
+export const isOwn = (
+  { account, region }: { readonly account: string; readonly region: string },
+  caller: AwsCaller,
+): boolean => account === caller.principal.account && region === caller.region;
+
+export const invalidRequest = (message: string): KeyspanError =>
+  new KeyspanError('CloudHsmInvalidRequestException', message);
+
+export const notFound = (message: string): KeyspanError =>
+  new KeyspanError('CloudHsmResourceNotFoundException', message);
+
+/**
+ * Parses the position at which a page starts, or returns undefined for the first page.
+ * @param read parses the contents of the token
+ * @throws CloudHsmInvalidRequestException for an invalid token
+ */
+export function parsePageToken<T>(
+  token: string | undefined,
+  read: (last: string) => T | undefined,
+): T | undefined {
+  if (token === undefined) return undefined;
+  const last = readToken(token);
+  const position = last === undefined ? undefined : read(last);
+  if (position === undefined) throw invalidRequest('The NextToken is not valid.');
+  return position;
+}

@@ -1,0 +1,133 @@
+import type { ServiceRequest } from '../../audit/audited-service.js';
+import { isRegion } from '../../core/arn.js';
+import { KeyspanError } from '../../core/errors.js';
+import { invalidValue, parseEc2Request } from '../../protocol/aws/ec2-query.js';
+import type { QueryParameters } from '../../protocol/aws/query.js';
+import { BOOLEAN, type ParamsOf } from '../../protocol/aws/shapes.js';
+import type { Network, Scope } from '../../cluster/vpc/network.js';
+import type { Networks } from '../../cluster/vpc/networks.js';
+import { authorize, type AccessParts } from '../endpoint/account-access.js';
+import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
+import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
+import { isReadOnly, listPermissions, listSubjects, type AccessRequest } from './access.js';
+import { ACL_ENTRY_ACTIONS } from './acl-entries.js';
+import { ACL_ACTIONS } from './acls.js';
+import { formatArn, type Ec2Actions, type Ec2Result } from './action.js';
+import { CLASSIC_LINK_ACTIONS } from './classic-link.js';
+import { asksForDefaultVpc, DEFAULT_VPC_ACTIONS, provideDefaultVpc } from './default-vpc.js';
+import { ELASTIC_IP_ACTIONS } from './elastic-ips.js';
+import { RULE_ACTIONS } from './group-rules.js';
+import { INTERFACE_ACTIONS } from './interfaces.js';
+import { INTERNET_GATEWAY_ACTIONS } from './internet-gateways.js';
+import { NAT_GATEWAY_ACTIONS } from './nat-gateways.js';
+import { REGION_ACTIONS } from './regions.js';
+import { ROUTE_TABLE_ACTIONS } from './route-tables.js';
+import { ROUTE_ACTIONS } from './routes.js';
+import { GROUP_ACTIONS } from './security-groups.js';
+import { SUBNET_ACTIONS } from './subnets.js';
+import { readTagSpecifications, TAG_ACTIONS, TAG_SPECIFICATIONS } from './tags.js';
+import { VPC_ACTIONS } from './vpcs.js';
+
+export const EC2_ACTIONS: Ec2Actions = {
+  ...ACL_ACTIONS,
+  ...ACL_ENTRY_ACTIONS,
+  ...CLASSIC_LINK_ACTIONS,
+  ...DEFAULT_VPC_ACTIONS,
+  ...ELASTIC_IP_ACTIONS,
+  ...GROUP_ACTIONS,
+  ...INTERFACE_ACTIONS,
+  ...INTERNET_GATEWAY_ACTIONS,
+  ...NAT_GATEWAY_ACTIONS,
+  ...REGION_ACTIONS,
+  ...ROUTE_ACTIONS,
+  ...ROUTE_TABLE_ACTIONS,
+  ...RULE_ACTIONS,
+  ...SUBNET_ACTIONS,
+  ...TAG_ACTIONS,
+  ...VPC_ACTIONS,
+};
+
+export interface Ec2Options extends AccessParts, AuditOptions {
+  readonly networks: () => Promise<Networks>;
+  readonly vpcsPerRegion: number;
+  /** waits until the clusters that count as deleted have left their networks */
+  readonly finishDeletions: () => Promise<void>;
+}
+
+const COMMON = { DryRun: BOOLEAN };
+const CREATING = { ...COMMON, TagSpecification: TAG_SPECIFICATIONS };
+
+interface Request extends ServiceRequest, AccessRequest {
+  readonly params: AccessRequest['params'] & ParamsOf<typeof CREATING>;
+  readonly caller: AwsCaller;
+  readonly scope: Scope;
+  resource?: string | undefined;
+}
+
+const isKnown = (name: string): boolean => Object.hasOwn(EC2_ACTIONS, name);
+
+/** The part of the EC2 API (2016-11-15) that CloudHSM needs. Its params are QueryParameters. */
+export const ec2Service = (options: Ec2Options): AwsOperations =>
+  auditedOperations<Request>(
+    {
+      service: 'ec2',
+      door: 'aws',
+      isKnown,
+      parse: ({ action, caller }, given) => parse(action, given as QueryParameters, caller),
+      authorize: async (request) => {
+        await options.finishDeletions();
+        const network = await (await options.networks()).read(request.scope);
+        const [subject] = listSubjects(request, network);
+        request.resource = subject && formatArn(network, subject);
+        authorize(
+          options,
+          listPermissions(request, network),
+          request.caller,
+          'UnauthorizedOperation',
+        );
+      },
+      run: (request) => run(options, request),
+    },
+    options,
+  );
+
+function parse(name: string, given: QueryParameters, caller: AwsCaller): Request {
+  const action = isKnown(name) ? EC2_ACTIONS[name] : undefined;
+  if (!action) {
+    const message =
+      `Keyspan does not emulate the action ${name.slice(0, 128)}. Of EC2, it has only the VPCs, ` +
+      'subnets, security groups and related resources that CloudHSM needs.';
+    throw new KeyspanError('UnknownOperationException', message);
+  }
+  const { principal, region } = caller;
+  if (!isRegion(region)) throw invalidValue('region', region, 'This is not the name of a region.');
+  const { fields, creates } = action;
+  const params: Request['params'] = parseEc2Request(
+    { ...fields, ...(creates ? CREATING : COMMON) },
+    given,
+  );
+  const tags = creates ? readTagSpecifications(creates, params.TagSpecification) : [];
+  return { name, action, params, tags, caller, scope: { account: principal.account, region } };
+}
+
+async function run(
+  options: Ec2Options,
+  { name, action, params: { DryRun, ...params }, tags, scope }: Request,
+): Promise<Ec2Result> {
+  const { vpcsPerRegion, simulated } = options;
+  const networks = await options.networks();
+  const needsDefaultVpc = asksForDefaultVpc(name, params);
+  const work = (network: Network): Ec2Result => {
+    const context = { network, tags, vpcsPerRegion, nowMs: simulated() };
+    if (needsDefaultVpc) provideDefaultVpc(context);
+    // the cast is safe, because the parameters were parsed with this action's fields
+    return action.run(params as never, context) ?? { return: true };
+  };
+  const mayWrite = needsDefaultVpc || !isReadOnly(name);
+  if (!DryRun) return mayWrite ? networks.change(scope, work) : work(await networks.read(scope));
+  work(await networks.read(scope));
+  throw new KeyspanError(
+    'DryRunOperation',
+    'Request would have succeeded, but DryRun flag is set.',
+  );
+}

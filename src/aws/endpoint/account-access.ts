@@ -1,0 +1,82 @@
+import type { ErrorCode } from '../../core/errors.js';
+import type { Conditions } from '../../auth/policies/action-conditions.js';
+import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
+import { formatDenial } from '../../auth/policies/denial.js';
+import {
+  evaluate,
+  ownPolicies,
+  type AccessRequest,
+  type Policies,
+} from '../../auth/policies/evaluate.js';
+import type { Identities, Identity } from '../../auth/policies/identities.js';
+import type { ConditionContext } from '../../auth/policies/policy-variables.js';
+import { RequestContext, withConditions } from '../../auth/policies/request-context.js';
+import type { AwsCaller } from './service.js';
+
+/** Authorization for services that have no resource-based policies. */
+export interface AccessParts {
+  /** if absent, only account roots exist */
+  readonly identities?: Identities | undefined;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
+}
+
+const UNKNOWN: Identity = { policies: [], tags: new Map() };
+
+const getIdentity = ({ identities }: AccessParts, { principal }: AwsCaller): Identity =>
+  identities?.of(principal) ?? UNKNOWN;
+
+/** One permission that a request needs. */
+export interface Permission {
+  /** for example `iam:GetUser` */
+  readonly action: string;
+  /** an ARN, or `*` */
+  readonly resource: string;
+  /** whether `resource` is a pattern that stands for a resource without an id yet */
+  readonly isPattern?: boolean;
+  /** condition keys in addition to the global ones; evaluated only if a policy has conditions */
+  readonly conditions?: () => Conditions;
+}
+
+export function accessRequest(
+  parts: AccessParts,
+  { action, resource, conditions }: Permission,
+  caller: AwsCaller,
+): AccessRequest {
+  const { principal, region, origin } = caller;
+  const context = (): ConditionContext => {
+    const identity = getIdentity(parts, caller);
+    const attributes = { principal, identity, region, origin, nowMs: parts.simulated() };
+    return withConditions(new RequestContext(attributes), conditions?.() ?? []);
+  };
+  return { principal, action, resource, context };
+}
+
+/** The caller's identity-based policies and permissions boundary. */
+export function accountPolicies(parts: AccessParts, caller: AwsCaller): Policies {
+  return ownPolicies(getIdentity(parts, caller));
+}
+
+/**
+ * Evaluates the caller's identity-based policies.
+ * @param needed all permissions of the request, so that a denial can name every missing one
+ * @throws DeniedError with the code given in `denied`
+ */
+export function authorize(
+  parts: AccessParts,
+  needed: Permission | readonly Permission[],
+  caller: AwsCaller,
+  denied: ErrorCode = 'AccessDeniedException',
+): void {
+  const policies = accountPolicies(parts, caller);
+  const checks = [needed].flat().map((permission) => ({
+    request: accessRequest(parts, permission, caller),
+    policies,
+    resourcePattern: permission.isPattern ? permission.resource : undefined,
+  }));
+  for (const { request } of checks) {
+    const decision = evaluate(request, policies);
+    if (decision.allowed) continue;
+    throw new DeniedError(denied, formatDenial(request, decision.reason), explainDenial(checks));
+  }
+}

@@ -1,0 +1,256 @@
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { lastPart } from '../../core/arn.js';
+import {
+  getActionConditions,
+  type Conditions,
+  type Tag,
+} from '../../auth/policies/action-conditions.js';
+import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
+import { formatDenial } from '../../auth/policies/denial.js';
+import { evaluate, ownPolicies, type Policies } from '../../auth/policies/evaluate.js';
+import { cachedPolicy, parsePolicy } from '../../auth/policies/policy-document.js';
+import type { ConditionContext } from '../../auth/policies/policy-variables.js';
+import type { StoredRole } from '../../auth/directory/principal-records.js';
+import { parsePrincipal, readPrincipal, type Session } from '../../auth/principal.js';
+import { RequestContext, withConditions } from '../../auth/policies/request-context.js';
+import { ASSUME_ROLE_ACCESS } from '../../auth/policies/service-authorization.js';
+import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
+import type { StsParams } from '../../protocol/aws/sts.js';
+import type { AwsCaller } from '../endpoint/service.js';
+import { requirePolicy, isPolicyArn, tagProblem, type IamParts } from './entities.js';
+import type { QueryResult } from '../endpoint/query-service.js';
+
+export interface StsParts extends IamParts {
+  readonly sessions: Sessions;
+  /**
+   * whether an account root may assume roles. AWS forbids it, but it is needed with `--auth any`,
+   * where every caller is root
+   */
+  readonly rootMayAssume: boolean;
+}
+
+type Params = StsParams<'AssumeRole'>;
+
+export const HOUR_SECONDS = 3_600;
+
+export async function assumeRole(
+  parts: StsParts,
+  params: Params,
+  caller: AwsCaller,
+): Promise<QueryResult> {
+  const { RoleArn, RoleSessionName, DurationSeconds = HOUR_SECONDS } = params;
+  refuseMfa(params);
+  const attributes = computeSessionAttributes(params, caller.principal.session);
+  const role = authorized(parts, params, caller, { role: roleAt(parts, RoleArn), attributes });
+  checkDuration(DurationSeconds, role, caller);
+  const policyArns = sessionPolicies(parts, params, role);
+  const arn = `arn:aws:sts::${role.account}:assumed-role/${role.name}/${RoleSessionName}`;
+  const { tags, transitive, sourceIdentity } = attributes;
+  const credentials = parts.sessions.issue({
+    principal: parsePrincipal(arn),
+    session: {
+      of: role.id,
+      policies: params.Policy === undefined ? [] : [params.Policy],
+      policyArns,
+      tags: new Map(tags.map(({ key, value }) => [key, value])),
+      transitive,
+      sourceIdentity,
+    },
+    durationSeconds: DurationSeconds,
+  });
+  return {
+    Credentials: describeCredentials(credentials),
+    AssumedRoleUser: { AssumedRoleId: `${role.id}:${RoleSessionName}`, Arn: arn },
+    SourceIdentity: sourceIdentity,
+  };
+}
+
+/**
+ * The tags and source identity of a session, taken from the request or inherited from the calling
+ * session.
+ */
+interface SessionAttributes {
+  readonly tags: readonly Tag[];
+  /** the keys of the tags that chained sessions inherit */
+  readonly transitive: readonly string[];
+  readonly sourceIdentity: string | undefined;
+}
+
+/**
+ * Computes the new session's attributes. See the IAM user guide: "Chaining roles with session tags"
+ * and "Monitor and control actions taken with assumed roles".
+ * @throws InvalidParameterValue, ValidationException
+ */
+function computeSessionAttributes(
+  { Tags = [], TransitiveTagKeys = [], ...params }: Params,
+  session?: Session,
+): SessionAttributes {
+  const inherited = transitiveTags(session);
+  const names = lowerCase(Tags.map(({ Key }) => Key));
+  const passedOn = lowerCase(TransitiveTagKeys);
+  const problem =
+    tagProblem(names) ??
+    (inherited.some(({ key }) => [...names, ...passedOn].includes(key.toLowerCase()))
+      ? "One of the specified transitive tag keys can't be set because it conflicts with a " +
+        'transitive tag key from the calling session.'
+      : passedOn.some((key) => !names.includes(key))
+        ? 'The specified transitive tag key must be included in the requested tags.'
+        : undefined);
+  if (problem !== undefined) throw new KeyspanError('InvalidParameterValue', problem);
+  const given = Tags.map(({ Key: key, Value: value }) => ({ key, value }));
+  const tags = [...inherited, ...given];
+  if (tags.length > LIMITS.iam_tags_max) throw new KeyspanError('PackedPolicyTooLarge');
+  const isPassedOn = ({ key }: Tag): boolean => passedOn.includes(key.toLowerCase());
+  const transitive = [...inherited, ...given.filter(isPassedOn)].map(({ key }) => key);
+  return { tags, transitive, sourceIdentity: resolveSourceIdentity(params, session) };
+}
+
+const lowerCase = (keys: readonly string[]): string[] => keys.map((key) => key.toLowerCase());
+
+function transitiveTags({ tags, transitive = [] }: Partial<Session> = {}): Tag[] {
+  return transitive.flatMap((key) => {
+    const value = tags?.get(key);
+    return value === undefined ? [] : [{ key, value }];
+  });
+}
+
+function resolveSourceIdentity(
+  { SourceIdentity: given }: Pick<Params, 'SourceIdentity'>,
+  session: Session | undefined,
+): string | undefined {
+  const set = session?.sourceIdentity;
+  if (set === undefined || given === undefined || set === given) return set ?? given;
+  const message = 'The source identity is already set for this assume role session';
+  throw new KeyspanError('ValidationException', message);
+}
+
+/** Rejects any MFA code, because Keyspan has no MFA devices. */
+export function refuseMfa({ SerialNumber, TokenCode }: StsParams<'GetSessionToken'>): void {
+  if (SerialNumber === undefined && TokenCode === undefined) return;
+  const message = 'MultiFactorAuthentication failed with invalid MFA one time pass code. ';
+  throw new DeniedError('AccessDeniedException', message);
+}
+
+/**
+ * Finds the role whose ARN, including the path, is exactly this one.
+ * @throws ValidationException if it is not a role ARN
+ */
+function roleAt({ directory }: IamParts, arn: string): StoredRole | undefined {
+  const principal = readPrincipal(arn);
+  if (principal?.type !== 'Role') {
+    throw new KeyspanError('ValidationException', `${arn.slice(0, 256)} is invalid`);
+  }
+  const role = directory.role(principal.account, lastPart(arn));
+  return role?.arn === arn ? role : undefined;
+}
+
+/** The requested role, if it exists, and the attributes of the new session. */
+interface SessionRequest {
+  readonly role: StoredRole | undefined;
+  readonly attributes: SessionAttributes;
+}
+
+/**
+ * Evaluates the trust policy, and also the caller's identity-based policies if the role is in
+ * another account or trusts only the account. An unknown role gets the same error as one that the
+ * caller may not assume.
+ * @throws AccessDeniedException
+ */
+function authorized(
+  parts: StsParts,
+  params: Params,
+  caller: AwsCaller,
+  wanted: SessionRequest,
+): StoredRole {
+  const { principal, region, origin } = caller;
+  if (principal.type === 'Account' && !parts.rootMayAssume) {
+    throw new DeniedError('AccessDeniedException', 'Roles may not be assumed by root accounts.');
+  }
+  const identity = parts.directory.of(principal);
+  const { role, attributes } = wanted;
+  const context = (): ConditionContext => {
+    const requestAttributes = { principal, identity, region, origin, nowMs: parts.simulated() };
+    return withConditions(new RequestContext(requestAttributes), conditionsFor(params, wanted));
+  };
+  // inherited tags need the same permissions as tags in the request
+  const actions = ['sts:AssumeRole'];
+  if (attributes.tags.length > 0) actions.push('sts:TagSession');
+  if (attributes.sourceIdentity !== undefined) actions.push('sts:SetSourceIdentity');
+  const resource = params.RoleArn;
+  if (!role) {
+    const refused = { principal, action: 'sts:AssumeRole', resource };
+    const message = formatDenial(refused, 'no resource-based policy');
+    throw new DeniedError('AccessDeniedException', message, `There is no role ${resource}.`);
+  }
+  const policies = { ...ownPolicies(identity), resource: getTrustPolicy(role) };
+  const checks = actions.map((action) => ({
+    request: { principal, action, resource, context },
+    policies,
+  }));
+  for (const { request } of checks) {
+    const decision = evaluate(request, policies);
+    if (decision.allowed) continue;
+    const message = formatDenial(request, decision.reason);
+    throw new DeniedError('AccessDeniedException', message, explainDenial(checks));
+  }
+  return role;
+}
+
+const conditionsFor = (
+  { ExternalId, RoleSessionName }: Params,
+  { role, attributes }: SessionRequest,
+): Conditions =>
+  getActionConditions(ASSUME_ROLE_ACCESS, {
+    resourceTags: role?.tags,
+    requestTags: attributes.tags,
+    externalId: ExternalId,
+    roleSessionName: RoleSessionName,
+    sourceIdentity: attributes.sourceIdentity,
+    transitiveTagKeys: attributes.transitive,
+  });
+
+const getTrustPolicy = ({ trust, account }: StoredRole): Policies['resource'] => ({
+  document: cachedPolicy(trust, 'trust'),
+  account,
+});
+
+/** @throws ValidationException */
+function checkDuration(seconds: number, role: StoredRole, { principal }: AwsCaller): void {
+  const isChained = principal.type === 'AssumedRole';
+  const message =
+    isChained && seconds > HOUR_SECONDS
+      ? 'The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by ' +
+        'role chaining'
+      : seconds > role.maxSessionSeconds
+        ? 'The requested DurationSeconds exceeds the MaxSessionDuration set for this role.'
+        : undefined;
+  if (message !== undefined) throw new KeyspanError('ValidationException', message);
+}
+
+/**
+ * Checks the session policies.
+ * @returns the ARNs of the managed policies
+ * @throws ValidationException, NoSuchEntity, MalformedPolicyDocumentException
+ */
+function sessionPolicies(parts: StsParts, params: Params, role: StoredRole): string[] {
+  const arns = (params.PolicyArns ?? []).flatMap(({ arn }) => (arn === undefined ? [] : [arn]));
+  const max = LIMITS.iam_attached_policies_max;
+  if (arns.length > max) {
+    throw new KeyspanError('ValidationException', `A session can have at most ${max} PolicyArns.`);
+  }
+  for (const arn of arns) {
+    if (!isPolicyArn(arn))
+      throw new KeyspanError('ValidationException', `ARN ${arn} is not valid.`);
+    requirePolicy(parts, role.account, arn);
+  }
+  if (params.Policy !== undefined) parsePolicy(params.Policy, 'identity');
+  return arns;
+}
+
+export const describeCredentials = (credentials: SessionCredentials): QueryResult => ({
+  AccessKeyId: credentials.accessKeyId,
+  SecretAccessKey: credentials.secretAccessKey,
+  SessionToken: credentials.sessionToken,
+  Expiration: new Date(credentials.expiresAtMs),
+});

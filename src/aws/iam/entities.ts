@@ -1,0 +1,217 @@
+import type { Compare, CommitPart, Write } from '../../core/commit.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { lastPart } from '../../core/arn.js';
+import type { Tag } from '../../auth/policies/action-conditions.js';
+import { awsManagedDocument } from '../../auth/policies/aws-managed.js';
+import type { Directory } from '../../auth/directory/directory.js';
+import { SERVICE_ROLE_POLICIES } from '../../auth/directory/service-roles.js';
+import type { LinkedService } from '../../auth/policies/identities.js';
+import { parsePolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
+import {
+  putManaged,
+  unchanged,
+  type PolicyHolder,
+  type StoredGroup,
+  type StoredPolicy,
+  type StoredPrincipal,
+  type StoredProfile,
+  type StoredRole,
+  type StoredUser,
+} from '../../auth/directory/principal-records.js';
+import type { RequestTags } from '../../protocol/aws/iam.js';
+import type { AwsCaller } from '../endpoint/service.js';
+
+/** The dependencies of IAM's actions. */
+export interface IamParts {
+  readonly directory: Directory;
+  /** simulated time in milliseconds since 1970 */
+  readonly simulated: () => number;
+  /** lists the ARNs of the resources that keep a service-linked role from being deleted */
+  readonly findServiceResources?: (account: string, service: LinkedService) => readonly string[];
+}
+
+export const simulatedSeconds = ({ simulated }: IamParts): number =>
+  Math.floor(simulated() / 1_000);
+export const toDate = (seconds: number): Date => new Date(seconds * 1_000);
+
+/** URL-encodes a policy (RFC 3986), as IAM does in responses. */
+export const encodePolicy = (text: string): string =>
+  encodeURIComponent(text).replaceAll(
+    /[!'()*]/g,
+    (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+
+export const noSuchEntity = (message: string): KeyspanError =>
+  new KeyspanError('NoSuchEntity', message);
+export const deleteConflict = (message: string): KeyspanError =>
+  new KeyspanError('DeleteConflict', message);
+export const limitExceeded = (message: string): KeyspanError =>
+  new KeyspanError('LimitExceededException', message);
+
+/** @throws NoSuchEntity */
+export function requireUser({ directory }: IamParts, account: string, name: string): StoredUser {
+  const user = directory.user(account, name);
+  if (user) return user;
+  throw noSuchEntity(`The user with name ${name} cannot be found.`);
+}
+
+/**
+ * Finds the named user, or else the caller.
+ * @throws NoSuchEntity; ValidationException if no user is named and the caller is not a user
+ */
+export function requireUserOrCaller(
+  parts: IamParts,
+  { UserName }: { UserName?: string },
+  { principal }: AwsCaller,
+): StoredUser {
+  if (UserName !== undefined) return requireUser(parts, principal.account, UserName);
+  if (principal.type === 'User') {
+    return requireUser(parts, principal.account, lastPart(principal.arn));
+  }
+  const message = 'Must specify userName when calling with non-User credentials';
+  throw new KeyspanError('ValidationException', message);
+}
+
+/** @throws NoSuchEntity */
+export function requireRole({ directory }: IamParts, account: string, name: string): StoredRole {
+  const role = directory.role(account, name);
+  if (role) return role;
+  throw noSuchEntity(`The role with name ${name} cannot be found.`);
+}
+
+/**
+ * Finds a role whose policies, trust or existence is about to change.
+ * @throws NoSuchEntity; UnmodifiableEntity for a service-linked role
+ */
+export function requireModifiableRole(parts: IamParts, account: string, name: string): StoredRole {
+  const role = requireRole(parts, account, name);
+  if (role.linkedService === undefined) return role;
+  const message =
+    `Cannot perform the operation on the protected role '${role.name}' - ` +
+    'this role is only modifiable by AWS';
+  throw new KeyspanError('UnmodifiableEntity', message);
+}
+
+/** @throws NoSuchEntity */
+export function requireGroup({ directory }: IamParts, account: string, name: string): StoredGroup {
+  const group = directory.group(account, name);
+  if (group) return group;
+  throw noSuchEntity(`The group with name ${name} cannot be found.`);
+}
+
+/** @throws DeleteConflict */
+export function requireNoPolicies({ policies, attached }: PolicyHolder): void {
+  const must = 'Cannot delete entity, must';
+  if (policies.length > 0) throw deleteConflict(`${must} delete policies first.`);
+  if (attached.length > 0) throw deleteConflict(`${must} detach all policies first.`);
+}
+
+/**
+ * Returns a commit part that rewrites a managed policy unchanged, which keeps it from being deleted
+ * while it is being attached.
+ * @throws NoSuchEntity if the account has no such policy; InvalidInput if it is not a policy ARN;
+ * PolicyNotAttachable
+ */
+export function requirePolicy({ directory }: IamParts, account: string, arn: string): CommitPart {
+  if (awsManagedDocument(arn) && arn.startsWith(SERVICE_ROLE_POLICIES)) {
+    const message = 'Cannot attach a Service Role Policy to a Customer Role.';
+    throw new KeyspanError('PolicyNotAttachable', message);
+  }
+  if (awsManagedDocument(arn)) return { compares: [], writes: [] };
+  requirePolicyArn(arn);
+  const policy = directory.managed(arn);
+  if (policy?.account !== account) {
+    throw noSuchEntity(`Policy ${arn} does not exist or is not attachable.`);
+  }
+  return { compares: [unchanged(policy)], writes: [putManaged(policy)] };
+}
+
+/**
+ * Finds the users, groups and roles that a managed policy is attached to, and those that use it as
+ * their boundary.
+ */
+export function findPolicyUses(
+  { directory }: IamParts,
+  { account, arn }: Pick<StoredPolicy, 'account' | 'arn'>,
+): { readonly attachedTo: PolicyHolder[]; readonly bounds: StoredPrincipal[] } {
+  const all = [...directory.users(account), ...directory.roles(account)];
+  return {
+    attachedTo: [...all, ...directory.groups(account)].filter(({ attached }) =>
+      attached.includes(arn),
+    ),
+    bounds: all.filter(({ boundary }) => boundary === arn),
+  };
+}
+
+/** The instance profiles that contain a given role. */
+export const profilesWith = (
+  { directory }: IamParts,
+  { account, name }: StoredRole,
+): StoredProfile[] => directory.profiles(account).filter(({ role }) => role === name);
+
+export const part = (compares: Compare[], ...writes: Write[]): CommitPart => ({ compares, writes });
+
+/** A policy's length as quotas count it, excluding whitespace. */
+export const policyLength = (text: string): number => text.replaceAll(/\s/g, '').length;
+
+/**
+ * Validates an identity-based policy.
+ * @throws MalformedPolicyDocumentException
+ */
+export function checkPolicy(text: string): PolicyDocument {
+  const policy = parsePolicy(text, 'identity');
+  // unlike resource policies, these allow only alphanumeric statement ids
+  if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return policy;
+  const message =
+    'Statement IDs (SID) must be alpha-numeric. Check that your input satisfies the regular ' +
+    'expression [0-9A-Za-z]*';
+  throw new KeyspanError('MalformedPolicyDocumentException', message);
+}
+
+const POLICY_ARN = /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[!-~]*$/;
+
+export const isPolicyArn = (arn: string): boolean => POLICY_ARN.test(arn);
+
+/** The path in the ARN of a managed policy. */
+export const getPolicyPath = (arn: string): string =>
+  arn.slice(arn.indexOf('/'), arn.lastIndexOf('/') + 1);
+
+/** @throws InvalidInput if it is not a managed policy ARN */
+export function requirePolicyArn(arn: string): void {
+  if (!isPolicyArn(arn)) throw new KeyspanError('InvalidInput', `ARN ${arn} is not valid.`);
+}
+
+/** Returns an error message if tag keys are duplicated (ignoring case) or reserved. */
+export function tagProblem(keys: readonly string[]): string | undefined {
+  const known = new Set(keys.map((key) => key.toLowerCase()));
+  if (known.size !== keys.length) {
+    return 'Duplicate tag keys found. Please note that Tag keys are case insensitive.';
+  }
+  const isReserved = [...known].some((key) => key.startsWith('aws:'));
+  return isReserved ? 'aws: prefixed tag key names are not allowed for external use.' : undefined;
+}
+
+/**
+ * Adds tags, replacing those with the same key (ignoring case).
+ * @throws InvalidInput, LimitExceededException
+ */
+export function mergeTags(present: readonly Tag[], given: NonNullable<RequestTags>): Tag[] {
+  const problem = tagProblem(given.map(({ Key }) => Key));
+  if (problem !== undefined) throw new KeyspanError('InvalidInput', problem);
+  const added = new Set(given.map(({ Key }) => Key.toLowerCase()));
+  const kept = present.filter(({ key }) => !added.has(key.toLowerCase()));
+  const merged = [...kept, ...given.map(({ Key, Value }) => ({ key: Key, value: Value }))];
+  if (merged.length > LIMITS.iam_tags_max) {
+    throw limitExceeded(`Cannot exceed quota for TagsPerResource: ${LIMITS.iam_tags_max}`);
+  }
+  return merged;
+}
+
+export const describeTags = (tags: readonly Tag[]): { Key: string; Value: string }[] =>
+  tags.map(({ key, value }) => ({ Key: key, Value: value }));
+
+export function withoutTags(present: readonly Tag[], keys: readonly string[]): Tag[] {
+  const gone = new Set(keys.map((key) => key.toLowerCase()));
+  return present.filter(({ key }) => !gone.has(key.toLowerCase()));
+}

@@ -1,0 +1,59 @@
+import { KeyspanError } from '../../core/errors.js';
+import { firstPage, readToken } from '../../protocol/aws/pagination.js';
+import { describeTags } from './entities.js';
+import type { QueryResult } from '../endpoint/query-service.js';
+
+export interface PageParams {
+  readonly Marker?: string;
+  readonly MaxItems?: number;
+}
+
+const DEFAULT_ITEMS = 100;
+
+/**
+ * Returns one page of a list that is sorted by name. The marker contains the last item's name, so
+ * it stays valid when the list changes.
+ * @throws ValidationException for an invalid marker
+ */
+export function getPage<T>(
+  all: readonly T[],
+  { Marker, MaxItems = DEFAULT_ITEMS }: PageParams,
+  getName: (item: T) => string,
+): { readonly items: readonly T[]; readonly fields: QueryResult } {
+  const after = Marker === undefined ? undefined : readToken(Marker);
+  if (Marker !== undefined && after === undefined) {
+    throw new KeyspanError('ValidationException', 'Invalid Marker.');
+  }
+  const rest = after === undefined ? all : all.filter((item) => sortKey(getName(item)) > after);
+  const { items, next } = firstPage(rest, MaxItems, (last) => sortKey(getName(last)));
+  const isLast = next === undefined;
+  return { items, fields: isLast ? { IsTruncated: false } : { IsTruncated: true, Marker: next } };
+}
+
+/** One page of the users, groups, roles or instance profiles under `PathPrefix`. */
+export const pageUnderPath = <T extends { readonly name: string; readonly path: string }>(
+  all: readonly T[],
+  { PathPrefix = '/', ...page }: PageParams & { readonly PathPrefix?: string },
+): ReturnType<typeof getPage<T>> =>
+  getPage(
+    all.filter(({ path }) => path.startsWith(PathPrefix)),
+    page,
+    ({ name }) => name,
+  );
+
+/** Names sort case-insensitively. */
+const sortKey = (name: string): string => name.toLowerCase();
+
+/** Sorts a list for `getPage`. */
+export const sortedByName = <T>(all: readonly T[], getName: (item: T) => string): T[] =>
+  all.toSorted((a, b) => (sortKey(getName(a)) < sortKey(getName(b)) ? -1 : 1));
+
+/** One page of tags, sorted by key. */
+export function tagPage(
+  tags: readonly { readonly key: string; readonly value: string }[],
+  params: PageParams,
+): QueryResult {
+  const sorted = sortedByName(tags, ({ key }) => key);
+  const { items, fields } = getPage(sorted, params, ({ key }) => key);
+  return { Tags: describeTags(items), ...fields };
+}

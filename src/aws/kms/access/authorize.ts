@@ -1,0 +1,289 @@
+import { keyArn } from '../../../core/arn.js';
+import { DeniedError, explainDenial } from '../../../auth/policies/denial-advice.js';
+import {
+  formatDenial,
+  formatRefusal,
+  formatUndisclosedDenial,
+} from '../../../auth/policies/denial.js';
+import {
+  evaluate,
+  isWithinLimits,
+  ownPolicies,
+  type AccessRequest,
+  type Decision,
+  type DenyReason,
+  type Policies,
+} from '../../../auth/policies/evaluate.js';
+import type { KmsAction } from '../../../protocol/aws/kms.js';
+import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
+import { AccessContext, type Access, type AccessDetails } from './access-context.js';
+import { findKeyById } from '../keys/key-lookup.js';
+import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsContext, KmsRequest } from '../requests/request.js';
+
+/** A permission on a resource, to be decided. */
+export interface AccessCheck {
+  readonly access: Access;
+  /** an ARN, or `*` */
+  readonly resource: string;
+  /** whether the resource is a key that is being created, and so differs with each request */
+  readonly isNew?: boolean;
+}
+
+/**
+ * Thrown to stop a simulated request at its authorization step. It carries everything that the
+ * decision depends on, so an explanation uses the same inputs as a real request.
+ */
+export class SimulationResult extends Error {
+  readonly questions: readonly AccessCheck[];
+
+  constructor(questions: readonly AccessCheck[]) {
+    super('simulated request');
+    this.questions = questions;
+  }
+}
+
+/**
+ * Stops the simulation when it reaches the permission being explained. The request's other
+ * permissions are skipped.
+ */
+function endSimulation(permission: string, questions: readonly AccessCheck[]): void {
+  if (questions[0]?.access.action === permission) throw new SimulationResult(questions);
+}
+
+/**
+ * Authorizes a request on a key, using the key's policy, the caller's own policies, and grants.
+ * @param next a key that the request is authorized on afterwards; a denial explains both
+ * @throws AccessDeniedException
+ */
+export function authorizeKey<A extends KmsAction>(
+  kms: KmsContext,
+  request: KmsRequest<A>,
+  key: StoredKey,
+  details: AccessDetails = NO_DETAILS,
+  next?: { readonly key: StoredKey; readonly details: AccessDetails },
+): void {
+  request.resource ??= key.arn;
+  request.key = key.arn;
+  const action = permissionName(details.permission ?? request.action);
+  const access = { kms, caller: request.caller, action, key, details };
+  if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
+  const tokens = readTokens(kms, request);
+  const decision = evaluate(toAccessRequest(access, key.arn), policiesOn(access));
+  if (decision.allowed || isGranted(access, decision, tokens)) return;
+  const later = next && {
+    ...access,
+    ...next,
+    action: permissionName(next.details.permission ?? request.action),
+  };
+  const checks = [access, ...(later ? [later] : [])]
+    .filter(
+      (one) =>
+        !isGranted(one, evaluate(toAccessRequest(one, one.key.arn), policiesOn(one)), tokens),
+    )
+    .map((one) => ({ access: one, resource: one.key.arn }));
+  throw denied(denialMessage(access, key.arn, decision.reason), checks);
+}
+
+/**
+ * Finds the key that a request names by id or ARN, and authorizes the request.
+ * @throws the errors of `findKeyById` and `authorizeKey`
+ */
+export function findAuthorized<A extends KmsAction>(
+  kms: KmsContext,
+  request: KmsRequest<A> & { readonly params: { readonly KeyId: string } },
+  details?: AccessDetails,
+): StoredKey {
+  const key = findKeyById(kms.records, request, request.params.KeyId);
+  authorizeKey(kms, request, key, details);
+  return key;
+}
+
+/**
+ * Authorizes an action that involves no key, using only the caller's own policies. The resource is
+ * either one without a policy, such as an alias, or `*`.
+ * @throws AccessDeniedException
+ */
+export function authorizeAccount<A extends KmsAction>(
+  kms: KmsContext,
+  request: KmsRequest<A>,
+  resource = '*',
+  details: AccessDetails = NO_DETAILS,
+): void {
+  if (resource !== '*') request.resource ??= resource;
+  const { caller } = request;
+  const access = { kms, caller, action: permissionName(request.action), key: undefined, details };
+  if (request.simulated) return endSimulation(request.simulated, [{ access, resource }]);
+  const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
+  if (decision.allowed) return;
+  const checks: AccessCheck[] = [{ access, resource }];
+  if (request.action === 'CreateKey' && details.requestTags?.length) {
+    const tagging = { ...access, action: permissionName('TagResource') };
+    checks.push({ access: tagging, resource: anyKeyArn(access), isNew: true });
+  }
+  throw denied(denialMessage(access, resource, decision.reason), checks);
+}
+
+/**
+ * Authorizes an action on an alias. The caller needs the permission on the alias and on both its
+ * current and its new key.
+ * @throws AccessDeniedException
+ */
+export function authorizeAlias(
+  kms: KmsContext,
+  request: KmsRequest<'CreateAlias' | 'UpdateAlias' | 'DeleteAlias'>,
+  alias: string,
+  keys: readonly StoredKey[],
+): void {
+  const questions = aliasChecks(kms, request, alias, keys);
+  if (request.simulated) return endSimulation(request.simulated, questions);
+  request.resource ??= alias;
+  for (const { access, resource } of questions) {
+    if (access.key) request.key = resource;
+    const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
+    if (!decision.allowed)
+      throw denied(denialMessage(access, resource, decision.reason), questions);
+  }
+}
+
+/** @param alias if absent, only the permissions on the keys are checked */
+export function aliasChecks(
+  kms: KmsContext,
+  { caller, action }: Pick<KmsRequest, 'caller' | 'action'>,
+  alias: string | undefined,
+  keys: readonly StoredKey[],
+): AccessCheck[] {
+  const question = (resource: string, key?: StoredKey): AccessCheck => ({
+    access: { kms, caller, action: permissionName(action), key, details: NO_DETAILS },
+    resource,
+  });
+  const own = alias === undefined ? [] : [question(alias)];
+  return [...own, ...keys.map((key) => question(key.arn, key))];
+}
+
+/**
+ * Authorizes the tags of a new key, using the caller's own policies (API reference, CreateKey).
+ * @param arn the ARN of the new key
+ * @throws AccessDeniedException whose message names no resource
+ */
+export function authorizeTags(
+  kms: KmsContext,
+  { caller }: KmsRequest,
+  arn: string,
+  details: AccessDetails,
+): void {
+  const action = permissionName('TagResource');
+  const access = { kms, caller, action, key: undefined, details };
+  const decision = evaluate(toAccessRequest(access, arn), policiesOn(access));
+  if (decision.allowed) return;
+  const message = formatRefusal({ principal: caller.principal, action }, '', decision.reason);
+  throw denied(message, [{ access, resource: arn, isNew: true }]);
+}
+
+const NO_DETAILS: AccessDetails = {};
+const PREFIX = 'kms:';
+const permissions = new Map<string, string>();
+
+/** The strings are cached without a limit, because the number of actions is fixed. */
+function permissionName(action: string): string {
+  const known = permissions.get(action);
+  if (known !== undefined) return known;
+  const name = PREFIX + action;
+  permissions.set(action, name);
+  return name;
+}
+
+/**
+ * Whether a grant allows an access that the policies neither allow nor explicitly deny.
+ * @param tokens the store paths of the grants whose tokens are in the request
+ */
+export function isGranted(
+  access: Access & { readonly key: StoredKey },
+  decision: Decision,
+  tokens?: ReadonlySet<string>,
+): boolean {
+  if (decision.allowed || decision.reason.startsWith('explicit deny')) return false;
+  const { kms, caller, key, action, details } = access;
+  return grantAllows(kms, {
+    caller,
+    key,
+    operation: action.slice(PREFIX.length),
+    encryptionContext: details.encryptionContext,
+    terms: details.grant,
+    tokens,
+    isDelegated: () => evaluate(toAccessRequest(access, key.arn), callerPolicies(access)).allowed,
+    isWithinLimits: () => isWithinLimits(toAccessRequest(access, key.arn), callerPolicies(access)),
+  });
+}
+
+/** The verdict of the caller's own policies alone. */
+export function identityVerdict(access: Access & { readonly key: StoredKey }): IdentityVerdict {
+  const decision = evaluate(toAccessRequest(access, access.key.arn), callerPolicies(access));
+  if (decision.allowed) return 'allowed';
+  return decision.reason.startsWith('explicit deny') ? 'denied' : 'not allowed';
+}
+
+export function toAccessRequest(access: Access, resource: string): AccessRequest {
+  const { caller, action } = access;
+  return {
+    principal: caller.principal,
+    action,
+    resource,
+    context: () => new AccessContext(access),
+  };
+}
+
+/** The key's policy, if there is a key, and the caller's own policies. */
+export function policiesOn({ kms, caller, key }: Access): Policies {
+  const { policies: identity, boundary, session, names } = kms.identities.of(caller.principal);
+  // no object spread: it would cost more than the decision
+  const resource = key && { document: key.document, account: key.account };
+  return { resource, identity, boundary, session, names };
+}
+
+const callerPolicies = ({ kms, caller }: Access): Policies =>
+  ownPolicies(kms.identities.of(caller.principal));
+
+const denied = (message: string, checks: readonly AccessCheck[]): DeniedError =>
+  new DeniedError('AccessDeniedException', message, explainChecks(checks));
+
+const anyKeyArn = ({ caller }: Access): string =>
+  keyArn(caller.region, caller.principal.account, '*');
+
+const AWS_MANAGED = 'The policy of an AWS managed key cannot be changed.';
+
+/** Explains the denial of permissions that no grant gives. */
+export const explainChecks = (checks: readonly AccessCheck[]): DenialExplanation =>
+  explainDenial(
+    checks.map(({ access, resource, isNew }) => ({
+      request: toAccessRequest(access, resource),
+      policies: policiesOn(access),
+      resourcePattern: isNew ? anyKeyArn(access) : undefined,
+      unchangeable: access.key?.manager === 'AWS' ? AWS_MANAGED : undefined,
+    })),
+  );
+
+/** Explains why the caller's own policies do not allow an access. */
+export const explainIdentityVerdict = (
+  access: Access & { readonly key: StoredKey },
+): DenialExplanation =>
+  explainDenial([
+    { request: toAccessRequest(access, access.key.arn), policies: callerPolicies(access) },
+  ]);
+
+/** Builds a denial message that tells other accounts nothing new about the key. */
+function denialMessage(access: Access, resource: string, reason: DenyReason): string {
+  const { caller, action, key, details } = access;
+  const { principal } = caller;
+  if (!key || key.account === principal.account) {
+    return formatDenial({ principal, action, resource }, reason);
+  }
+  const denial = { principal, action };
+  const on = details.isOfCiphertext ? OF_CIPHERTEXT : undefined;
+  if (reason.endsWith('resource-based policy')) return formatUndisclosedDenial(denial, on);
+  return formatRefusal(denial, on ?? `on resource: ${resource}`, reason);
+}
+
+/** How AWS refers to a key that is identified only by the ciphertext. */
+export const OF_CIPHERTEXT = 'on the resource associated with this ciphertext';

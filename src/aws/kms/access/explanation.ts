@@ -1,0 +1,135 @@
+import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
+import { assert } from '../../../core/assert.js';
+import { isKmsKeyId } from '../../../core/ids.js';
+import { formatDenial } from '../../../auth/policies/denial.js';
+import { explain, type Explanation } from '../../../auth/policies/explain.js';
+import { parsePolicy } from '../../../auth/policies/policy-document.js';
+import { parsePrincipal } from '../../../auth/principal.js';
+import { isKmsAction } from '../../../protocol/aws/kms.js';
+import type {
+  PolicyExplanation,
+  PolicyQuestion,
+} from '../../../protocol/aws/policy-explanation.js';
+import type { Access } from './access-context.js';
+import {
+  explainChecks,
+  isGranted,
+  policiesOn,
+  toAccessRequest,
+  type AccessCheck,
+} from './authorize.js';
+import { simulatedChecks, type Operations } from './simulation.js';
+import {
+  describeAccountLimit,
+  findKey,
+  worksAcrossAccounts,
+  type FoundKey,
+} from '../keys/key-lookup.js';
+import { invalid } from '../formats/key-spec.js';
+import type { KmsCaller, KmsContext } from '../requests/request.js';
+
+/**
+ * Explains how policies and grants decide a request, without running it. If the request involves
+ * several decisions, this explains the first denial, or else the last decision.
+ * @param caller a caller in the key's region, unless the key's ARN names the region
+ * @throws ValidationException, NotFoundException, MalformedPolicyDocumentException
+ */
+export async function explainAccess(
+  kms: KmsContext,
+  operations: Operations,
+  question: PolicyQuestion,
+  asking: KmsCaller,
+): Promise<PolicyExplanation> {
+  requireExplainable(question);
+  const { key: given } = question;
+  const caller = { ...asking, region: parseArn(given ?? '')?.region ?? asking.region };
+  const found = given === undefined ? undefined : findAnyKey(kms, caller, given);
+  const simulated = await simulatedChecks(kms, operations, { question, caller, found });
+  const checks = withKeyPolicy(simulated, question.keyPolicy);
+  const explanations = checks.map((one) => explainOne(one));
+  const shown = explanations.find(({ allowed }) => !allowed) ?? explanations.at(-1);
+  assert(shown, 'a request needs at least one permission');
+  return shown.allowed ? shown : { ...shown, denial: shown.denial ?? explainChecks(checks) };
+}
+
+function withKeyPolicy(checks: AccessCheck[], policy: string | undefined): AccessCheck[] {
+  if (policy === undefined) return checks;
+  const document = parsePolicy(policy, 'key');
+  return checks.map(({ access, resource }) => ({
+    access: { ...access, key: access.key && { ...access.key, policy, document } },
+    resource,
+  }));
+}
+
+function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
+  const { caller, action, key } = access;
+  const { principal } = caller;
+  const request = toAccessRequest(access, resource);
+  const explanation = explain(request, policiesOn(access));
+  const { decision, policies } = explanation;
+  const result = { principal: principal.arn, action, resource, policies };
+  if (
+    key &&
+    key.account !== principal.account &&
+    !worksAcrossAccounts(stripServicePrefix(action))
+  ) {
+    const reason = describeAccountLimit(action);
+    return { ...result, allowed: false, reason, denial: { reason: `${reason}.`, fixes: [] } };
+  }
+  if (key && isGranted({ ...access, key }, decision)) {
+    return { ...result, allowed: true, reason: `a grant on ${resource} allows ${action}` };
+  }
+  const reason = decision.allowed
+    ? formatPermission(access, resource, explanation)
+    : formatDenial(request, decision.reason);
+  return { ...result, allowed: decision.allowed, reason };
+}
+
+const stripServicePrefix = (action: string): string => action.slice('kms:'.length);
+/** Permissions that apply to no key (AWS KMS permissions, "Resources"). */
+const WITHOUT_KEY = /^(CreateKey|GenerateRandom|List(Aliases|Keys|RetirableGrants)|.*KeyStores?)$/;
+
+/** @throws ValidationException for permissions that policies alone do not decide */
+function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
+  if (keyPolicy !== undefined && key === undefined) throw invalid('A key policy needs a key.');
+  const name = stripServicePrefix(action);
+  const isKnown = isKmsAction(name) ? name !== 'ReEncrypt' : /^ReEncrypt(From|To)$/.test(name);
+  if (!isKnown) throw invalid(`Unknown permission ${action}.`);
+  if (name === 'RetireGrant') {
+    throw invalid('RetireGrant depends on the grant: no policy alone allows it.');
+  }
+  if (WITHOUT_KEY.test(name) === (key === undefined)) return;
+  throw invalid(`${action} ${key === undefined ? 'needs a key' : 'does not take a key'}.`);
+}
+
+/** Finds a key as the caller names it, or by id or ARN in any account. */
+function findAnyKey(kms: KmsContext, caller: KmsCaller, given: string): FoundKey {
+  const account = isKmsKeyId(given) ? kms.records.findKeyAccount(given) : parseArn(given)?.account;
+  const isAccountKnown = account !== undefined && isAccount(account);
+  const principal = isAccountKnown ? parsePrincipal(rootArn(account)) : caller.principal;
+  const owner = { principal, region: caller.region };
+  return findKey(kms.records, { caller: owner, action: 'DescribeKey' }, given);
+}
+
+function formatPermission(
+  { caller, action, key }: Access,
+  resource: string,
+  { policies }: Explanation,
+): string {
+  const { principal } = caller;
+  const who = `User: ${principal.arn} is authorized to perform: ${action}`;
+  const isRoot = principal.type === 'Account';
+  const own = isRoot ? "as its account's root" : 'by an identity-based policy';
+  const isNamed = policies.some(
+    ({ type, statements }) =>
+      type === 'resource-based policy' &&
+      statements.some(({ effect, applies, delegates }) => {
+        return effect === 'Allow' && applies && !delegates;
+      }),
+  );
+  const isDirect = key?.account === principal.account && isNamed;
+  const by = !key ? own : isDirect ? RESOURCE_BASED : `${RESOURCE_BASED} and ${own}`;
+  return `${who} on resource: ${resource} ${by}`;
+}
+
+const RESOURCE_BASED = 'by a resource-based policy';

@@ -1,0 +1,145 @@
+import { isPairSpec, type DataKey, type DataKeyPair } from '../../../core/vault.js';
+import type { KmsParams } from '../../../protocol/aws/kms.js';
+import { authorizeKey } from '../access/authorize.js';
+import { formatCiphertext } from '../formats/ciphertext.js';
+import { dryRun } from './dry-run.js';
+import { requireOrigin, requireUse } from '../keys/key.js';
+import { findKey } from '../keys/key-lookup.js';
+import { invalid, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
+import { requirePairVault } from '../keys/encryption.js';
+import { additionalData, currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import {
+  verifyRecipient,
+  secretField,
+  withRecipient,
+  type Conditions,
+  type Recipient,
+} from '../recipients/recipient.js';
+
+const LENGTHS = { AES_128: 16, AES_256: 32 } as const;
+
+export async function generateDataKey(
+  kms: KmsContext,
+  request: KmsRequest<'GenerateDataKey'>,
+): Promise<KmsResponse> {
+  const generated = await createDataKey(kms, request, { withPlaintext: true });
+  const { key, material, dataKey, recipient } = generated;
+  return {
+    CiphertextBlob: formatCiphertext(material.header, dataKey),
+    ...secretField(recipient, 'Plaintext', dataKey.plaintext),
+    KeyId: key.arn,
+    ...(!recipient && { KeyMaterialId: material.id }),
+  };
+}
+
+export async function generateDataKeyWithoutPlaintext(
+  kms: KmsContext,
+  request: KmsRequest<'GenerateDataKeyWithoutPlaintext'>,
+): Promise<KmsResponse> {
+  const generated = await createDataKey(kms, request, { withPlaintext: false });
+  const { key, material, dataKey } = generated;
+  return {
+    CiphertextBlob: formatCiphertext(material.header, dataKey),
+    KeyId: key.arn,
+    KeyMaterialId: material.id,
+  };
+}
+
+export async function generateDataKeyPair(
+  kms: KmsContext,
+  request: KmsRequest<'GenerateDataKeyPair'>,
+): Promise<KmsResponse> {
+  const generated = await createDataKeyPair(kms, request, { withPlaintext: true });
+  const { pair, members: fields, recipient } = generated;
+  return { ...fields, ...secretField(recipient, 'PrivateKeyPlaintext', pair.plaintext) };
+}
+
+export const generateDataKeyPairWithoutPlaintext = async (
+  kms: KmsContext,
+  request: KmsRequest<'GenerateDataKeyPairWithoutPlaintext'>,
+): Promise<KmsResponse> =>
+  (await createDataKeyPair(kms, request, { withPlaintext: false })).members;
+
+async function createDataKeyPair(
+  kms: KmsContext,
+  request: KmsRequest<'GenerateDataKeyPair' | 'GenerateDataKeyPairWithoutPlaintext'>,
+  { withPlaintext }: { readonly withPlaintext: boolean },
+): Promise<{ pair: DataKeyPair; members: KmsResponse; recipient: Recipient | undefined }> {
+  const { params, call } = request;
+  const { KeyPairSpec } = params;
+  const conditions: Conditions = [['kms:DataKeyPairSpec', [KeyPairSpec]]];
+  const { key, material, aad, recipient } = dataKeySource(kms, request, conditions);
+  requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
+  const { spec } = toVaultKeyKind({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
+  if (!isPairSpec(spec)) throw unsupported(`KeyPairSpec ${KeyPairSpec}`);
+  const input = { spec, aad, withPlaintext };
+  const pair = await requirePairVault(getVault(kms, material)).dataKeyPair(
+    material.hsmKey,
+    input,
+    call,
+  );
+  if (params.DryRun) throw dryRun(pair.plaintext);
+  request.used = key;
+  const fields = {
+    PrivateKeyCiphertextBlob: formatCiphertext(material.header, pair),
+    PublicKey: pair.publicKey,
+    KeyId: key.arn,
+    KeyPairSpec,
+    KeyMaterialId: material.id,
+  };
+  return { pair, members: fields, recipient };
+}
+
+type DataKeyAction = 'GenerateDataKey' | 'GenerateDataKeyWithoutPlaintext';
+
+interface GeneratedDataKey {
+  readonly key: StoredKey;
+  readonly material: HeldMaterial;
+  readonly dataKey: DataKey;
+  readonly recipient: Recipient | undefined;
+}
+
+async function createDataKey(
+  kms: KmsContext,
+  request: KmsRequest<DataKeyAction>,
+  { withPlaintext }: { readonly withPlaintext: boolean },
+): Promise<GeneratedDataKey> {
+  const { params, call } = request;
+  const length = dataKeyLength(params);
+  const { key, material, aad, recipient } = dataKeySource(kms, request, []);
+  const input = { length, aad, withPlaintext };
+  const dataKey = await getVault(kms, material).dataKey(material.hsmKey, input, call);
+  if (params.DryRun) throw dryRun(dataKey.plaintext);
+  request.used = key;
+  return { key, material, dataKey, recipient };
+}
+
+/** Finds and authorizes the key that encrypts a data key. */
+function dataKeySource(
+  kms: KmsContext,
+  request: KmsRequest<
+    DataKeyAction | 'GenerateDataKeyPair' | 'GenerateDataKeyPairWithoutPlaintext'
+  >,
+  conditions: Conditions,
+): Omit<GeneratedDataKey, 'dataKey'> & { readonly aad: Uint8Array } {
+  const { params, action } = request;
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
+  const encryptionContext = params.EncryptionContext;
+  const encryptionAlgorithm = 'SYMMETRIC_DEFAULT';
+  const recipient = verifyRecipient(kms, request);
+  const keys = withRecipient(recipient, conditions);
+  const details = { alias, encryptionContext, encryptionAlgorithm };
+  authorizeKey(kms, request, key, keys.length > 0 ? { ...details, keys: () => keys } : details);
+  requireUse(key, action, 'ENCRYPT_DECRYPT', encryptionAlgorithm);
+  const material = currentMaterial(kms, key);
+  return { key, material, recipient, aad: additionalData(material, encryptionContext) };
+}
+
+/** @throws ValidationException unless exactly one of KeySpec and NumberOfBytes is given */
+function dataKeyLength({ KeySpec, NumberOfBytes }: KmsParams<DataKeyAction>): number {
+  if (KeySpec !== undefined && NumberOfBytes === undefined) return LENGTHS[KeySpec];
+  if (KeySpec === undefined && NumberOfBytes !== undefined) return NumberOfBytes;
+  throw invalid('Please specify either number of bytes or key spec.');
+}

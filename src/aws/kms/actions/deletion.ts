@@ -1,0 +1,93 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import { authorizeKey, findAuthorized } from '../access/authorize.js';
+import { changeKeyPart } from '../records/due-keys.js';
+import { requireState } from '../keys/key.js';
+import { findKeyById } from '../keys/key-lookup.js';
+import { daysAfter } from '../keys/rotation-schedule.js';
+import { simulatedSecondsAfter, type StoredKey, type KeyRecord } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+/**
+ * From the returned date on, requests no longer find the key, and a job then removes it. A primary
+ * key with replicas has no deletion date until its replicas are removed.
+ */
+export async function scheduleKeyDeletion(
+  kms: KmsContext,
+  request: KmsRequest<'ScheduleKeyDeletion'>,
+): Promise<KmsResponse> {
+  const days = pendingWindow(request.params.PendingWindowInDays);
+  const key = findKeyById(kms.records, request, request.params.KeyId);
+  const window = ['kms:ScheduleKeyDeletionPendingWindowInDays', [String(days)]] as const;
+  const idle = await kms.usage.idleTime(key);
+  authorizeKey(kms, request, key, { keys: () => [window, idle] });
+  requireState(key, request.action);
+  const pending = pendingDeletion(key, simulatedSecondsAfter(days, kms.clock), days);
+  const { state, deletionDate } = pending;
+  const response = {
+    KeyId: key.arn,
+    ...(state === 'PendingDeletion' && { DeletionDate: deletionDate }),
+    KeyState: state,
+    PendingWindowInDays: days,
+  };
+  await kms.records.change(request.call, changeKeyPart(key, { ...key, ...pending }), response);
+  return response;
+}
+
+type PendingDeletion = Required<Pick<KeyRecord, 'deletionDate'>> &
+  Pick<KeyRecord, 'state' | 'pendingWindowDays'>;
+
+/** @param pendingWindowDays the waiting period, which begins after the last replica's deletion */
+function pendingDeletion(
+  { replicaRegions = [] }: Pick<StoredKey, 'replicaRegions'>,
+  deletionDate: number,
+  pendingWindowDays: number,
+): PendingDeletion {
+  if (replicaRegions.length === 0) return { state: 'PendingDeletion', deletionDate };
+  return { state: 'PendingReplicaDeletion', deletionDate, pendingWindowDays };
+}
+
+/**
+ * Returns a primary key's record after one of its replicas was deleted. Once the last replica is
+ * gone, the primary key's own waiting period runs from the latest deletion date among the replicas.
+ */
+export function withoutReplica(
+  primary: KeyRecord,
+  { region, deletionDate: replicasDate = 0 }: KeyRecord,
+): KeyRecord {
+  const replicaRegions = (primary.replicaRegions ?? []).filter((one) => one !== region);
+  if (primary.state !== 'PendingReplicaDeletion') return { ...primary, replicaRegions };
+  const { deletionDate = 0, pendingWindowDays = 0 } = primary;
+  const date = Math.max(deletionDate, daysAfter(replicasDate, pendingWindowDays));
+  const pending = pendingDeletion({ replicaRegions }, date, pendingWindowDays);
+  return { ...primary, replicaRegions, pendingWindowDays: undefined, ...pending };
+}
+
+/**
+ * @throws ValidationException outside the range that AWS accepts, which is narrower than in its API
+ * model
+ */
+function pendingWindow(days: number = LIMITS.kms_deletion_window_max_days): number {
+  const { kms_deletion_window_min_days: min, kms_deletion_window_max_days: max } = LIMITS;
+  if (days >= min && days <= max) return days;
+  const message = `PendingWindowInDays must be between ${min} and ${max}`;
+  throw new KeyspanError('ValidationException', message);
+}
+
+/**
+ * Leaves the key disabled, with its rotation schedule, or pending import if it lacks imported
+ * material.
+ */
+export async function cancelKeyDeletion(
+  kms: KmsContext,
+  request: KmsRequest<'CancelKeyDeletion'>,
+): Promise<KmsResponse> {
+  const key = findAuthorized(kms, request);
+  requireState(key, request.action);
+  const isUsable = key.origin !== 'EXTERNAL' || key.imported?.isComplete === true;
+  const state = isUsable ? 'Disabled' : 'PendingImport';
+  const to = { ...key, state, deletionDate: undefined, pendingWindowDays: undefined } as const;
+  const response = { KeyId: key.arn };
+  await kms.records.change(request.call, changeKeyPart(key, to), response);
+  return response;
+}

@@ -1,0 +1,58 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { canEncapsulate, type KemVault } from '../../../core/vault.js';
+import { authorizeKey } from '../access/authorize.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { requireUse } from '../keys/key.js';
+import { findKey } from '../keys/key-lookup.js';
+import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
+import { dryRun } from './dry-run.js';
+
+export async function encapsulate(
+  kms: KmsContext,
+  request: KmsRequest<'Encapsulate'>,
+): Promise<KmsResponse> {
+  const { key, material, vault } = kemKey(kms, request);
+  const { secret, ciphertext } = await vault.encapsulate(material.hsmKey, request.call);
+  if (request.params.DryRun) throw dryRun(secret);
+  request.used = key;
+  return {
+    KeyId: key.arn,
+    SharedSecret: secret,
+    SharedSecretCiphertextBlob: ciphertext,
+    EncapsulationAlgorithm: request.params.EncapsulationAlgorithm,
+  };
+}
+
+/** Any ciphertext of the right length yields a secret (implicit rejection, FIPS 203). */
+export async function decapsulate(
+  kms: KmsContext,
+  request: KmsRequest<'Decapsulate'>,
+): Promise<KmsResponse> {
+  const { key, material, vault } = kemKey(kms, request);
+  const { SharedSecretCiphertextBlob, EncapsulationAlgorithm } = request.params;
+  const { hsmKey } = material;
+  const secret = await vault.decapsulate(hsmKey, SharedSecretCiphertextBlob, request.call);
+  if (request.params.DryRun) throw dryRun(secret);
+  request.used = key;
+  return { KeyId: key.arn, SharedSecret: secret, EncapsulationAlgorithm };
+}
+
+interface KemKey {
+  readonly key: StoredKey;
+  readonly material: HeldMaterial;
+  readonly vault: KemVault;
+}
+
+function kemKey(kms: KmsContext, request: KmsRequest<'Encapsulate' | 'Decapsulate'>): KemKey {
+  const { params, action } = request;
+  const { EncapsulationAlgorithm: algorithm } = params;
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
+  const keys = (): [string, string[]][] => [['kms:EncapsulationAlgorithm', [algorithm]]];
+  authorizeKey(kms, request, key, { alias, keys });
+  requireUse(key, action, 'ENCAPSULATE_DECAPSULATE', algorithm);
+  const material = currentMaterial(kms, key);
+  const vault = getVault(kms, material);
+  if (!canEncapsulate(vault)) throw new KeyspanError('VaultUnsupported');
+  return { key, material, vault };
+}

@@ -1,0 +1,245 @@
+import { wipe } from '../../../core/bytes.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
+import { missingField, validationError } from '../../../protocol/aws/parser.js';
+import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
+import { parseCiphertext, type ParsedCiphertext } from '../formats/ciphertext.js';
+import { wasConvertedToText } from '../keys/ciphertext-diagnosis.js';
+import { requireState, requireUse } from '../keys/key.js';
+import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
+import { invalid, isSymmetric } from '../formats/key-spec.js';
+import {
+  reencryptData,
+  open,
+  openSource,
+  requirePlaintextFits,
+  seal,
+  sealTarget,
+} from '../keys/encryption.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { invalidCiphertext } from '../requests/vault-errors.js';
+import { verifyRecipient, secretField } from '../recipients/recipient.js';
+import { dryRun } from './dry-run.js';
+
+/** Wipes the request's plaintext afterwards. */
+export async function encrypt(
+  kms: KmsContext,
+  request: KmsRequest<'Encrypt'>,
+): Promise<KmsResponse> {
+  const { params, call } = request;
+  try {
+    const { key, alias } = findKey(kms.records, request, params.KeyId);
+    const encryptionContext = params.EncryptionContext;
+    const encryptionAlgorithm = params.EncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
+    authorizeKey(kms, request, key, { alias, encryptionContext, encryptionAlgorithm });
+    requireUse(key, 'Encrypt', 'ENCRYPT_DECRYPT', encryptionAlgorithm);
+    const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
+    const target = sealTarget(kms, key, method);
+    requirePlaintextFits(target, params.Plaintext.length);
+    const blob = await seal(target, params.Plaintext, call);
+    if (params.DryRun) throw dryRun();
+    request.used = key;
+    return {
+      CiphertextBlob: blob,
+      KeyId: key.arn,
+      EncryptionAlgorithm: encryptionAlgorithm,
+    };
+  } finally {
+    wipe(params.Plaintext);
+  }
+}
+
+export async function decrypt(
+  kms: KmsContext,
+  request: KmsRequest<'Decrypt'>,
+): Promise<KmsResponse> {
+  const { params, call } = request;
+  const source = findSource(kms, request, {
+    permission: 'Decrypt',
+    blob: params.CiphertextBlob,
+    keyId: params.KeyId,
+    keyField: 'keyId',
+    ignored: ignoresCiphertext(params),
+  });
+  const { key, alias, isOfCiphertext } = source;
+  const encryptionContext = params.EncryptionContext;
+  const encryptionAlgorithm = params.EncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
+  const recipient = verifyRecipient(kms, request);
+  const details = { alias, encryptionContext, encryptionAlgorithm, isOfCiphertext };
+  authorizeKey(kms, request, key, recipient ? { ...details, keys: () => recipient.keys } : details);
+  requireSourceKey(source, 'Decrypt', encryptionAlgorithm);
+  if (source.ignored) throw dryRun();
+  const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
+  const opened = openSource(kms, source, method);
+  const plaintext = await open(opened, call);
+  if (params.DryRun) throw dryRun(plaintext);
+  request.used = key;
+  return {
+    KeyId: key.arn,
+    ...secretField(recipient, 'Plaintext', plaintext),
+    EncryptionAlgorithm: encryptionAlgorithm,
+    ...(isSymmetric(key) && !recipient && { KeyMaterialId: opened.material.id }),
+  };
+}
+
+export async function reEncrypt(
+  kms: KmsContext,
+  request: KmsRequest<'ReEncrypt'>,
+): Promise<KmsResponse> {
+  const { params, caller, call } = request;
+  const source = findSource(kms, request, {
+    permission: 'ReEncryptFrom',
+    blob: params.CiphertextBlob,
+    keyId: params.SourceKeyId,
+    keyField: 'sourceKeyId',
+    ignored: ignoresCiphertext(params),
+  });
+  const from = source.key;
+  const lookup = { caller, action: 'ReEncryptTo' };
+  const { key: to, alias } = findKey(kms.records, lookup, params.DestinationKeyId);
+  const reEncryptOnSameKey = from.arn === to.arn;
+  const fromAlgorithm = params.SourceEncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
+  const toAlgorithm = params.DestinationEncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
+  const fromDetails = {
+    permission: 'ReEncryptFrom',
+    alias: source.alias,
+    isOfCiphertext: source.isOfCiphertext,
+    encryptionContext: params.SourceEncryptionContext,
+    encryptionAlgorithm: fromAlgorithm,
+    reEncryptOnSameKey,
+  };
+  const toDetails = {
+    permission: 'ReEncryptTo',
+    alias,
+    encryptionContext: params.DestinationEncryptionContext,
+    encryptionAlgorithm: toAlgorithm,
+    reEncryptOnSameKey,
+  };
+  authorizeKey(kms, request, from, fromDetails, { key: to, details: toDetails });
+  authorizeKey(kms, request, to, toDetails);
+  requireSourceKey(source, 'ReEncrypt', fromAlgorithm);
+  requireUse(to, 'ReEncrypt', 'ENCRYPT_DECRYPT', toAlgorithm);
+  const method = { algorithm: toAlgorithm, context: params.DestinationEncryptionContext };
+  const target = sealTarget(kms, to, method);
+  if (source.ignored) throw dryRun();
+  const opened = openSource(kms, source, {
+    algorithm: fromAlgorithm,
+    context: params.SourceEncryptionContext,
+  });
+  // for a key in an external key store, only the proxy knows the length of the plaintext
+  const isExternal = from.origin === 'EXTERNAL_KEY_STORE';
+  if (source.ciphertext && !isExternal)
+    requirePlaintextFits(target, source.ciphertext.ciphertext.length);
+  const blob = await reencryptData(opened, target, call);
+  if (params.DryRun) throw dryRun();
+  request.used = to;
+  request.usedSource = from;
+  return {
+    CiphertextBlob: blob,
+    SourceKeyId: from.arn,
+    KeyId: to.arn,
+    SourceEncryptionAlgorithm: fromAlgorithm,
+    DestinationEncryptionAlgorithm: toAlgorithm,
+    ...(isSymmetric(from) && { SourceKeyMaterialId: opened.material.id }),
+    ...(isSymmetric(to) && { DestinationKeyMaterialId: target.material.id }),
+  };
+}
+
+/**
+ * Like `requireUse`, but a key other than the ciphertext's is incorrect, whatever its usage.
+ * @throws the errors of `requireUse`; IncorrectKeyException, InvalidCiphertextException
+ */
+function requireSourceKey(
+  { key, blob, ciphertext }: CiphertextSource,
+  action: 'Decrypt' | 'ReEncrypt',
+  algorithm: string,
+): void {
+  if (!blob || !ciphertext || ciphertext.keyId === key.id) {
+    return requireUse(key, action, 'ENCRYPT_DECRYPT', algorithm);
+  }
+  requireState(key, action);
+  if (wasConvertedToText(blob)) throw invalidCiphertext();
+  throw new KeyspanError(
+    'IncorrectKeyException',
+    'The key ID in the request does not identify a CMK that can perform this operation.',
+  );
+}
+
+/** The ciphertext to decrypt, and its key. */
+interface CiphertextSource extends FoundKey {
+  readonly blob: Uint8Array | undefined;
+  readonly ciphertext: ParsedCiphertext | undefined;
+  readonly ignored: boolean;
+  /** whether the key is identified by the ciphertext rather than by the request */
+  readonly isOfCiphertext: boolean;
+}
+
+/**
+ * @throws NotFoundException, AccessDeniedException, InvalidCiphertextException, ValidationException
+ */
+function findSource(
+  kms: KmsContext,
+  { caller }: KmsRequest<'Decrypt' | 'ReEncrypt'>,
+  given: {
+    readonly permission: string;
+    readonly blob: Uint8Array | undefined;
+    readonly keyId: string | undefined;
+    readonly keyField: string;
+    readonly ignored: boolean;
+  },
+): CiphertextSource {
+  const { blob, keyId, ignored } = given;
+  if (!ignored && !blob) throw validationError([missingField('ciphertextBlob')]);
+  if (ignored && keyId === undefined) throw validationError([missingField(given.keyField)]);
+  const ciphertext = blob && !ignored ? parseCiphertext(blob) : undefined;
+  const lookup = { caller, action: given.permission };
+  const common = { blob, ciphertext, ignored };
+  if (keyId !== undefined) {
+    const key = ciphertext?.keyId === keyId ? otherAccountsKey(kms, lookup, ciphertext) : undefined;
+    if (key) return { key, ...common, isOfCiphertext: true };
+    return { ...findKey(kms.records, lookup, keyId), ...common, isOfCiphertext: false };
+  }
+  if (!blob || !ciphertext) throw invalidCiphertext();
+  const key = findCiphertextKey(kms, lookup, ciphertext);
+  if (key) return { key, ...common, isOfCiphertext: true };
+  throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(lookup);
+}
+
+function findCiphertextKey(
+  kms: KmsContext,
+  { caller }: LookupContext,
+  { keyId }: ParsedCiphertext,
+): StoredKey | undefined {
+  const account = kms.records.findKeyAccount(keyId);
+  return account === undefined ? undefined : kms.records.key(account, caller.region, keyId);
+}
+
+/** A bare key id refers to the caller's account, unless the ciphertext names the same key. */
+function otherAccountsKey(
+  kms: KmsContext,
+  lookup: LookupContext,
+  ciphertext: ParsedCiphertext,
+): StoredKey | undefined {
+  const key = findCiphertextKey(kms, lookup, ciphertext);
+  return key?.account === lookup.caller.principal.account ? undefined : key;
+}
+
+/** Does not reveal whether the key was deleted, is elsewhere or never existed. */
+function unknownSource({ caller, action }: LookupContext): KeyspanError {
+  const refused = { principal: caller.principal, action: `kms:${action}` };
+  const message = formatUndisclosedDenial(refused, OF_CIPHERTEXT);
+  const reason = `The key of the ciphertext does not exist in ${caller.region}.`;
+  return new DeniedError('AccessDeniedException', message, reason);
+}
+
+/** Whether the request only checks permissions, without a ciphertext (DryRunModifiers). */
+function ignoresCiphertext(params: {
+  readonly DryRun?: boolean;
+  readonly DryRunModifiers?: readonly string[];
+}): boolean {
+  if (!params.DryRunModifiers?.includes('IGNORE_CIPHERTEXT')) return false;
+  if (params.DryRun !== true) throw invalid('DryRunModifiers can only be used with DryRun.');
+  return true;
+}

@@ -1,0 +1,154 @@
+import { parseArn } from '../../../core/arn.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { authorizeAccount, findAuthorized } from '../access/authorize.js';
+import type { StoredGrant } from '../records/grant-records.js';
+import { readGrantPrincipal } from '../grants/grant-terms.js';
+import { findGrant } from './grants.js';
+import { invalid } from '../formats/key-spec.js';
+import { paginate, readMarker } from '../keys/pagination.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+const LIST_LIMIT = 50;
+
+export async function listGrants(
+  kms: KmsContext,
+  request: KmsRequest<'ListGrants'>,
+): Promise<KmsResponse> {
+  const { GrantId, Limit = LIST_LIMIT, Marker } = request.params;
+  const { GranteePrincipal, GranteeServicePrincipal } = request.params;
+  const key = findAuthorized(kms, request);
+  if (GranteePrincipal !== undefined && GranteeServicePrincipal !== undefined) {
+    throw invalid('You can specify either GranteePrincipal or GranteeServicePrincipal.');
+  }
+  if (GranteeServicePrincipal !== undefined) throw servicesOnly('GranteeServicePrincipal');
+  const grantee = GranteePrincipal && readGrantPrincipal(GranteePrincipal);
+  const after = readMarker(Marker);
+  const found =
+    GrantId === undefined
+      ? findKeyGrants(kms, key, { grantee, after, limit: Limit + 1 })
+      : grantById(kms, key, GrantId).filter((grant) => isGrantee(kms, grant, grantee));
+  const { items, fields } = paginate(found, Limit, (grant) => grant.id);
+  return { Grants: items.map(toListEntry), ...fields };
+}
+
+/** @throws InvalidGrantIdException */
+function grantById(kms: KmsContext, key: StoredKey, id: string): StoredGrant[] {
+  const grant = findGrant(kms, key, id);
+  if (grant) return [grant];
+  throw new KeyspanError('InvalidGrantIdException', `Invalid grant ID '${id}'`);
+}
+
+function isGrantee(kms: KmsContext, grant: StoredGrant, grantee: string | undefined): boolean {
+  if (grantee === undefined) return true;
+  const key = { account: grant.account, region: grant.region, id: grant.key };
+  return kms.records.grants.pathsOfGrantee(key, grantee).includes(grant.path);
+}
+
+interface GrantFilter {
+  readonly grantee: string | undefined;
+  readonly after: string | undefined;
+  readonly limit: number;
+}
+
+/** Lists a key's grants that have not been revoked or retired, sorted by id. */
+function findKeyGrants(
+  kms: KmsContext,
+  key: StoredKey,
+  { grantee, after, limit }: GrantFilter,
+): StoredGrant[] {
+  const { grants } = kms.records;
+  if (grantee !== undefined) {
+    return firstMatching(
+      kms,
+      grants.pathsOfGrantee(key, grantee),
+      limit,
+      (grant) => after === undefined || grant.id > after,
+    );
+  }
+  const found: StoredGrant[] = [];
+  for (let from = after; found.length < limit;) {
+    const page = grants.page(key, { after: from, limit });
+    found.push(...page.filter((grant) => grant.endedAt === undefined));
+    if (page.length < limit) break;
+    from = page.at(-1)?.id;
+  }
+  return found.slice(0, limit);
+}
+
+/** Returns the first `limit` matching grants that exist and have not been revoked or retired. */
+function firstMatching(
+  kms: KmsContext,
+  paths: readonly string[],
+  limit: number,
+  fits: (grant: StoredGrant) => boolean,
+): StoredGrant[] {
+  const found: StoredGrant[] = [];
+  for (const path of paths) {
+    if (found.length === limit) break;
+    const grant = kms.records.grants.at(path);
+    if (grant && grant.endedAt === undefined && fits(grant)) found.push(grant);
+  }
+  return found;
+}
+
+/** Includes keys of all accounts, in the region of the request. */
+export async function listRetirableGrants(
+  kms: KmsContext,
+  request: KmsRequest<'ListRetirableGrants'>,
+): Promise<KmsResponse> {
+  const { caller, params } = request;
+  const { RetiringPrincipal, RetiringServicePrincipal, Limit = LIST_LIMIT, Marker } = params;
+  if ((RetiringPrincipal === undefined) === (RetiringServicePrincipal === undefined)) {
+    throw invalid('You must specify either RetiringPrincipal or RetiringServicePrincipal.');
+  }
+  if (RetiringPrincipal === undefined) throw servicesOnly('RetiringServicePrincipal');
+  const principal = readGrantPrincipal(RetiringPrincipal);
+  authorizeAccount(kms, request, principal);
+  if (parseArn(principal)?.account !== caller.principal.account) {
+    const message = `The retiring principal is not in your account: ${principal}`;
+    throw new KeyspanError('InvalidArnException', message);
+  }
+  const after = readMarker(Marker);
+  const paths = kms.records.grants
+    .pathsOfRetiring(principal)
+    .filter((path) => after === undefined || path > after);
+  const here = (grant: StoredGrant): boolean => grant.region === caller.region;
+  const found = firstMatching(kms, paths, Limit + 1, here);
+  const { items, fields } = paginate(found, Limit, (grant) => grant.path);
+  return { Grants: items.map(toListEntry), ...fields };
+}
+
+const servicesOnly = (field: string): KeyspanError =>
+  new DeniedError(
+    'AccessDeniedException',
+    `The ${field} filter is only usable by callers in a service principal.`,
+  );
+
+/** KMS API, GrantListEntry */
+function toListEntry(grant: StoredGrant): KmsResponse {
+  const { equals, subset, sourceArn } = grant.constraints;
+  const isConstrained = (equals ?? subset ?? sourceArn) !== undefined;
+  const grantee = grant.grantee ?? grant.granteeService;
+  const retiring = grant.retiring ?? grant.retiringService;
+  return {
+    KeyId: grant.keyArn,
+    GrantId: grant.id,
+    Name: grant.name ?? '',
+    CreationDate: grant.createdAt,
+    GranteePrincipal: grantee,
+    ...(retiring !== undefined && { RetiringPrincipal: retiring }),
+    IssuingAccount: grant.issuer,
+    Operations: grant.operations,
+    ...(isConstrained && {
+      Constraints: {
+        ...(equals && { EncryptionContextEquals: Object.fromEntries(equals) }),
+        ...(subset && { EncryptionContextSubset: Object.fromEntries(subset) }),
+        ...(sourceArn !== undefined && { SourceArn: sourceArn }),
+      },
+    }),
+    ...(grant.granteeService !== undefined && { GranteeServicePrincipal: grant.granteeService }),
+    ...(grant.retiringService !== undefined && { RetiringServicePrincipal: grant.retiringService }),
+  };
+}

@@ -1,0 +1,203 @@
+import type { Call } from '../../../core/call.js';
+import { joinParts, type CommitPart } from '../../../core/commit.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { newGrantId, type GrantId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
+import { lastPart } from '../../../core/arn.js';
+import { requireQuota, type QuotaItem } from '../../../store/quotas.js';
+import { KEYSPACE } from '../../../store/keyspace.js';
+import {
+  authorizeKey,
+  findAuthorized,
+  explainIdentityVerdict,
+  identityVerdict,
+} from '../access/authorize.js';
+import { dryRun } from './dry-run.js';
+import { hasEnded, requireRetirable } from '../access/grant-access.js';
+import {
+  addGrant,
+  digestGrantTerms,
+  endGrant,
+  removeGrant,
+  type StoredGrant,
+  type GrantTerms,
+} from '../records/grant-records.js';
+import {
+  conditionKeys,
+  constraintType,
+  getConstraintContext,
+  readTerms,
+  requireGrantable,
+} from '../grants/grant-terms.js';
+import { requireState } from '../keys/key.js';
+import { keyUnchanged } from '../keys/key-change.js';
+import { findKeyById } from '../keys/key-lookup.js';
+import { invalid } from '../formats/key-spec.js';
+import { simulatedSeconds, type StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+/** Returns the existing grant if one has the same name and terms. */
+export async function createGrant(
+  kms: KmsContext,
+  request: KmsRequest<'CreateGrant'>,
+): Promise<KmsResponse> {
+  const { caller, params, call } = request;
+  const terms = readTerms(params);
+  const key = findKeyById(kms.records, request, params.KeyId);
+  const encryptionContext = getConstraintContext(terms);
+  const keys = (): ReturnType<typeof conditionKeys> => conditionKeys(terms);
+  authorizeKey(kms, request, key, { encryptionContext, keys, grant: terms });
+  requireState(key, request.action);
+  requireGrantable(key, terms);
+  const known = findDuplicate(kms, key, terms);
+  const id = newGrantId();
+  const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id);
+  const counted = grantQuota(kms, key, path);
+  if (!known) requireQuota(counted);
+  if (params.DryRun) throw dryRun();
+  if (known) return grantResponse(kms, known.path);
+  const createdAt = simulatedSeconds(kms.clock);
+  const grant = { ...terms, id, key: key.id, issuer: caller.principal.root, createdAt };
+  const part = joinParts(addGrant(key, grant), ...endedGrantRemovals(kms, key), keyUnchanged(key));
+  await kms.records.quotas.add(counted, (turn) =>
+    kms.records.change(call, joinParts(part, turn), { path }),
+  );
+  return grantResponse(kms, path);
+}
+
+/** @param path store path of the grant */
+export const grantResponse = (
+  { grantTokens }: Pick<KmsContext, 'grantTokens'>,
+  path: string,
+): KmsResponse => ({
+  GrantId: lastPart(path),
+  GrantToken: grantTokens.issue(path),
+});
+
+function findDuplicate(
+  kms: KmsContext,
+  key: StoredKey,
+  terms: GrantTerms,
+): StoredGrant | undefined {
+  const digest = digestGrantTerms(terms);
+  return digest === undefined ? undefined : kms.records.grants.findByDigest(key, digest);
+}
+
+/** The quota of grants per key. */
+function grantQuota({ records }: KmsContext, key: StoredKey, path: string): QuotaItem {
+  const max = LIMITS.kms_grants_per_key_max;
+  return {
+    kind: `grants of ${key.path}`,
+    path,
+    max,
+    count: () => records.grants.count(key),
+    isCounted: (one) => records.grants.at(one) !== undefined,
+    exceeded: () => {
+      const message = `A KMS key can have at most ${max} grants: ${key.arn}`;
+      return new KeyspanError('LimitExceededException', message);
+    },
+  };
+}
+
+/**
+ * Deletes grants whose revocation or retirement has taken effect. A few are deleted with each
+ * change to the key's grants.
+ */
+function endedGrantRemovals(kms: KmsContext, key: StoredKey, except?: StoredGrant): CommitPart[] {
+  const parts: CommitPart[] = [];
+  for (const grant of kms.records.grants.ended(key)) {
+    if (parts.length === LIMITS.kms_ended_grants_max) break;
+    if (grant !== except && hasEnded(kms, grant)) parts.push(removeGrant(grant));
+  }
+  return parts;
+}
+
+export async function revokeGrant(
+  kms: KmsContext,
+  request: KmsRequest<'RevokeGrant'>,
+): Promise<KmsResponse> {
+  const { GrantId, DryRun } = request.params;
+  const key = findAuthorized(kms, request);
+  const grant = findGrant(kms, key, GrantId);
+  if (!grant) throw grantNotFound(GrantId);
+  if (DryRun) throw dryRun();
+  return endOrRemoveGrant(kms, request, key, grant);
+}
+
+export async function retireGrant(
+  kms: KmsContext,
+  request: KmsRequest<'RetireGrant'>,
+): Promise<KmsResponse> {
+  const { caller, params } = request;
+  const grant = findRetirable(kms, request);
+  request.resource = grant.keyArn;
+  const key = kms.records.key(grant.account, grant.region, grant.key);
+  if (!key) throw grantNotFound(grant.id);
+  const encryptionContext = getConstraintContext(grant);
+  const details = { encryptionContext, keys: () => constraintType(grant) };
+  const access = { kms, caller, action: 'kms:RetireGrant', key, details };
+  requireRetirable(kms, caller, grant, {
+    verdict: identityVerdict(access),
+    explain: () => explainIdentityVerdict(access),
+  });
+  if (params.DryRun) throw dryRun();
+  return endOrRemoveGrant(kms, request, key, grant);
+}
+
+/** Finds a grant by its token, or by its key and id. */
+function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): StoredGrant {
+  const { GrantToken, KeyId, GrantId } = request.params;
+  if (GrantToken !== undefined) {
+    if (KeyId !== undefined || GrantId !== undefined) {
+      throw invalid('You must specify either a grant token or a key ID and a grant ID.');
+    }
+    const path = kms.grantTokens.read(GrantToken);
+    const grant = kms.records.grants.at(path);
+    if (grant && grant.endedAt === undefined && grant.region === request.caller.region)
+      return grant;
+    throw grantNotFound(lastPart(path));
+  }
+  if (KeyId === undefined || GrantId === undefined) {
+    throw invalid('You must specify either a grant token or a key ID and a grant ID.');
+  }
+  const key = findKeyById(kms.records, request, KeyId);
+  const grant = findGrant(kms, key, GrantId);
+  if (!grant) throw grantNotFound(GrantId);
+  return grant;
+}
+
+/** Finds a grant that has not been revoked or retired. */
+export function findGrant(kms: KmsContext, key: StoredKey, id: string): StoredGrant | undefined {
+  const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id as GrantId);
+  const grant = kms.records.grants.at(path);
+  return grant?.endedAt === undefined ? grant : undefined;
+}
+
+const grantNotFound = (id: string): KeyspanError =>
+  new KeyspanError('NotFoundException', `Grant ID ${id} not found`);
+
+async function endOrRemoveGrant(
+  kms: KmsContext,
+  { call }: { readonly call: Call },
+  key: StoredKey,
+  grant: StoredGrant,
+): Promise<KmsResponse> {
+  const part =
+    kms.grantDelayMs === 0 ? removeGrant(grant) : endGrant(grant, simulatedSeconds(kms.clock));
+  await kms.records.change(call, joinParts(part, ...endedGrantRemovals(kms, key, grant)));
+  return {};
+}
+
+/**
+ * The parts of a commit that delete the grants of a removed key, each with one compare and at most
+ * two writes.
+ */
+export function* grantRemovals(kms: KmsContext, key: StoredKey): Iterable<CommitPart> {
+  const limit = LIMITS.store_commit_writes_max;
+  for (let after: string | undefined; ;) {
+    const page = kms.records.grants.page(key, { after, limit });
+    for (const grant of page) yield removeGrant(grant);
+    if (page.length < limit) return;
+    after = page.at(-1)?.id;
+  }
+}

@@ -1,0 +1,282 @@
+import { assert } from '../../../core/assert.js';
+import type { Call } from '../../../core/call.js';
+import { joinParts } from '../../../core/commit.js';
+import { completionPart } from '../../../core/completion.js';
+import { KeyspanError } from '../../../core/errors.js';
+import type { MaterialId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { AccessDetails } from '../access/access-context.js';
+import { duePath, type DueKey } from '../records/due-keys.js';
+import { ExplainedError } from '../explained-error.js';
+import { isSymmetric } from '../formats/key-spec.js';
+import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
+import { requireOrigin, requireState } from '../keys/key.js';
+import { addMaterial } from '../keys/materials.js';
+import { paginate, readMarker } from '../keys/pagination.js';
+import { changeWithReplicas, relatedKeys } from '../keys/related-keys.js';
+import {
+  simulatedSeconds,
+  isPendingDeletion,
+  isReplica,
+  type StoredKey,
+  type StoredMaterial,
+  type SharedFields,
+} from '../records/records.js';
+import { findAuthorized } from '../access/authorize.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { enabledAt, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
+import { expirationFields } from './keys.js';
+
+const LIST_LIMIT = 100;
+const DEFAULT_PERIOD_DAYS = 365;
+
+/** The new material encrypts from now on, and previous ones still decrypt. */
+export async function rotateKeyOnDemand(
+  kms: KmsContext,
+  request: KmsRequest<'RotateKeyOnDemand'>,
+): Promise<KmsResponse> {
+  const key = findRotatable(kms, request);
+  if (key.origin === 'EXTERNAL') return await rotateToImported(kms, request, key);
+  await rotate(kms, request, key, 'ON_DEMAND', () => {
+    const now = findRotatable(kms, request);
+    // the schedule of automatic rotation does not change
+    return { now, changes: { onDemandRotations: now.onDemandRotations + 1 } };
+  });
+  return { KeyId: key.arn };
+}
+
+/** Whether a material was imported into a key and all related keys. */
+function isImported({ records, clock }: KmsContext, key: StoredKey, id: MaterialId): boolean {
+  const now = simulatedSeconds(clock);
+  return [key, ...relatedKeys(records, key)].every((one) => {
+    const material = records.material(one, id);
+    return material !== undefined && isUsable(material, now);
+  });
+}
+
+/** Makes the imported material that is pending rotation the current one, in all regions. */
+async function rotateToImported(
+  kms: KmsContext,
+  { call }: KmsRequest<'RotateKeyOnDemand'>,
+  key: StoredKey,
+): Promise<KmsResponse> {
+  const now = simulatedSeconds(kms.clock);
+  const next = kms.records
+    .materials(key)
+    .find((material) => material.imported?.isPending && isImported(kms, key, material.id));
+  if (!next) {
+    const message = `No available key material pending rotation for the key: ${key.arn}.`;
+    throw new KeyspanError('KMSInvalidStateException', message);
+  }
+  const changes = { currentMaterial: next.id, onDemandRotations: key.onDemandRotations + 1 };
+  const parts = [key, ...relatedKeys(kms.records, key)].map((one) => {
+    const material = kms.records.material(one, next.id);
+    assert(material, 'related keys have the same materials');
+    const { isPending: _, ...imported } = material.imported ?? {};
+    const to = { ...material, imported, rotation: { date: now, type: 'ON_DEMAND' } } as const;
+    return changeMaterialPart(kms, one, { id: next.id, to }, changes);
+  });
+  const response = { KeyId: key.arn };
+  await kms.records.change(call, joinParts(...parts), response);
+  auditRotation(kms, key, 'ON_DEMAND', [key.currentMaterial, next.id]);
+  return response;
+}
+
+/**
+ * Adds a new material to a key and its replicas, and audits the rotation.
+ * @param change computes the other changes from the key's state after the material was created.
+ * Creating a material takes much longer than other changes, so a rotation based on the earlier
+ * state could conflict forever
+ */
+async function rotate(
+  kms: KmsContext,
+  request: Pick<KmsRequest, 'call'>,
+  key: StoredKey,
+  type: 'AUTOMATIC' | 'ON_DEMAND',
+  change: () => { readonly now: StoredKey; readonly changes: Partial<SharedFields> },
+): Promise<void> {
+  let materials: readonly [MaterialId?, MaterialId?] = [];
+  await addMaterial(kms, request, key, ({ id }) => {
+    const { now, changes } = change();
+    materials = [now.currentMaterial, id];
+    return {
+      rotation: { date: simulatedSeconds(kms.clock), type },
+      part: joinParts(
+        changeWithReplicas(kms.records, now, { ...changes, currentMaterial: id }),
+        completionPart(request.call, { KeyId: key.arn }),
+      ),
+    };
+  });
+  auditRotation(kms, key, type, materials);
+}
+
+function auditRotation(
+  { events }: KmsContext,
+  key: StoredKey,
+  type: 'AUTOMATIC' | 'ON_DEMAND',
+  [previous, current]: readonly [MaterialId?, MaterialId?],
+): void {
+  const details = {
+    rotationType: type,
+    keyOrigin: key.origin,
+    previousKeyMaterialId: previous ?? '',
+    currentKeyMaterialId: current ?? '',
+    keyId: key.id,
+  };
+  events.serviceEvent({ action: 'RotateKey', key, details });
+}
+
+function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): StoredKey {
+  const key = findAuthorized(kms, request);
+  requireState(key, request.action);
+  if (!isSymmetric(key)) {
+    const reason = `keys of spec ${key.spec} cannot be rotated`;
+    throw new ExplainedError('UnsupportedOperationException', reason);
+  }
+  requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
+  refuseReplica(key, request.action);
+  if (key.onDemandRotations < LIMITS.kms_on_demand_rotations_max) return key;
+  throw new KeyspanError(
+    'LimitExceededException',
+    'The on-demand rotations limit has been reached for the given keyId. ' +
+      `No more on-demand rotations can be performed for this key: ${key.arn}`,
+  );
+}
+
+/** @throws UnsupportedOperationException */
+function requireAutomaticRotation(key: StoredKey): void {
+  if (!isSymmetric(key)) {
+    const message = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
+  }
+  requireOrigin(key, 'AWS_KMS');
+}
+
+/**
+ * Rotation is a shared property of multi-Region keys.
+ * @throws UnsupportedOperationException
+ */
+function refuseReplica(key: StoredKey, action: string): void {
+  if (!isReplica(key)) return;
+  const message = `${key.arn} is a multi-region replica key which is not valid for ${action}.`;
+  throw new KeyspanError('UnsupportedOperationException', message);
+}
+
+/** The period starts now, even if rotation was enabled before. */
+export async function enableKeyRotation(
+  kms: KmsContext,
+  request: KmsRequest<'EnableKeyRotation'>,
+): Promise<KmsResponse> {
+  const { RotationPeriodInDays = DEFAULT_PERIOD_DAYS } = request.params;
+  const rotation = enabledAt(simulatedSeconds(kms.clock), RotationPeriodInDays);
+  const period = ['kms:RotationPeriodInDays', [String(RotationPeriodInDays)]] as const;
+  return changeRotation(kms, request, rotation, { keys: () => [period] });
+}
+
+export const disableKeyRotation = (
+  kms: KmsContext,
+  request: KmsRequest<'DisableKeyRotation'>,
+): Promise<KmsResponse> => changeRotation(kms, request, undefined);
+
+async function changeRotation(
+  kms: KmsContext,
+  request: KmsRequest<'EnableKeyRotation' | 'DisableKeyRotation'>,
+  rotation: Rotation | undefined,
+  details?: AccessDetails,
+): Promise<KmsResponse> {
+  const key = findAuthorized(kms, request, details);
+  requireAutomaticRotation(key);
+  refuseReplica(key, request.action);
+  requireState(key, request.action);
+  if (!rotation && !key.rotation) return {};
+  await kms.records.change(request.call, changeWithReplicas(kms.records, key, { rotation }));
+  return {};
+}
+
+/**
+ * Rotation is reported as off for keys that are pending deletion, and for specs that cannot rotate.
+ * On-demand rotations finish within their request, so none is ever in progress.
+ */
+export async function getKeyRotationStatus(
+  kms: KmsContext,
+  request: KmsRequest<'GetKeyRotationStatus'>,
+): Promise<KmsResponse> {
+  const key = findAuthorized(kms, request);
+  // an imported key has a status while it has material that can be rotated on demand
+  const isRotatableImport =
+    key.origin === 'EXTERNAL' && isSymmetric(key) && key.imported?.isComplete;
+  if (!isRotatableImport) requireOrigin(key, 'AWS_KMS');
+  const rotation = isPendingDeletion(key) ? undefined : key.rotation;
+  return {
+    KeyId: key.arn,
+    KeyRotationEnabled: rotation !== undefined,
+    ...(rotation && {
+      RotationPeriodInDays: rotation.periodDays,
+      NextRotationDate: rotation.next,
+    }),
+  };
+}
+
+/**
+ * Rotates a key that is due, unless its schedule has changed.
+ * @throws the errors of the vault and the store; StoreConflict if the key changed in the meantime
+ */
+export async function rotateDueKey(kms: KmsContext, due: DueKey, call: Call): Promise<void> {
+  const find = (): StoredKey | undefined => {
+    const key = kms.records.key(due.account, due.region, due.id);
+    return key && duePath(key) === due.path ? key : undefined;
+  };
+  const key = find();
+  if (!key) return;
+  await rotate(kms, { call }, key, 'AUTOMATIC', () => {
+    const now = find();
+    if (!now?.rotation) throw new KeyspanError('StoreConflict');
+    return { now, changes: { rotation: rotatedAt(simulatedSeconds(kms.clock), now.rotation) } };
+  });
+}
+
+export async function listKeyRotations(
+  kms: KmsContext,
+  request: KmsRequest<'ListKeyRotations'>,
+): Promise<KmsResponse> {
+  const { IncludeKeyMaterial, Limit = LIST_LIMIT, Marker } = request.params;
+  const key = findAuthorized(kms, request);
+  const after = readMarker(Marker);
+  const all = kms.records.materials(key);
+  const begin = after === undefined ? 0 : all.findIndex((material) => material.id === after) + 1;
+  if (after !== undefined && begin === 0) throw new KeyspanError('InvalidMarkerException');
+  const includesFirst = IncludeKeyMaterial === 'ALL_KEY_MATERIAL';
+  const found = all.slice(begin).filter((material) => includesFirst || material.rotation);
+  const { items, fields } = paginate(found, Limit, (material) => material.id);
+  return { Rotations: items.map((material) => toListEntry(kms, key, material)), ...fields };
+}
+
+/** KMS API, RotationsListEntry. A key's first material has no rotation. */
+function toListEntry(kms: KmsContext, key: StoredKey, material: StoredMaterial): KmsResponse {
+  const { rotation, imported } = material;
+  return {
+    KeyId: key.arn,
+    KeyMaterialId: material.id,
+    KeyMaterialState: materialState(kms, key, material),
+    ...(imported && isSymmetric(key) && importFields(material, simulatedSeconds(kms.clock))),
+    ...(rotation && { RotationDate: rotation.date, RotationType: rotation.type }),
+  };
+}
+
+function materialState(kms: KmsContext, key: StoredKey, { id, imported }: StoredMaterial): string {
+  if (imported?.isPending) {
+    const isEverywhere = !key.multiRegion || isImported(kms, key, id);
+    return isEverywhere ? 'PENDING_ROTATION' : 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
+  }
+  return id === key.currentMaterial ? 'CURRENT' : 'NON_CURRENT';
+}
+
+function importFields(material: StoredMaterial, nowSeconds: number): KmsResponse {
+  const { description, validTo } = material.imported ?? {};
+  const isPresent = isUsable(material, nowSeconds);
+  return {
+    ImportState: isPresent ? 'IMPORTED' : 'PENDING_IMPORT',
+    ...(description !== undefined && { KeyMaterialDescription: description }),
+    ...(isPresent && expirationFields({ validTo })),
+  };
+}

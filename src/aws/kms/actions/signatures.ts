@@ -1,0 +1,73 @@
+import { CURVES } from '../../../core/curves.js';
+import { ecdsaFromDer, ecdsaToDer } from '../../../core/der.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { EC_CURVES } from '../../../core/spki.js';
+import type { EcSpec, SignInput } from '../../../core/vault.js';
+import type { KmsParams } from '../../../protocol/aws/kms.js';
+import { authorizeKey } from '../access/authorize.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { signInput } from '../keys/signing.js';
+import { requirePairVault } from '../keys/encryption.js';
+import { requireUse } from '../keys/key.js';
+import { findKey } from '../keys/key-lookup.js';
+import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
+import { dryRun } from './dry-run.js';
+
+export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<KmsResponse> {
+  const { key, material, input } = signingKey(kms, request);
+  const vault = requirePairVault(getVault(kms, material));
+  const signature = await vault.sign(material.hsmKey, input, request.call);
+  if (request.params.DryRun) throw dryRun();
+  request.used = key;
+  return {
+    KeyId: key.arn,
+    Signature: input.scheme.name === 'ecdsa' ? ecdsaToDer(signature) : signature,
+    SigningAlgorithm: request.params.SigningAlgorithm,
+  };
+}
+
+export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<KmsResponse> {
+  const { key, material, input } = signingKey(kms, request);
+  const { params, call } = request;
+  const signature = rawSignature(key, input, params.Signature);
+  const vault = requirePairVault(getVault(kms, material));
+  const isValid = signature && (await vault.verify(material.hsmKey, { ...input, signature }, call));
+  // AWS returns no message here
+  if (!isValid) throw new KeyspanError('KMSInvalidSignatureException', '');
+  if (params.DryRun) throw dryRun();
+  request.used = key;
+  return { KeyId: key.arn, SignatureValid: true, SigningAlgorithm: params.SigningAlgorithm };
+}
+
+interface SigningKey {
+  readonly key: StoredKey;
+  readonly material: HeldMaterial;
+  readonly input: SignInput;
+}
+
+function signingKey(kms: KmsContext, request: KmsRequest<'Sign' | 'Verify'>): SigningKey {
+  const { params, action } = request;
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
+  authorizeKey(kms, request, key, { alias, keys: () => conditionKeys(params) });
+  requireUse(key, action, 'SIGN_VERIFY', params.SigningAlgorithm);
+  return { key, material: currentMaterial(kms, key), input: signInput(key, params) };
+}
+
+const conditionKeys = (params: KmsParams<'Sign'>): [string, string[]][] => [
+  ['kms:SigningAlgorithm', [params.SigningAlgorithm]],
+  ['kms:MessageType', [params.MessageType ?? 'RAW']],
+];
+
+/**
+ * Converts a signature to the format that vaults expect. Returns undefined for a malformed
+ * signature, which is therefore invalid.
+ */
+function rawSignature(
+  { spec }: StoredKey,
+  { scheme }: SignInput,
+  signature: Uint8Array,
+): Uint8Array | undefined {
+  if (scheme.name !== 'ecdsa') return signature;
+  return ecdsaFromDer(signature, CURVES[EC_CURVES[spec as EcSpec]].bytes);
+}

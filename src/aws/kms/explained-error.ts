@@ -1,0 +1,11 @@
+import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+
+/** An error for which AWS's message is empty or vague. Only the audit record has the reason. */
+export class ExplainedError extends KeyspanError {
+  readonly reason: string;
+
+  constructor(code: ErrorCode, reason: string, message = '') {
+    super(code, message);
+    this.reason = reason;
+  }
+}

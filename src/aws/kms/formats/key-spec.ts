@@ -1,0 +1,167 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { SYMMETRIC, type VaultKeyKind } from '../../../core/vault.js';
+import type { KmsParams } from '../../../protocol/aws/kms.js';
+import type { KeySpec, KeyUsage } from '../../../protocol/aws/kms-fields.js';
+
+const RSA = {
+  ENCRYPT_DECRYPT: ['RSAES_OAEP_SHA_1', 'RSAES_OAEP_SHA_256'],
+  SIGN_VERIFY: [
+    'RSASSA_PKCS1_V1_5_SHA_256',
+    'RSASSA_PKCS1_V1_5_SHA_384',
+    'RSASSA_PKCS1_V1_5_SHA_512',
+    'RSASSA_PSS_SHA_256',
+    'RSASSA_PSS_SHA_384',
+    'RSASSA_PSS_SHA_512',
+  ],
+} as const;
+const ML_DSA = { SIGN_VERIFY: ['ML_DSA_SHAKE_256'] } as const;
+const ML_KEM = { ENCAPSULATE_DECAPSULATE: ['ML_KEM'] } as const;
+const ECDH = ['ECDH'] as const;
+
+type Algorithms = { readonly [U in KeyUsage]?: readonly string[] };
+
+/** The usages that AWS allows for each spec, with their algorithms (KMS developer guide). */
+const ALGORITHMS = {
+  SYMMETRIC_DEFAULT: { ENCRYPT_DECRYPT: ['SYMMETRIC_DEFAULT'] },
+  RSA_2048: RSA,
+  RSA_3072: RSA,
+  RSA_4096: RSA,
+  ECC_NIST_P256: { SIGN_VERIFY: ['ECDSA_SHA_256'], KEY_AGREEMENT: ECDH },
+  ECC_NIST_P384: { SIGN_VERIFY: ['ECDSA_SHA_384'], KEY_AGREEMENT: ECDH },
+  ECC_NIST_P521: { SIGN_VERIFY: ['ECDSA_SHA_512'], KEY_AGREEMENT: ECDH },
+  ECC_SECG_P256K1: { SIGN_VERIFY: ['ECDSA_SHA_256'] },
+  ECC_NIST_EDWARDS25519: { SIGN_VERIFY: ['ED25519_SHA_512', 'ED25519_PH_SHA_512'] },
+  HMAC_224: { GENERATE_VERIFY_MAC: ['HMAC_SHA_224'] },
+  HMAC_256: { GENERATE_VERIFY_MAC: ['HMAC_SHA_256'] },
+  HMAC_384: { GENERATE_VERIFY_MAC: ['HMAC_SHA_384'] },
+  HMAC_512: { GENERATE_VERIFY_MAC: ['HMAC_SHA_512'] },
+  ML_DSA_44: ML_DSA,
+  ML_DSA_65: ML_DSA,
+  ML_DSA_87: ML_DSA,
+  ML_KEM_512: ML_KEM,
+  ML_KEM_768: ML_KEM,
+  ML_KEM_1024: ML_KEM,
+  SM2: { ENCRYPT_DECRYPT: ['SM2PKE'], SIGN_VERIFY: ['SM2DSA'], KEY_AGREEMENT: ECDH },
+} as const satisfies Readonly<Record<KeySpec, Algorithms>>;
+
+/** For each usage, the KeyMetadata field that lists its algorithms. */
+const ALGORITHM_FIELDS = {
+  ENCRYPT_DECRYPT: 'EncryptionAlgorithms',
+  SIGN_VERIFY: 'SigningAlgorithms',
+  GENERATE_VERIFY_MAC: 'MacAlgorithms',
+  KEY_AGREEMENT: 'KeyAgreementAlgorithms',
+  ENCAPSULATE_DECAPSULATE: 'EncapsulationAlgorithms',
+} as const satisfies Record<KeyUsage, string>;
+
+/**
+ * Whether an alias can move between two keys (UpdateAlias): all asymmetric keys count as one type.
+ */
+export const isSameType = (a: KeyKind, b: KeyKind): boolean =>
+  a.usage === b.usage && (a.spec === 'SYMMETRIC_DEFAULT') === (b.spec === 'SYMMETRIC_DEFAULT');
+
+/** Whether a key encrypts with AES-256-GCM. Only such keys have several materials. */
+export const isSymmetric = ({ spec }: Pick<KeyKind, 'spec'>): boolean =>
+  spec === 'SYMMETRIC_DEFAULT';
+
+/** The spec and usage of a key. */
+export interface KeyKind {
+  readonly spec: KeySpec;
+  readonly usage: KeyUsage;
+}
+
+const getAlgorithms = ({ spec, usage }: KeyKind): readonly string[] =>
+  (ALGORITHMS[spec] as Algorithms)[usage] ?? [];
+
+/** The algorithms of a key, as KeyMetadata and GetPublicKey list them. */
+export const algorithmFields = (key: KeyKind): Readonly<Record<string, readonly string[]>> => ({
+  [ALGORITHM_FIELDS[key.usage]]: getAlgorithms(key),
+});
+
+const PURPOSES = {
+  ENCRYPT_DECRYPT: 'decrypt',
+  SIGN_VERIFY: 'sign',
+  GENERATE_VERIFY_MAC: 'mac',
+  KEY_AGREEMENT: 'agree',
+  ENCAPSULATE_DECAPSULATE: 'encapsulate',
+} as const;
+
+/**
+ * The kind of key that a vault must create for a KMS key.
+ * @throws UnsupportedOperationException for a spec that Keyspan does not support
+ */
+export function toVaultKeyKind({ spec, usage }: KeyKind): VaultKeyKind {
+  if (spec === 'SYMMETRIC_DEFAULT') return SYMMETRIC;
+  if (spec === 'SM2') throw unsupported('KeySpec SM2', 'SoftHSM does not implement it');
+  return { spec, purpose: PURPOSES[usage] };
+}
+
+/**
+ * Validates spec, usage and origin of a CreateKey request as AWS does.
+ * @throws ValidationException, UnsupportedOperationException
+ */
+export function readKeyKind(params: KmsParams<'CreateKey'>): KeyKind {
+  if (params.KeySpec !== undefined && params.CustomerMasterKeySpec !== undefined) {
+    throw invalid(
+      'You cannot specify KeySpec and CustomerMasterKeySpec in the same request. ' +
+        'CustomerMasterKeySpec is deprecated.',
+    );
+  }
+  const spec = params.KeySpec ?? params.CustomerMasterKeySpec ?? 'SYMMETRIC_DEFAULT';
+  const symmetric = spec === 'SYMMETRIC_DEFAULT';
+  if (!symmetric && params.KeyUsage === undefined) {
+    throw invalid(
+      'You must specify a KeyUsage value for all KMS keys except for symmetric encryption keys.',
+    );
+  }
+  const usage = params.KeyUsage ?? 'ENCRYPT_DECRYPT';
+  if (getAlgorithms({ spec, usage }).length === 0) {
+    throw invalid(`KeyUsage ${usage} is not compatible with KeySpec ${spec}`);
+  }
+  toVaultKeyKind({ spec, usage });
+  checkKeyStore(params, spec);
+  return { spec, usage };
+}
+
+/**
+ * Checks the parameters that keys in custom key stores require and other keys must not have.
+ * @throws ValidationException, UnsupportedOperationException
+ */
+function checkKeyStore(params: KmsParams<'CreateKey'>, spec: KeySpec): void {
+  const { Origin: origin = 'AWS_KMS', CustomKeyStoreId: store, XksKeyId: xksKey } = params;
+  const isInStore = origin === 'AWS_CLOUDHSM' || origin === 'EXTERNAL_KEY_STORE';
+  if (isInStore !== (store !== undefined)) {
+    throw invalid(
+      `CustomKeyStoreId is ${isInStore ? 'required' : 'not valid'} with Origin ${origin}.`,
+    );
+  }
+  if ((origin === 'EXTERNAL_KEY_STORE') !== (xksKey !== undefined)) {
+    throw invalid(`XksKeyId is ${xksKey ? 'not valid' : 'required'} with Origin ${origin}.`);
+  }
+  if (!isInStore) return;
+  if (spec !== 'SYMMETRIC_DEFAULT') throw notInKeyStore(`KeySpec ${spec}`);
+  if (params.MultiRegion) throw notInKeyStore('MultiRegion');
+}
+
+const notInKeyStore = (what: string): KeyspanError =>
+  new KeyspanError(
+    'UnsupportedOperationException',
+    `${what} is not supported in custom key stores.`,
+  );
+
+/** @throws InvalidKeyUsageException when the key does not support the algorithm */
+export function requireAlgorithm(key: KeyKind, algorithm: string): void {
+  if (getAlgorithms(key).includes(algorithm)) return;
+  throw new KeyspanError(
+    'InvalidKeyUsageException',
+    `Algorithm ${algorithm} is incompatible with key spec ${key.spec}.`,
+  );
+}
+
+/** The error for features that Keyspan does not support. */
+export const unsupported = (what: string, why?: string): KeyspanError => {
+  const message = `${what} is not supported by Keyspan${why ? `: ${why}` : ''}.`;
+  return new KeyspanError('UnsupportedOperationException', message);
+};
+
+export const invalid = (message: string): KeyspanError =>
+  new KeyspanError('ValidationException', message);

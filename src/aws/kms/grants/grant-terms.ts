@@ -1,0 +1,188 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import { isFederatedUser, readPrincipal, withoutPath } from '../../../auth/principal.js';
+import type { KmsParams } from '../../../protocol/aws/kms.js';
+import {
+  GRANT_OPERATIONS,
+  type GrantOperation,
+  type KeyUsage,
+} from '../../../protocol/aws/kms-fields.js';
+import type { EncryptionContext } from '../formats/ciphertext.js';
+import type { GrantRecord, GrantTerms } from '../records/grant-records.js';
+import { invalid } from '../formats/key-spec.js';
+import type { StoredKey } from '../records/records.js';
+
+type GrantParams = KmsParams<'CreateGrant'>;
+type Constraints = GrantRecord['constraints'];
+
+const SERVICE = /^(?:[a-z0-9-]+\.)+amazonaws\.com(?:\.cn)?$/;
+
+/** Operations that grants on any key may allow. */
+const ALWAYS: readonly GrantOperation[] = ['CreateGrant', 'DescribeKey', 'RetireGrant'];
+const SYMMETRIC: readonly GrantOperation[] = [
+  'Decrypt',
+  'Encrypt',
+  'GenerateDataKey',
+  'GenerateDataKeyPair',
+  'GenerateDataKeyPairWithoutPlaintext',
+  'GenerateDataKeyWithoutPlaintext',
+  'ReEncryptFrom',
+  'ReEncryptTo',
+];
+/** Operations by key usage; for ENCRYPT_DECRYPT, those of asymmetric keys. */
+const BY_USAGE: Readonly<Record<KeyUsage, readonly GrantOperation[]>> = {
+  ENCRYPT_DECRYPT: ['Decrypt', 'Encrypt', 'GetPublicKey', 'ReEncryptFrom', 'ReEncryptTo'],
+  SIGN_VERIFY: ['GetPublicKey', 'Sign', 'Verify'],
+  GENERATE_VERIFY_MAC: ['GenerateMac', 'VerifyMac'],
+  KEY_AGREEMENT: ['DeriveSharedSecret', 'GetPublicKey'],
+  ENCAPSULATE_DECAPSULATE: ['Decapsulate', 'Encapsulate', 'GetPublicKey'],
+};
+
+/**
+ * Parses and validates the terms of a grant, as far as possible without the key.
+ * @throws ValidationException, InvalidArnException
+ */
+export function readTerms(given: GrantParams): GrantTerms {
+  const { GranteePrincipal, GranteeServicePrincipal, Name } = given;
+  const { RetiringPrincipal, RetiringServicePrincipal } = given;
+  if ((GranteePrincipal === undefined) === (GranteeServicePrincipal === undefined)) {
+    throw invalid('You must specify either GranteePrincipal or GranteeServicePrincipal.');
+  }
+  if (RetiringPrincipal !== undefined && RetiringServicePrincipal !== undefined) {
+    throw invalid('You can specify either RetiringPrincipal or RetiringServicePrincipal.');
+  }
+  const constraints = readConstraints(given.Constraints ?? {});
+  if (GranteeServicePrincipal !== undefined) {
+    const isRetirable = (RetiringPrincipal ?? RetiringServicePrincipal) !== undefined;
+    if (constraints.sourceArn === undefined || !isRetirable) {
+      throw invalid(
+        'A grant with a GranteeServicePrincipal must have a SourceArn constraint and a ' +
+          'RetiringPrincipal or RetiringServicePrincipal.',
+      );
+    }
+  }
+  return {
+    ...(Name !== undefined && { name: Name }),
+    ...(GranteePrincipal !== undefined && { grantee: readGrantPrincipal(GranteePrincipal) }),
+    ...(GranteeServicePrincipal !== undefined && {
+      granteeService: readService(GranteeServicePrincipal),
+    }),
+    ...(RetiringPrincipal !== undefined && { retiring: readGrantPrincipal(RetiringPrincipal) }),
+    ...(RetiringServicePrincipal !== undefined && {
+      retiringService: readService(RetiringServicePrincipal),
+    }),
+    operations: readOperations(given.Operations),
+    constraints,
+  };
+}
+
+/**
+ * Validates the ARN of an account root, a user, a role, a session or a federated user, or the name
+ * of a service.
+ * @throws InvalidArnException
+ */
+export function readGrantPrincipal(arn: string): string {
+  if (readPrincipal(arn) || isFederatedUser(arn) || SERVICE.test(arn)) return arn;
+  const message = `ARN does not refer to a valid principal: ${arn}`;
+  throw new KeyspanError('InvalidArnException', message);
+}
+
+/**
+ * Indexes use role ARNs without paths, because a session does not know its role's path. If the role
+ * is known, its full ARN is compared.
+ */
+export const comparablePrincipal = (arn: string): string => withoutPath(arn);
+
+function readService(name: string): string {
+  if (SERVICE.test(name)) return name;
+  throw invalid(`${name} is not a valid service principal.`);
+}
+
+/** Returns unique operations in AWS's order. */
+function readOperations(given: readonly GrantOperation[]): GrantOperation[] {
+  const operations = GRANT_OPERATIONS.filter((operation) => given.includes(operation));
+  if (operations.length === 0) throw invalid('Grants must contain at least one operation.');
+  if (operations.length === 1 && operations[0] === 'CreateGrant') {
+    throw invalid('Grants must not contain only the CreateGrant operation.');
+  }
+  return operations;
+}
+
+/** Treats an empty context as absent, because Terraform sends both kinds, one of them empty. */
+function readConstraints(given: NonNullable<GrantParams['Constraints']>): Constraints {
+  const equals = readPairs(given.EncryptionContextEquals);
+  const subset = readPairs(given.EncryptionContextSubset);
+  const { SourceArn } = given;
+  if (equals.length > 0 && subset.length > 0) throw invalid('More than one constraint supplied');
+  return {
+    ...(equals.length > 0 && { equals }),
+    ...(subset.length > 0 && { subset }),
+    ...(SourceArn !== undefined && { sourceArn: SourceArn }),
+  };
+}
+
+function readPairs(context: EncryptionContext = new Map()): [string, string][] {
+  const pairs = [...context];
+  const { kms_grant_pairs_max: pairsMax, kms_grant_pair_max_chars: charsMax } = LIMITS;
+  if (pairs.length > pairsMax) {
+    throw invalid(`A grant constraint can have at most ${pairsMax} encryption context pairs.`);
+  }
+  if (pairs.some(([, value]) => value.length > charsMax)) {
+    throw invalid(
+      `An encryption context value in a grant constraint can have at most ${charsMax} characters.`,
+    );
+  }
+  return pairs;
+}
+
+/**
+ * Requires that the terms are valid for this key.
+ * @throws ValidationException
+ */
+export function requireGrantable(
+  key: Pick<StoredKey, 'arn' | 'spec' | 'usage'>,
+  { operations, constraints }: GrantTerms,
+): void {
+  const isSymmetric = key.spec === 'SYMMETRIC_DEFAULT';
+  const possible = isSymmetric ? SYMMETRIC : BY_USAGE[key.usage];
+  for (const operation of operations) {
+    if (ALWAYS.includes(operation) || possible.includes(operation)) continue;
+    const what = `key spec is ${key.spec} and key usage is ${key.usage}`;
+    throw invalid(`${key.arn} ${what}, which is not valid for ${operation} in a grant.`);
+  }
+  if (isSymmetric || (!constraints.equals && !constraints.subset)) return;
+  throw invalid(
+    `${key.arn} key spec is ${key.spec}: its grants cannot have encryption context constraints.`,
+  );
+}
+
+/** The encryption context in a grant's constraints, for policy conditions. */
+export function getConstraintContext({ constraints }: GrantTerms): EncryptionContext | undefined {
+  const pairs = constraints.equals ?? constraints.subset;
+  return pairs && new Map(pairs);
+}
+
+type ConditionKeys = readonly (readonly [string, readonly string[]])[];
+
+/** The condition keys of CreateGrant (AWS KMS condition keys). */
+export function conditionKeys(terms: GrantTerms): ConditionKeys {
+  const keys: [string, string | undefined][] = [
+    ['kms:GranteePrincipal', terms.grantee],
+    ['kms:GranteeServicePrincipal', terms.granteeService],
+    ['kms:RetiringPrincipal', terms.retiring],
+    ['kms:RetiringServicePrincipal', terms.retiringService],
+    ['kms:GrantConstraintSourceArn', terms.constraints.sourceArn],
+  ];
+  return [
+    ['kms:GrantOperations', terms.operations],
+    ...constraintType(terms),
+    ...keys.flatMap(([key, value]) => (value === undefined ? [] : [[key, [value]] as const])),
+  ];
+}
+
+/** The condition keys that CreateGrant and RetireGrant share. */
+export function constraintType({ constraints }: GrantTerms): ConditionKeys {
+  const { equals, subset } = constraints;
+  const type = equals ? 'EncryptionContextEquals' : subset && 'EncryptionContextSubset';
+  return type === undefined ? [] : [['kms:GrantConstraintType', [type]]];
+}

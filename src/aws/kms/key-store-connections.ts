@@ -1,0 +1,297 @@
+import { wipe } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import { deadlineIn, pause } from '../../core/deadline.js';
+import type { KeyStoreId } from '../../core/ids.js';
+import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
+import type {
+  KeyStoreConnector,
+  KeyStoreConnectors,
+  KeyStoreSecrets,
+  KeyStoreType,
+} from '../../core/key-stores/connector.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
+import type { Vault, VaultDirectory } from '../../core/vault.js';
+import { retryOnConflict } from '../../store/change.js';
+import type { Sealer } from '../../store/sealed.js';
+import { unsupported } from './formats/key-spec.js';
+import {
+  changeKeyStorePart,
+  type StoredKeyStore,
+  type KeyStoreRecord,
+} from './records/key-store-records.js';
+import type { RecordCache } from './cache/record-cache.js';
+
+/** Estimates of how long AWS takes, in milliseconds. They are multiplied by the time scale. */
+const STEP_TIMES_MS = { connect: 300_000, disconnect: 60_000 } as const;
+/** the longest single sleep, because the simulated clock can be moved in the meantime */
+const POLL_MS = 500;
+const START_POLL_MS = 100;
+
+/** Points right after each step of the work, where faults can be injected. */
+export type KeyStoreStep =
+  | 'key-store.created'
+  | 'key-store.connecting'
+  | 'key-store.secret'
+  | 'key-store.opened'
+  | 'key-store.connected'
+  | 'key-store.disconnected'
+  | 'key-store.deleted';
+
+export interface ConnectionsOptions {
+  readonly records: RecordCache;
+  readonly clock: Clock;
+  readonly sealer: Sealer;
+  readonly log: Logger;
+  readonly connectors: KeyStoreConnectors;
+  /** scales AWS's durations: 0 for no delay, 1 for the same delay as AWS */
+  readonly timeScale: number;
+  /**
+   * Whether the daemon has started. No store is connected earlier, because it may be backed by the
+   * daemon's own XKS proxy or clusters.
+   */
+  readonly isStarted?: (() => boolean) | undefined;
+  readonly step?: ((name: KeyStoreStep) => Promise<void>) | undefined;
+}
+
+/**
+ * The connections to custom key stores. Their state is kept in the store, so a restarted daemon
+ * resumes whatever was requested.
+ */
+export class Connections implements AsyncDisposable {
+  readonly #options: ConnectionsOptions;
+  readonly #vaults = new Map<string, Vault>();
+  /** serializes connection attempts per key store, and changes across all key stores */
+  readonly #queue = new KeyedQueue();
+  readonly #work = new Set<Promise<void>>();
+  readonly #closing = new AbortController();
+  /** key stores that another daemon has connected, and that this one has yet to open */
+  readonly #unopened = new Map<string, StoredKeyStore>();
+
+  constructor(options: ConnectionsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Reconnects the key stores that were connected, and resumes those that were still connecting.
+   */
+  start(): void {
+    for (const store of this.#options.records.keyStores()) {
+      if (store.connection === 'CONNECTING') this.begin(store.id, store);
+      if (store.connection === 'CONNECTED') this.#resume(store);
+    }
+  }
+
+  /** Keeps exactly those key stores open that another daemon has connected. */
+  follow(): void {
+    const followed = new Map<string, StoredKeyStore>();
+    const update = (): void => {
+      const stores = this.#options.records.keyStores();
+      const connectedNow = stores.filter(({ connection }) => connection === 'CONNECTED');
+      for (const store of followed.values()) {
+        const now = connectedNow.find(({ id }) => id === store.id);
+        if (now?.modRevision === store.modRevision) continue;
+        followed.delete(store.id);
+        this.#unopened.delete(store.id);
+        this.end(store);
+      }
+      for (const store of connectedNow.filter(({ id }) => !followed.has(id))) {
+        followed.set(store.id, store);
+        this.#unopened.set(store.id, store);
+        this.#openFollowed(store.id);
+      }
+    };
+    this.#options.records.onKeyStoreChange = () => {
+      try {
+        update();
+      } catch (error) {
+        this.#options.log.warn({ err: error }, 'the key stores cannot be read at the moment');
+        setTimeout(() => this.#options.records.onKeyStoreChange?.(), POLL_MS).unref();
+      }
+    };
+    update();
+  }
+
+  /** Each request tries again, because a follower may hear of a key store before its cluster. */
+  #openFollowed(id: string): Vault | undefined {
+    const store = this.#unopened.get(id);
+    if (!store) return undefined;
+    this.#resume(store);
+    if (this.isOpen(id)) this.#unopened.delete(id);
+    return this.#vaults.get(id);
+  }
+
+  /** Extends a vault directory with the vaults of connected key stores, by key store id. */
+  directory(vaults: VaultDirectory): VaultDirectory {
+    return {
+      own: (region) => vaults.own(region),
+      byId: (id) => this.#vaults.get(id) ?? this.#openFollowed(id) ?? vaults.byId(id),
+    };
+  }
+
+  isOpen(store: string): boolean {
+    return this.#vaults.has(store);
+  }
+
+  /** @throws UnsupportedOperationException */
+  connector(type: KeyStoreType): KeyStoreConnector {
+    const connector = this.#options.connectors[type];
+    // a connector only receives key stores of its own type
+    if (connector) return connector;
+    throw unsupported(`CustomKeyStoreType ${type}`);
+  }
+
+  /** Runs changes that depend on other key stores one at a time. */
+  runExclusive<T>(change: () => Promise<T>): Promise<T> {
+    return this.#queue.run('', change);
+  }
+
+  /** The simulated time at which a step that begins now will complete. */
+  dueMs(step: keyof typeof STEP_TIMES_MS): number {
+    const { clock, timeScale } = this.#options;
+    return clock.simulated() + STEP_TIMES_MS[step] * timeScale;
+  }
+
+  seal(secret: Uint8Array, { path }: Pick<StoredKeyStore, 'path'>): Uint8Array {
+    return this.#options.sealer.seal(secret, path);
+  }
+
+  /**
+   * Decrypts a key store's secrets, the current one first. The caller wipes them.
+   * @throws StoreCorrupt
+   */
+  decryptSecrets({ secrets, path }: Pick<StoredKeyStore, 'secrets' | 'path'>): Uint8Array[] {
+    return secrets.map((sealed) => this.#options.sealer.open(sealed, path));
+  }
+
+  /** Connects a store in the background. */
+  begin(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): void {
+    const work = this.#queue
+      .run(id, () => this.#connect(id, place))
+      .catch((error: unknown) => {
+        this.#options.log.error(
+          { err: error, store: id },
+          'could not update the connection state of a key store',
+        );
+      })
+      .finally(() => this.#work.delete(work));
+    this.#work.add(work);
+  }
+
+  /** Closes a key store's connection, if it has one. */
+  end({ id, place }: Pick<StoredKeyStore, 'id' | 'place'>): void {
+    const vault = this.#vaults.get(id);
+    this.#vaults.delete(id);
+    if (vault) this.connector(place.type).disconnect(vault);
+  }
+
+  /** Applies changed settings to a connected key store. */
+  renew({ account, region, id }: Pick<StoredKeyStore, 'account' | 'region' | 'id'>): void {
+    const store = this.#options.records.keyStore(account, region, id);
+    if (store?.connection !== 'CONNECTED') return;
+    this.end(store);
+    this.#resume(store);
+  }
+
+  #resume(store: StoredKeyStore): void {
+    const secrets = this.decryptSecrets(store);
+    try {
+      const [secret = new Uint8Array()] = secrets;
+      this.#vaults.set(store.id, this.connector(store.place.type).resume(store, secret));
+    } catch (error) {
+      this.#options.log.warn({ err: error, store: store.id }, 'a key store cannot be used');
+    } finally {
+      wipe(...secrets);
+    }
+  }
+
+  async #connect(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): Promise<void> {
+    const current = (): StoredKeyStore | undefined => {
+      const store = this.#options.records.keyStore(place.account, place.region, id);
+      return store?.connection === 'CONNECTING' ? store : undefined;
+    };
+    if (!(await this.#waitUntilDue(current))) return;
+    const store = current();
+    if (!store) return;
+    try {
+      this.#vaults.set(id, await this.#open(store, current));
+      await this.#options.step?.('key-store.opened');
+      // a request may have disconnected it meanwhile
+      if (!(await this.#change(current, connected))) this.end(store);
+      await this.#options.step?.('key-store.connected');
+    } catch (error) {
+      this.end(store);
+      const failure = error instanceof ConnectionFailure ? error.code : 'INTERNAL_ERROR';
+      this.#options.log.warn({ err: error, store: id, failure }, 'could not connect a key store');
+      await this.#change(current, () => ({ connection: 'FAILED', dueMs: undefined, failure }));
+    }
+  }
+
+  async #open(store: StoredKeyStore, current: () => StoredKeyStore | undefined): Promise<Vault> {
+    const known = this.decryptSecrets(store);
+    const replace: KeyStoreSecrets['replace'] = async (secret) => {
+      const sealed = this.seal(secret, store);
+      const kept = ({ secrets }: KeyStoreRecord): Partial<KeyStoreRecord> => ({
+        secrets: [sealed, ...secrets.slice(0, 1)],
+      });
+      if (!(await this.#change(current, kept))) throw disconnected();
+      await this.#options.step?.('key-store.secret');
+    };
+    try {
+      return await this.connector(store.place.type).connect(store, { known, replace });
+    } finally {
+      wipe(...known);
+    }
+  }
+
+  /**
+   * Changes a key store, as long as `current` still finds it.
+   * @returns whether it was changed
+   */
+  async #change(
+    current: () => StoredKeyStore | undefined,
+    change: (store: KeyStoreRecord) => Partial<KeyStoreRecord>,
+  ): Promise<boolean> {
+    const { records } = this.#options;
+    return await retryOnConflict(async () => {
+      const deadline = deadlineIn(LIMITS.request_timeout_ms);
+      await records.catchUp(deadline);
+      const store = current();
+      if (!store) return false;
+      const revision = await records.commit(changeKeyStorePart(store, change(store)));
+      await records.waitFor(revision, deadline);
+      return true;
+    });
+  }
+
+  /** @returns false if the daemon is stopping or the key store is no longer connecting */
+  async #waitUntilDue(current: () => StoredKeyStore | undefined): Promise<boolean> {
+    const { signal } = this.#closing;
+    for (;;) {
+      const store = current();
+      if (!store || signal.aborted) return false;
+      const leftMs = (store.dueMs ?? 0) - this.#options.clock.simulated();
+      if (leftMs <= 0 && this.#options.isStarted?.() !== false) return true;
+      await pause(leftMs > 0 ? Math.min(leftMs, POLL_MS) : START_POLL_MS, signal);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort();
+    await Promise.all(this.#work);
+  }
+}
+
+const disconnected = (): ConnectionFailure =>
+  new ConnectionFailure('INTERNAL_ERROR', 'the key store was disconnected in the meantime');
+
+/**
+ * The changes after a successful connection. The new secret is now set, so the previous one is
+ * dropped.
+ */
+const connected = ({ secrets }: KeyStoreRecord): Partial<KeyStoreRecord> => ({
+  connection: 'CONNECTED',
+  dueMs: undefined,
+  secrets: secrets.slice(0, 1),
+});

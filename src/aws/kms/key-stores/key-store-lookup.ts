@@ -1,0 +1,54 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { isKeyStoreId } from '../../../core/ids.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import {
+  connectionState,
+  type ConnectionState,
+  type StoredKeyStore,
+} from '../records/key-store-records.js';
+import type { KeyRecord } from '../records/records.js';
+import type { KmsResponse, KmsCaller, KmsContext } from '../requests/request.js';
+
+export const unknownKeyStore = (given: string): KeyspanError =>
+  new KeyspanError('CustomKeyStoreNotFoundException', `There is no custom key store ${given}.`);
+
+/**
+ * A key store of the caller's account and region.
+ * @throws CustomKeyStoreNotFoundException
+ */
+export function findKeyStore(
+  records: RecordCache,
+  { principal, region }: KmsCaller,
+  id: string,
+): StoredKeyStore {
+  const store = isKeyStoreId(id) ? records.keyStore(principal.account, region, id) : undefined;
+  if (!store) throw unknownKeyStore(id);
+  return store;
+}
+
+/** @throws CustomKeyStoreInvalidStateException */
+export function requireConnection(
+  { clock }: Pick<KmsContext, 'clock'>,
+  store: StoredKeyStore,
+  ...allowed: readonly ConnectionState[]
+): void {
+  const state = connectionState(store, clock.simulated());
+  if (allowed.includes(state)) return;
+  const must = `It must be ${allowed.join(' or ')}.`;
+  const message = `The custom key store ${store.id} is ${state}. ${must}`;
+  throw new KeyspanError('CustomKeyStoreInvalidStateException', message);
+}
+
+/** The KeyMetadata fields that only keys in custom key stores have. */
+export function keyStoreFields(
+  records: RecordCache,
+  { account, region, keyStore, xksKey }: KeyRecord,
+): KmsResponse {
+  if (keyStore === undefined) return {};
+  const place = records.keyStore(account, region, keyStore)?.place;
+  return {
+    CustomKeyStoreId: keyStore,
+    ...(place?.type === 'AWS_CLOUDHSM' && { CloudHsmClusterId: place.cluster }),
+    ...(xksKey !== undefined && { XksKeyConfiguration: { Id: xksKey } }),
+  };
+}

@@ -1,0 +1,77 @@
+import { isUtf8 } from 'node:buffer';
+import { asBuffer } from '../../../core/bytes.js';
+import type { ErrorCode } from '../../../core/errors.js';
+import type { KmsParams } from '../../../protocol/aws/kms.js';
+import { parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import type { KmsRequest } from '../requests/request.js';
+
+/**
+ * Whether a blob was converted to text and back. An intact blob contains 60 random bytes, which in
+ * practice are never valid UTF-8.
+ */
+export const wasConvertedToText = (blob: Uint8Array): boolean => isUtf8(blob);
+
+const BASE64 = /^[A-Za-z0-9+/_-]+={0,2}\s*$/;
+const HEX = /^(?:[0-9a-f]{2})+\s*$/i;
+/** the first bytes of files from `keyspan encrypt` */
+const FILE = 'KEYSPANENV';
+
+/**
+ * Diagnoses why a ciphertext could not be decrypted, as far as possible. AWS returns no message, so
+ * the result goes into the audit record. It includes the names in the encryption context, but not
+ * the values.
+ */
+export function ciphertextFault(
+  code: ErrorCode,
+  request: KmsRequest,
+  records: Pick<RecordCache, 'findKeyAccount' | 'key'>,
+): string | undefined {
+  const { blob, context } = getDecryptionInput(request);
+  if (!blob) return undefined;
+  const ciphertext = parseCiphertext(blob);
+  if (code === 'InvalidCiphertextException') {
+    if (!ciphertext) return diagnoseUnknownFormat(asBuffer(blob));
+    if (wasConvertedToText(blob))
+      return 'the ciphertext is damaged: its bytes were converted to text';
+    const names = context && context.size > 0 ? [...context.keys()].join(', ') : 'none';
+    return `wrong encryption context (given: ${names}), or a damaged ciphertext`;
+  }
+  if (!ciphertext) return undefined;
+  if (code === 'IncorrectKeyException')
+    return `the ciphertext belongs to the key ${ciphertext.keyId}`;
+  if (code !== 'AccessDeniedException') return undefined;
+  const { keyId } = ciphertext;
+  const account = records.findKeyAccount(keyId);
+  const isHere = account !== undefined && records.key(account, request.caller.region, keyId);
+  return isHere ? undefined : `the ciphertext refers to an unknown key: ${keyId}`;
+}
+
+interface DecryptionInput {
+  readonly blob?: Uint8Array | undefined;
+  readonly context?: EncryptionContext | undefined;
+}
+
+/** The ciphertext and context that a request decrypts. */
+function getDecryptionInput({ action, params }: KmsRequest): DecryptionInput {
+  if (action === 'Decrypt') {
+    const { CiphertextBlob: blob, EncryptionContext: context } = params as KmsParams<'Decrypt'>;
+    return { blob, context };
+  }
+  if (action !== 'ReEncrypt') return {};
+  const { CiphertextBlob: blob, SourceEncryptionContext } = params as KmsParams<'ReEncrypt'>;
+  return { blob, context: SourceEncryptionContext };
+}
+
+function diagnoseUnknownFormat(blob: Buffer): string {
+  const text = blob.toString('latin1');
+  if (text.startsWith(FILE)) {
+    return 'this is a file from `keyspan encrypt`: use `keyspan decrypt`';
+  }
+  if (HEX.test(text)) return 'this is hexadecimal text: decode it first';
+  if (BASE64.test(text)) return 'this is base64 text: decode it first';
+  return (
+    'this is not a complete Keyspan ciphertext: ' +
+    'it is from another system, truncated or damaged'
+  );
+}

@@ -1,0 +1,140 @@
+import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
+import { isKmsKeyId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
+import { parsePrincipal } from '../../../auth/principal.js';
+import type {
+  KeyDetails,
+  KeyPage,
+  KeySummary,
+  MaterialSummary,
+} from '../../../protocol/keyspan/key-actions.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import { algorithmFields } from '../formats/key-spec.js';
+import { simulatedMs, type StoredKey } from '../records/records.js';
+import { findKey } from './key-lookup.js';
+
+interface Place {
+  readonly account: string;
+  readonly region: string;
+}
+type SomePlace = { readonly [K in keyof Place]?: string | undefined };
+
+export interface KeyQuery extends SomePlace {
+  readonly search?: string | undefined;
+  readonly after?: string | undefined;
+  readonly limit: number;
+}
+
+/** Lists a cluster's active HSMs that hold a key. */
+export type FindHolders = (cluster: string, hsmKey: string) => string[];
+
+const formatDate = (seconds: number): string => new Date(simulatedMs(seconds)).toISOString();
+
+/** The operator's view of all KMS keys. It reads only memory, and evaluates no policy. */
+export class KeyInventory {
+  readonly #records: RecordCache;
+
+  constructor(records: RecordCache) {
+    this.#records = records;
+  }
+
+  list({ account, region, search = '', after = '', limit }: KeyQuery): KeyPage {
+    const wanted = search.toLowerCase();
+    const matching = this.#records
+      .allKeys()
+      .filter((key) => key.account === (account ?? key.account))
+      .filter((key) => key.region === (region ?? key.region))
+      .filter((key) => wanted === '' || this.#matches(key, wanted));
+    const rest = matching.filter(({ path }) => path > after);
+    const page = rest.slice(0, limit);
+    return {
+      keys: page.map((key) => this.#summarize(key)),
+      total: matching.length,
+      next: rest.length > limit ? page.at(-1)?.path : undefined,
+    };
+  }
+
+  #matches(key: StoredKey, wanted: string): boolean {
+    const aliases = this.#records.findAliases(key).map(({ arn }) => arn);
+    return [key.arn, key.description, ...aliases].some((text) =>
+      text.toLowerCase().includes(wanted),
+    );
+  }
+
+  /**
+   * Finds a key. An id is found in any account and region, unless `given` restricts them.
+   * @param usual where to look for an alias, and first for an id
+   * @throws NotFoundException
+   */
+  find(name: string, given: SomePlace, usual: Place): StoredKey {
+    const arn = parseArn(name);
+    const place = arn && isAccount(arn.account) ? arn : given;
+    const { account = usual.account, region = usual.region } = place;
+    if (isKmsKeyId(name) && !this.#records.key(account, region, name)) {
+      const fits = (key: StoredKey): boolean =>
+        key.account === (given.account ?? key.account) &&
+        key.region === (given.region ?? key.region);
+      const elsewhere = this.#records.allKeys().find((key) => key.id === name && fits(key));
+      if (elsewhere) return elsewhere;
+    }
+    const caller = { principal: parsePrincipal(rootArn(account)), region };
+    return findKey(this.#records, { caller, action: 'DescribeKey' }, name).key;
+  }
+
+  describe(key: StoredKey, findHolders: FindHolders): KeyDetails {
+    const { rotation } = key;
+    const max = LIMITS.shown_grants_max;
+    const grants = this.#records.grants.page(key, { after: undefined, limit: max + 1 });
+    return {
+      ...this.#summarize(key),
+      algorithms: Object.values(algorithmFields(key)).flat(),
+      policy: key.policy,
+      tags: Object.fromEntries(key.tags.map((tag) => [tag.key, tag.value])),
+      rotation: rotation && { periodDays: rotation.periodDays, next: formatDate(rotation.next) },
+      materials: this.#listMaterials(key, findHolders),
+      grants: grants
+        .slice(0, max)
+        .filter(({ endedAt }) => endedAt === undefined)
+        .map(({ id, name, grantee, granteeService = '', operations }) => {
+          return { id, name, grantee: grantee ?? granteeService, operations };
+        }),
+      hasMoreGrants: grants.length > max,
+    };
+  }
+
+  #listMaterials(key: StoredKey, findHolders: FindHolders): MaterialSummary[] {
+    const store = key.keyStore && this.#records.keyStore(key.account, key.region, key.keyStore);
+    const cluster = store?.place.type === 'AWS_CLOUDHSM' ? store.place.cluster : undefined;
+    return this.#records.materials(key).map(({ id, createdAt, rotation, vault, hsmKey }) => ({
+      id,
+      created: formatDate(createdAt),
+      current: id === key.currentMaterial,
+      rotation: rotation?.type,
+      vault,
+      hsmKey,
+      hsms: hsmKey === undefined ? [] : findHolders(cluster ?? vault, hsmKey),
+    }));
+  }
+
+  #summarize(key: StoredKey): KeySummary {
+    const { id, arn, account, region, spec, usage, origin, description, multiRegion } = key;
+    const deletionDate = key.state === 'PendingDeletion' ? key.deletionDate : undefined;
+    return {
+      id,
+      arn,
+      account,
+      region,
+      aliases: this.#records.findAliases(key).map(({ name }) => name),
+      state: key.transition ?? key.state,
+      spec,
+      usage,
+      origin,
+      manager: key.manager ?? 'CUSTOMER',
+      description,
+      multiRegion,
+      created: formatDate(key.createdAt),
+      keyStore: key.keyStore,
+      deletionDate: deletionDate === undefined ? undefined : formatDate(deletionDate),
+    };
+  }
+}

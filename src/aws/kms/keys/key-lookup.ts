@@ -1,0 +1,122 @@
+import { aliasArn, isAccount, keyArn, parseArn } from '../../../core/arn.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
+import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsCaller, KmsRequest } from '../requests/request.js';
+
+/** A key, with the alias that named it. */
+export interface FoundKey {
+  readonly key: StoredKey;
+  readonly alias?: string;
+}
+
+/** The caller of a lookup, and the permission that it needs, without the prefix `kms:`. */
+export interface LookupContext {
+  readonly caller: KmsCaller;
+  readonly action: string;
+}
+
+/**
+ * Resolves a KeyId parameter: an id, a key ARN, an alias name or an alias ARN.
+ * @throws NotFoundException with AWS's message; AccessDeniedException for an unknown key in another
+ * account
+ */
+export function findKey(records: RecordCache, lookup: LookupContext, given: string): FoundKey {
+  const { caller } = lookup;
+  const { account: own } = caller.principal;
+  // fast path: most requests name an existing key by its id
+  const key = records.key(own, caller.region, given as KmsKeyId);
+  if (key) return { key };
+  if (isKmsKeyId(given)) return { key: keyById(records, own, lookup, given) };
+  if (given.startsWith('alias/')) return keyByAlias(records, own, caller, given);
+  const { account, resource } = splitArn(caller, given);
+  if (resource.startsWith('alias/')) return keyByAlias(records, account, caller, resource);
+  return { key: keyById(records, account, lookup, resource.slice('key/'.length)) };
+}
+
+/**
+ * Like `findKey`, for actions that take no alias.
+ * @throws NotFoundException, AccessDeniedException
+ */
+export function findKeyById(
+  records: RecordCache,
+  request: Pick<KmsRequest, 'action' | 'caller' | 'resource'>,
+  given: string,
+): StoredKey {
+  const { caller, action } = request;
+  if (isKmsKeyId(given)) return keyById(records, caller.principal.account, request, given);
+  const { account, resource } = splitArn(caller, given);
+  if (!resource.startsWith('key/')) throw invalidKeyId(given);
+  const key = keyById(records, account, request, resource.slice('key/'.length));
+  if (account === caller.principal.account || worksAcrossAccounts(action)) return key;
+  request.resource ??= key.arn;
+  throw undisclosed(request, `${describeAccountLimit(`kms:${action}`)}.`);
+}
+
+/** AWS KMS permissions, "Cross-account use": reading metadata, grants and cryptography. */
+const ACROSS_ACCOUNTS =
+  /^(DescribeKey|GetPublicKey|GetKeyRotationStatus|(Create|Retire|Revoke)Grant|ListGrants)$/;
+const CRYPTOGRAPHY =
+  /^(Encrypt|Decrypt|ReEncrypt|Sign|Verify|Generate(DataKey|Mac)|DeriveShared|(En|De)capsulate)/;
+
+/**
+ * Whether a permission on a key can be given to other accounts. If not, naming other accounts in
+ * the key policy has no effect.
+ */
+export const worksAcrossAccounts = (permission: string): boolean =>
+  ACROSS_ACCOUNTS.test(permission) || CRYPTOGRAPHY.test(permission);
+
+export const describeAccountLimit = (permission: string): string =>
+  `${permission} is only allowed within the key's account, regardless of policies`;
+
+const undisclosed = ({ caller, action }: LookupContext, reason: string): KeyspanError =>
+  new DeniedError(
+    'AccessDeniedException',
+    formatUndisclosedDenial({ principal: caller.principal, action: `kms:${action}` }),
+    reason,
+  );
+
+function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
+  const arn = parseArn(given);
+  const isOurs = arn?.partition === 'aws' && arn.service === 'kms' && isAccount(arn.account);
+  if (!isOurs || !/^(key|alias)\//.test(arn.resource)) throw invalidKeyId(given);
+  if (arn.region !== caller.region) {
+    throw new KeyspanError('NotFoundException', `Invalid arn ${arn.region}`);
+  }
+  return { account: arn.account, resource: arn.resource };
+}
+
+function keyById(
+  records: RecordCache,
+  account: string,
+  lookup: LookupContext,
+  id: string,
+): StoredKey {
+  if (!isKmsKeyId(id)) throw invalidKeyId(id);
+  const { principal, region } = lookup.caller;
+  const key = records.key(account, region, id);
+  if (key) return key;
+  const message = `Key '${keyArn(region, account, id)}' does not exist`;
+  if (account !== principal.account) throw undisclosed(lookup, `${message}.`);
+  throw new KeyspanError('NotFoundException', message);
+}
+
+function keyByAlias(
+  records: RecordCache,
+  account: string,
+  { region }: KmsCaller,
+  name: string,
+): FoundKey {
+  const alias = records.effectiveAlias(account, region, name);
+  const key = alias && records.findAliasTarget(alias);
+  if (key) return { key, alias: name };
+  throw aliasNotFound(aliasArn(region, account, name));
+}
+
+const invalidKeyId = (given: string): KeyspanError =>
+  new KeyspanError('NotFoundException', `Invalid keyId '${given}'`);
+export const aliasNotFound = (arn: string): KeyspanError =>
+  new KeyspanError('NotFoundException', `Alias ${arn} is not found.`);

@@ -1,0 +1,149 @@
+import { KeyspanError } from '../../../core/errors.js';
+import type { KmsAction } from '../../../protocol/aws/kms.js';
+import type { KeyState, KeyUsage, Origin } from '../../../protocol/aws/kms-fields.js';
+import { requireAlgorithm, type KeyKind } from '../formats/key-spec.js';
+
+/** Actions that are refused in the same key states. */
+type StateGroup =
+  /** cryptographic operations and on-demand rotation */
+  | 'use'
+  /** EnableKey, DisableKey */
+  | 'switch'
+  /** tags, aliases, description */
+  | 'attach'
+  | 'delete'
+  | 'grant'
+  /** automatic rotation, after the check that the key supports it */
+  | 'rotation'
+  /** allowed for disabled keys, as in AWS, although AWS's table of key states says otherwise */
+  | 'public-key'
+  | 'import'
+  | 'replicate'
+  /** UpdatePrimaryRegion */
+  | 'move'
+  | 'cancel';
+
+const CREATING = { Creating: 'is creating.' } as const;
+const UPDATING = { Updating: 'is updating.' } as const;
+const DISABLED = { Disabled: 'is disabled.' } as const;
+const IMPORT = { PendingImport: 'is pending import.' } as const;
+const DELETION = {
+  PendingDeletion: 'is pending deletion.',
+  PendingReplicaDeletion: 'is pending replica deletion.',
+} as const;
+const NOT_PENDING = 'is not pending deletion.';
+
+/**
+ * AWS's table of key states. For each group of actions, it has the error message of each state that
+ * rejects the group. States that are not listed allow it.
+ */
+const REFUSALS: Readonly<Record<StateGroup, Partial<Record<KeyState, string>>>> = {
+  use: { ...CREATING, ...DISABLED, ...DELETION, ...IMPORT, Unavailable: 'is unavailable.' },
+  switch: { ...CREATING, ...DELETION, ...IMPORT, ...UPDATING },
+  attach: DELETION,
+  delete: { ...DELETION, ...UPDATING },
+  grant: { ...CREATING, ...DISABLED, ...DELETION, ...IMPORT },
+  rotation: { ...CREATING, ...DISABLED, ...DELETION },
+  'public-key': { ...CREATING, ...DELETION, ...IMPORT },
+  import: { ...CREATING, ...DELETION },
+  replicate: { ...CREATING, ...DISABLED, ...DELETION, ...IMPORT, ...UPDATING },
+  move: { ...CREATING, ...DISABLED, ...DELETION, ...IMPORT },
+  cancel: {
+    Creating: NOT_PENDING,
+    Enabled: NOT_PENDING,
+    Disabled: NOT_PENDING,
+    PendingImport: NOT_PENDING,
+    Unavailable: NOT_PENDING,
+    Updating: NOT_PENDING,
+  },
+};
+
+/** The group of each action that depends on the key's state. */
+export const STATE_GROUPS = {
+  CancelKeyDeletion: 'cancel',
+  CreateAlias: 'attach',
+  CreateGrant: 'grant',
+  Decapsulate: 'use',
+  Decrypt: 'use',
+  DeriveSharedSecret: 'use',
+  DisableKey: 'switch',
+  DisableKeyRotation: 'rotation',
+  EnableKey: 'switch',
+  EnableKeyRotation: 'rotation',
+  Encapsulate: 'use',
+  Encrypt: 'use',
+  GenerateDataKey: 'use',
+  GenerateDataKeyPair: 'use',
+  GenerateDataKeyPairWithoutPlaintext: 'use',
+  GenerateDataKeyWithoutPlaintext: 'use',
+  GenerateMac: 'use',
+  GetParametersForImport: 'import',
+  GetPublicKey: 'public-key',
+  ImportKeyMaterial: 'import',
+  ReEncrypt: 'use',
+  ReplicateKey: 'replicate',
+  RotateKeyOnDemand: 'use',
+  ScheduleKeyDeletion: 'delete',
+  Sign: 'use',
+  TagResource: 'attach',
+  UntagResource: 'attach',
+  /** applies to the alias's new target; the state of the old one does not matter */
+  UpdateAlias: 'attach',
+  UpdateKeyDescription: 'attach',
+  UpdatePrimaryRegion: 'move',
+  Verify: 'use',
+  VerifyMac: 'use',
+} as const satisfies Partial<Record<KmsAction, StateGroup>>;
+export type StatefulAction = keyof typeof STATE_GROUPS;
+
+interface KeyInState {
+  readonly arn: string;
+  readonly state: KeyState;
+  /** shown instead of `state` */
+  readonly transition?: KeyState | undefined;
+}
+
+/** @throws DisabledException, KMSInvalidStateException */
+export function requireState(key: KeyInState, action: StatefulAction): void {
+  const refusal = REFUSALS[STATE_GROUPS[action]][key.transition ?? key.state];
+  if (refusal === undefined) return;
+  const isDisabled = refusal === DISABLED.Disabled;
+  const code = isDisabled ? 'DisabledException' : 'KMSInvalidStateException';
+  throw new KeyspanError(code, `${key.arn} ${refusal}`);
+}
+
+/** @throws UnsupportedOperationException */
+export function requireOrigin(
+  { arn, origin }: { readonly arn: string; readonly origin: Origin },
+  ...allowed: readonly Origin[]
+): void {
+  if (allowed.includes(origin)) return;
+  const message = `${arn} origin is ${origin} which is not valid for this operation.`;
+  throw new KeyspanError('UnsupportedOperationException', message);
+}
+
+/**
+ * Checks state, usage and algorithm, in AWS's order.
+ * @throws the errors of `requireState`; InvalidKeyUsageException
+ */
+export function requireUse(
+  key: KeyInState & KeyKind,
+  action: StatefulAction,
+  usage: KeyUsage,
+  algorithm: string,
+): void {
+  requireState(key, action);
+  requireUsage(key, usage, action);
+  requireAlgorithm(key, algorithm);
+}
+
+/** @throws InvalidKeyUsageException */
+export function requireUsage(
+  key: { readonly arn: string; readonly usage: KeyUsage },
+  usage: KeyUsage,
+  action: string,
+): void {
+  if (key.usage === usage) return;
+  const message = `${key.arn} key usage is ${key.usage} which is not valid for ${action}.`;
+  throw new KeyspanError('InvalidKeyUsageException', message);
+}

@@ -1,0 +1,35 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { firstPage, readToken } from '../../../protocol/aws/pagination.js';
+import type { KmsResponse } from '../requests/request.js';
+
+/**
+ * The name of the previous page's last item.
+ * @throws InvalidMarkerException
+ */
+export function readMarker(marker: string | undefined): string | undefined {
+  const last = marker === undefined ? undefined : readToken(marker);
+  if (marker !== undefined && last === undefined) throw new KeyspanError('InvalidMarkerException');
+  return last;
+}
+
+/** Takes one page of a list, and builds the paging fields of the response. */
+export function paginate<T>(
+  found: readonly T[],
+  limit: number,
+  getName: (item: T) => string,
+): { readonly items: readonly T[]; readonly fields: KmsResponse } {
+  const { items, next } = firstPage(found, limit, getName);
+  const isLast = next === undefined;
+  return { items, fields: isLast ? { Truncated: false } : { NextMarker: next, Truncated: true } };
+}
+
+/** The requested page of a sorted list. */
+export function pageByName<T>(
+  sorted: readonly T[],
+  { Limit, Marker }: { readonly Limit: number; readonly Marker?: string | undefined },
+  getName: (item: T) => string,
+): ReturnType<typeof paginate<T>> {
+  const after = readMarker(Marker);
+  const found = sorted.filter((item) => after === undefined || getName(item) > after);
+  return paginate(found, Limit, getName);
+}

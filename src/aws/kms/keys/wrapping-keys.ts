@@ -1,0 +1,76 @@
+import { copyOutcome, type Call } from '../../../core/call.js';
+import { joinParts } from '../../../core/commit.js';
+import { deadlineIn } from '../../../core/deadline.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { RsaSpec, Vault } from '../../../core/vault.js';
+import { retryOnConflict } from '../../../store/change.js';
+import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../records/due-keys.js';
+import { simulatedSecondsAfter } from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
+import type { WrappingKey } from '../records/wrapping-key-records.js';
+import { commitPrepared, destroyHsmKey } from './materials.js';
+
+/**
+ * Returns the wrapping key for new import tokens. Generating one can take seconds, so each is
+ * reused for all requests to its vault for a day, and generation continues even if the first
+ * request times out. A job destroys the key when its last token has expired.
+ * @throws the vault's errors
+ */
+export async function currentWrappingKey(
+  kms: KmsContext,
+  vault: Vault,
+  spec: RsaSpec,
+  call: Call,
+): Promise<WrappingKey> {
+  const place = { vault: vault.id, spec };
+  const { requestId, entry } = call;
+  const deadline = deadlineIn(LIMITS.kms_wrapping_key_timeout_ms);
+  const own: Call = { requestId, deadline, ...(entry && { entry }) };
+  // the commit conflicts if another daemon has just created a key
+  const key = await kms.wrappingKeys.runExclusive(place, call.deadline, () =>
+    retryOnConflict(() => findOrCreate(kms, vault, spec, own)),
+  );
+  copyOutcome(call, own);
+  return key;
+}
+
+async function findOrCreate(
+  kms: KmsContext,
+  vault: Vault,
+  spec: RsaSpec,
+  call: Call,
+): Promise<WrappingKey> {
+  const place = { vault: vault.id, spec };
+  const { key: known, modRevision } = await kms.wrappingKeys.find(place);
+  const tokenEnd = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
+  if (known && tokenEnd <= known.endsAt) return known;
+  const prepared = await vault.createKey({ spec, purpose: 'unwrap' }, call);
+  const { id: hsmKey, publicKey } = prepared;
+  const endsAt = simulatedSecondsAfter(2 * LIMITS.kms_import_token_days, kms.clock);
+  const key = publicKey && { hsmKey, publicKey, endsAt };
+  await commitPrepared(kms, call, [prepared], () => {
+    if (!key) throw new KeyspanError('VaultUnsupported');
+    return joinParts(
+      kms.wrappingKeys.part(place, modRevision, key),
+      putWrappingKeyPart(place, key),
+    );
+  });
+  return key as WrappingKey;
+}
+
+/**
+ * Destroys a wrapping key that is due.
+ * @throws StoreConflict when its record changed meanwhile
+ */
+export async function destroyWrappingKey(kms: KmsContext, due: DueWrappingKey): Promise<void> {
+  const { key, modRevision } = await kms.wrappingKeys.find(due);
+  const isNewest = key?.hsmKey === due.hsmKey;
+  await kms.records.commit(
+    joinParts(
+      await destroyHsmKey(kms, due),
+      removeDuePart(due),
+      ...(isNewest ? [kms.wrappingKeys.part(due, modRevision)] : []),
+    ),
+  );
+}

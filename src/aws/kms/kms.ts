@@ -1,0 +1,367 @@
+import { AuditedService, type Arrival } from '../../audit/audited-service.js';
+import type { Events } from '../../audit/events.js';
+import type { Call } from '../../core/call.js';
+import { rootArn } from '../../core/arn.js';
+import { monotonic, type Clock } from '../../core/clock.js';
+import { pause } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
+import type { VaultDirectory } from '../../core/vault.js';
+import { isKmsAction, isMutating, parseKmsRequest } from '../../protocol/aws/kms.js';
+import type { Encoding } from '../../protocol/aws/parser.js';
+import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
+import { parsePrincipal } from '../../auth/principal.js';
+import { principalArn, findUserId, type Identities } from '../../auth/policies/identities.js';
+import type { Sealer } from '../../store/sealed.js';
+import type { Entry, Store } from '../../store/store.js';
+import { ConsistencyDelay } from './cache/consistency-delay.js';
+import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
+import { KeyInventory } from './keys/key-inventory.js';
+import { ExplainedError } from './explained-error.js';
+import { explainAccess } from './access/explanation.js';
+import { takeMaterialTag } from './formats/custom-tags.js';
+import { RecordCache } from './cache/record-cache.js';
+import { GrantTokens } from './tokens/grant-tokens.js';
+import { ImportTokens } from './tokens/import-tokens.js';
+import { KeyJobs, type KeyJobsOptions } from './jobs/key-jobs.js';
+import { KeyUsage, trackingStart } from './cache/last-use.js';
+import { createManagedKeys, mayNeedManagedKey } from './actions/managed-keys.js';
+import type {
+  KmsResponse,
+  KmsCaller,
+  KmsContext,
+  KmsRequest,
+  KmsSettings,
+  RelatedCall,
+} from './requests/request.js';
+import { repeatResult } from './actions/repeated-request.js';
+import { RequestQuotas } from './requests/request-quotas.js';
+import { explainSize, isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
+import { Connections, type ConnectionsOptions } from './key-store-connections.js';
+import { toKmsError } from './requests/vault-errors.js';
+import type { StoredKeyStore } from './records/key-store-records.js';
+import { WrappingKeyRecords } from './records/wrapping-key-records.js';
+import { findOperation } from './action-table.js';
+import type { KmsForwarder } from './following.js';
+
+export interface KmsDependencies {
+  readonly store: Store;
+  readonly vaults: VaultDirectory;
+  readonly clock: Clock;
+  readonly events: Events;
+  readonly log: Logger;
+  /** encrypts grant tokens */
+  readonly sealer: Sealer;
+  /**
+   * the delay until grant changes take effect, in milliseconds of simulated time; default: no delay
+   */
+  readonly grantDelayMs?: number | undefined;
+  /** if absent, only account roots exist */
+  readonly identities?: Identities | undefined;
+  readonly settings?: KmsSettings | undefined;
+  /** if absent, no roots are trusted */
+  readonly attestationRoots?: KmsContext['attestationRoots'] | undefined;
+  /** if absent, custom key stores are not supported */
+  readonly keyStores?:
+    | Pick<ConnectionsOptions, 'connectors' | 'timeScale' | 'isStarted'>
+    | undefined;
+  /** determines when jobs pause */
+  readonly jobs?: Pick<KeyJobsOptions, 'isHeld'> | undefined;
+  /** called after each step, for fault injection */
+  readonly step?: KmsContext['step'];
+  /** present if another daemon makes the changes and connects the key stores */
+  readonly forward?: KmsForwarder | undefined;
+  /** see `KeyUsageOptions.collect` */
+  readonly collectUsage?: (() => Promise<void>) | undefined;
+}
+
+type KmsArrival = Arrival<KmsCaller, KmsRequest>;
+
+/** Only account roots exist. */
+const ROOTS_ONLY: Identities = { of: () => ({ policies: [], tags: new Map() }) };
+
+/** KMS's in-memory state that is not in the store yet, or not in effect yet. */
+export interface KmsMemory {
+  /** Writes the last uses of keys to the store. */
+  write(): Promise<void>;
+  /** Forgets the uses that have not been written. */
+  forget(): void;
+  /** Makes delayed changes take effect now. */
+  settle(): void;
+}
+
+/** The `door` label of seeded keys in audit records. */
+const SEED = 'seed';
+
+/**
+ * The AWS KMS API, shared by all endpoints. Each request returns a result or an AWS error, and
+ * writes one audit record.
+ */
+export class Kms implements AsyncDisposable {
+  readonly #parts: KmsContext;
+  readonly #service: AuditedService<KmsCaller, KmsRequest, KmsResponse>;
+  readonly #quotas: RequestQuotas | undefined;
+  readonly #conflicts = new KeyedQueue();
+  readonly #forward: KmsForwarder | undefined;
+
+  /** runs scheduled key deletions and rotations, once started */
+  readonly jobs: KeyJobs;
+  readonly inventory: KeyInventory;
+
+  private constructor(dependencies: KmsDependencies, parts: KmsContext, jobs: KeyJobs) {
+    const { clock, settings } = dependencies;
+    this.#parts = parts;
+    this.jobs = jobs;
+    this.#forward = dependencies.forward;
+    this.inventory = new KeyInventory(parts.records);
+    const quotas = settings?.requestQuotas ?? false;
+    this.#quotas = quotas ? new RequestQuotas(quotas, () => clock.monotonic()) : undefined;
+    const steps = {
+      service: 'kms',
+      isKnown: isKmsAction,
+      isReadOnly: (action: string) => !isMutating(action),
+      principalId: ({ principal }: KmsCaller) => findUserId(parts.identities, principal),
+      parse: (arrival: KmsArrival, params: unknown, encoding: Encoding) =>
+        this.#parse(arrival, params, encoding),
+      // each operation does its own authorization, after finding the key and its policy
+      authorize: undefined,
+      run: (request: KmsRequest) => this.#serve(request),
+      publicError,
+      reason: (error: KeyspanError, request: KmsRequest) =>
+        error instanceof ExplainedError
+          ? error.reason
+          : ciphertextFault(error.code, request, parts.records),
+      recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
+        this.#noteUse(request, record);
+        if (request.related) this.#recordRelated(request.related, arrival);
+      },
+    } as const;
+    this.#service = new AuditedService(steps, dependencies);
+  }
+
+  /**
+   * Loads the KMS state from the store and follows its changes.
+   * @throws StoreClosed, StoreFailed
+   */
+  static async open(dependencies: KmsDependencies): Promise<Kms> {
+    const { store, vaults, clock, events, log, settings } = dependencies;
+    const { identities = ROOTS_ONLY } = dependencies;
+    const delayMs = settings?.consistencyDelayMs ?? 0;
+    const monotonic = (): number => clock.monotonic();
+    const delay = delayMs > 0 ? new ConsistencyDelay<Entry>({ delayMs, monotonic }) : undefined;
+    const [records, since] = await Promise.all([
+      RecordCache.open(store, clock, delay),
+      trackingStart(store, clock),
+    ]);
+    const { sealer, grantDelayMs = 0, attestationRoots = () => [] } = dependencies;
+    const isHeld = dependencies.jobs?.isHeld;
+    const collect = dependencies.collectUsage;
+    const usage = new KeyUsage({ store, records, events, clock, log, isHeld, collect }, since);
+    const { keyStores = { connectors: {}, timeScale: 0 }, step } = dependencies;
+    const connections = new Connections({ ...keyStores, records, clock, sealer, log, step });
+    const checksPrincipals = settings?.checkPrincipals ?? false;
+    const parts = {
+      records,
+      usage,
+      vaults: connections.directory(vaults),
+      connections,
+      clock,
+      events,
+      identities,
+      grantTokens: new GrantTokens(sealer),
+      importTokens: new ImportTokens(sealer),
+      wrappingKeys: new WrappingKeyRecords(store),
+      grantDelayMs,
+      checksPrincipals,
+      step,
+      attestationRoots,
+    };
+    if (dependencies.forward) connections.follow();
+    else connections.start();
+    const jobs = await KeyJobs.open({ kms: parts, store, log, ...dependencies.jobs });
+    return new Kms(dependencies, parts, jobs);
+  }
+
+  /**
+   * Runs one request. Afterwards the caller owns all blobs of the request and the result; the
+   * plaintext of an Encrypt request is wiped.
+   * @param params as received; they are validated here
+   * @param door the endpoint, for the audit record
+   * @throws KeyspanError with an AWS code; AssertionError if an invariant is broken
+   */
+  perform(
+    action: string,
+    params: unknown,
+    encoding: Encoding,
+    caller: KmsCaller,
+    call: Call,
+    door: string,
+  ): Promise<KmsResponse> {
+    return (
+      this.#forward?.({ action, params, encoding, caller, call, door }) ??
+      this.#service.perform(action, params, encoding, caller, call, door)
+    );
+  }
+
+  /**
+   * Explains to the operator how a request would be decided.
+   * @throws the errors of `explainAccess`
+   */
+  explain(question: PolicyQuestion, caller: KmsCaller): Promise<PolicyExplanation> {
+    return explainAccess(this.#parts, findOperation, question, caller);
+  }
+
+  /**
+   * Creates a seeded key, acting as its account's root. An existing key is left unchanged, and no
+   * audit record is written for it.
+   * @throws KeyspanError with an AWS code, or KeyspanConfig if another key has the id
+   */
+  async seedKey(seed: KeySeed, call: Call): Promise<'made' | 'present'> {
+    const parts = this.#parts;
+    if (isSeeded(parts, seed)) return 'present';
+    const action = 'CreateKey';
+    const caller = { principal: parsePrincipal(rootArn(seed.account)), region: seed.region };
+    const params = { ...seed.params, BypassPolicyLockoutSafetyCheck: true };
+    const request: KmsRequest<'CreateKey'> = { action, params, caller, call, resource: undefined };
+    const arrival = { action, caller, call, door: SEED, beganMs: monotonic(), request };
+    try {
+      // a concurrent request may have created the same key
+      const response = await this.#change(request, async () =>
+        isSeeded(parts, seed) ? undefined : await seedKey(parts, request, seed),
+      ).catch(explainSize);
+      if (!response) return 'present';
+      this.#service.answered(arrival, response);
+      return 'made';
+    } catch (error) {
+      throw this.#service.refused(arrival, error);
+    }
+  }
+
+  /** The custom key stores of all accounts and regions. */
+  listKeyStores(): readonly StoredKeyStore[] {
+    return this.#parts.records.keyStores();
+  }
+
+  /** The in-memory state that taking or restoring a snapshot has to handle. */
+  get memory(): KmsMemory {
+    const { usage, records } = this.#parts;
+    return {
+      write: () => usage.write(),
+      forget: () => usage.forgetAll(),
+      settle: () => records.settle(),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.jobs[Symbol.asyncDispose]();
+    await this.#parts.connections[Symbol.asyncDispose]();
+    await this.#parts.usage[Symbol.asyncDispose]();
+    await this.#parts.records[Symbol.asyncDispose]();
+  }
+
+  #parse({ action, caller, call }: KmsArrival, params: unknown, encoding: Encoding): KmsRequest {
+    if (this.#quotas && isKmsAction(action)) {
+      const place = { account: caller.principal.account, region: caller.region };
+      this.#quotas.take(place, action, params);
+    }
+    const custom = takeMaterialTag(action, params);
+    const parsed = parseKmsRequest(action, custom?.params ?? params, encoding);
+    const request: KmsRequest = {
+      action: parsed.action,
+      params: parsed.params,
+      customMaterial: custom?.material,
+      caller,
+      call,
+      resource: undefined,
+      key: undefined,
+      recipient: undefined,
+      used: undefined,
+      usedSource: undefined,
+    };
+    const { principal, origin } = caller;
+    const findArn = (): string => principalArn(principal, this.#parts.identities.of(principal));
+    call.purpose = { action, origin, principalArn: findArn };
+    return request;
+  }
+
+  /** Not async, because each promise costs time. */
+  #serve(request: KmsRequest): Promise<KmsResponse> {
+    if (mayNeedManagedKey(request)) return this.#serveManaged(request);
+    return isMutating(request.action) ? this.#once(request) : this.#run(request);
+  }
+
+  async #serveManaged(request: KmsRequest): Promise<KmsResponse> {
+    await createManagedKeys(this.#parts, request);
+    return await (isMutating(request.action) ? this.#once(request) : this.#run(request));
+  }
+
+  #run(request: KmsRequest): Promise<KmsResponse> {
+    const { action } = request;
+    const operation = findOperation(action);
+    if (operation) return operation(this.#parts, request);
+    const message = `Keyspan does not support the ${action} operation.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
+  }
+
+  /** Runs a mutating request, or replays its result if it has already completed. */
+  async #once(request: KmsRequest): Promise<KmsResponse> {
+    const { call } = request;
+    const kept = call.completion?.result;
+    if (kept) return await repeatResult(this.#parts, request, kept);
+    return await this.#change(request, () => this.#run(request));
+  }
+
+  /**
+   * Runs a change, and retries it, including its authorization, after a commit conflict. Changes
+   * that conflict over one key then run one at a time, so that each succeeds.
+   */
+  async #change<T>(request: KmsRequest, run: () => Promise<T>): Promise<T> {
+    try {
+      return await run();
+    } catch (error) {
+      if (!isKeyspanError(error, 'StoreConflict')) throw error;
+      return await this.#conflicts.run(request.key ?? request.resource ?? '', () =>
+        this.#retryChange(request, run),
+      );
+    }
+  }
+
+  async #retryChange<T>({ call }: KmsRequest, run: () => Promise<T>): Promise<T> {
+    for (let attempt = 2; ; attempt += 1) {
+      await this.#parts.records.catchUp(call.deadline);
+      try {
+        return await run();
+      } catch (error) {
+        const isConflict = isKeyspanError(error, 'StoreConflict');
+        if (!isConflict || attempt >= LIMITS.kms_change_attempts_max) throw error;
+        // another daemon may retry at the same time, so a random pause lets one of them go first
+        await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
+      }
+    }
+  }
+
+  /** Audits what a request did in another region, as a call that KMS made for the same caller. */
+  #recordRelated({ request, answer: response }: RelatedCall, arrival: KmsArrival): void {
+    const { action, caller: relatedCaller } = request;
+    const caller = { ...relatedCaller, origin: { ...relatedCaller.origin, viaService: 'kms' } };
+    this.#service.answered({ ...arrival, action, caller, request }, response);
+  }
+
+  /** Records the use for GetKeyLastUsage, which returns the id of the audit record. */
+  #noteUse({ action, call, used, usedSource }: KmsRequest, record: number): void {
+    const { usage } = this.#parts;
+    if (usedSource) usage.note(usedSource, action, call.requestId, record);
+    if (used) usage.note(used, action, call.requestId, record);
+  }
+}
+
+/**
+ * An error about a seed that conflicts with an existing key keeps its code, because it is meant for
+ * the operator.
+ */
+function publicError(error: unknown, { action, door, request }: KmsArrival): Error {
+  if (door === SEED && isKeyspanError(error, 'KeyspanConfig')) return error;
+  return toKmsError(error, { action, resource: request?.resource });
+}

@@ -1,0 +1,151 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import { BoundedMap } from '../../../core/memo.js';
+import { isKmsAction } from '../../../protocol/aws/kms.js';
+import { THROTTLED } from './vault-errors.js';
+
+/** Requests per second by action: true for AWS's quotas, or numbers that override them. */
+export type QuotaSettings = boolean | Readonly<Record<string, number>>;
+
+/** Cryptographic operations with symmetric keys share one quota. */
+const SYMMETRIC = 'cryptographic operations';
+const SYMMETRIC_ACTIONS: ReadonlySet<string> = new Set([
+  'Decrypt',
+  'Encrypt',
+  'GenerateDataKey',
+  'GenerateDataKeyWithoutPlaintext',
+  'GenerateMac',
+  'GenerateRandom',
+  'ReEncrypt',
+  'VerifyMac',
+]);
+
+/** Asymmetric keys share one quota per family. The request's algorithm determines the family. */
+const FAMILIES: readonly (readonly [RegExp, string])[] = [
+  [/^RSA/, 'cryptographic operations (RSA)'],
+  [/^(?:ECD|ED25519|SM2)/, 'cryptographic operations (ECC)'],
+  [/^ML_DSA/, 'cryptographic operations (ML-DSA)'],
+  [/^ML_KEM$/, 'cryptographic operations (ML-KEM)'],
+];
+const ALGORITHMS = [
+  'SigningAlgorithm',
+  'EncryptionAlgorithm',
+  'SourceEncryptionAlgorithm',
+  'KeyAgreementAlgorithm',
+  'EncapsulationAlgorithm',
+] as const;
+/** Quotas for data key pairs, by spec. */
+const PAIR_QUOTAS: ReadonlyMap<unknown, number> = new Map([
+  ['ECC_NIST_P384', 10],
+  ['ECC_NIST_P521', 5],
+  ['RSA_2048', 1],
+  ['RSA_3072', 0.5],
+  ['RSA_4096', 0.1],
+]);
+const OTHER_PAIRS = { name: 'data key pairs', rate: 25 };
+
+/**
+ * Requests per second (developer guide, request quotas); MANAGEMENT applies to actions that are not
+ * listed.
+ */
+const MANAGEMENT = 5;
+const QUOTAS: Readonly<Record<string, number>> = {
+  [SYMMETRIC]: 10_000,
+  ...Object.fromEntries(FAMILIES.map(([, name]) => [name, 1_000])),
+  CreateGrant: 50,
+  DeleteAlias: 15,
+  DescribeKey: 2_000,
+  EnableKeyRotation: 15,
+  GetKeyPolicy: 1_000,
+  GetKeyRotationStatus: 1_000,
+  GetParametersForImport: 0.25,
+  GetPublicKey: 2_000,
+  ListAliases: 500,
+  ListGrants: 100,
+  ListKeyPolicies: 100,
+  ListKeyRotations: 100,
+  ListKeys: 500,
+  ListResourceTags: 2_000,
+  ListRetirableGrants: 100,
+  PutKeyPolicy: 15,
+  RetireGrant: 30,
+  RevokeGrant: 30,
+  ScheduleKeyDeletion: 15,
+  TagResource: 10,
+};
+
+interface Bucket {
+  /** requests that are allowed now */
+  tokens: number;
+  /** monotonic milliseconds */
+  at: number;
+}
+
+/**
+ * AWS's request quotas: a token bucket for each account, region and action, which holds one
+ * second's worth of requests.
+ */
+export class RequestQuotas {
+  readonly #overrides: Readonly<Record<string, number>>;
+  readonly #monotonic: () => number;
+  readonly #buckets = new BoundedMap<Bucket>(LIMITS.kms_request_buckets_max);
+
+  constructor(settings: Exclude<QuotaSettings, false>, monotonic: () => number) {
+    this.#overrides = settings === true ? {} : settings;
+    this.#monotonic = monotonic;
+  }
+
+  /**
+   * Counts one request.
+   * @param params the unvalidated parameters
+   * @throws ThrottlingException with AWS's message
+   */
+  take(
+    place: { readonly account: string; readonly region: string },
+    action: string,
+    params?: unknown,
+  ): void {
+    const { name, rate } = this.#findQuota(action, (params ?? {}) as Record<string, unknown>);
+    const capacity = Math.max(1, rate);
+    const now = this.#monotonic();
+    const bucket = this.#bucket(`${place.account}/${place.region}/${name}`, { capacity, now });
+    const gained = ((now - bucket.at) / 1_000) * rate;
+    bucket.tokens = Math.min(capacity, bucket.tokens + gained);
+    bucket.at = now;
+    if (bucket.tokens < 1) throw new KeyspanError('ThrottlingException', THROTTLED);
+    bucket.tokens -= 1;
+  }
+
+  #findQuota(
+    action: string,
+    params: Readonly<Record<string, unknown>>,
+  ): { readonly name: string; readonly rate: number } {
+    const own = this.#overrides[action];
+    if (own !== undefined) return { name: action, rate: own };
+    if (action.startsWith('GenerateDataKeyPair')) {
+      const spec = params['KeyPairSpec'];
+      const rate = PAIR_QUOTAS.get(spec);
+      return rate === undefined ? OTHER_PAIRS : { name: `data key pairs ${String(spec)}`, rate };
+    }
+    const algorithm = ALGORITHMS.map((name) => params[name]).find((one) => typeof one === 'string');
+    const family = algorithm && FAMILIES.find(([pattern]) => pattern.test(algorithm));
+    if (family) return { name: family[1], rate: QUOTAS[family[1]] ?? MANAGEMENT };
+    const name = SYMMETRIC_ACTIONS.has(action) ? SYMMETRIC : action;
+    return { name, rate: QUOTAS[name] ?? MANAGEMENT };
+  }
+
+  /**
+   * Finds or creates a bucket. At the limit it evicts the least recently used one, which would have
+   * refilled by now.
+   */
+  #bucket(name: string, fresh: { readonly capacity: number; readonly now: number }): Bucket {
+    const bucket = this.#buckets.get(name) ?? { tokens: fresh.capacity, at: fresh.now };
+    this.#buckets.delete(name);
+    this.#buckets.set(name, bucket);
+    return bucket;
+  }
+}
+
+/** Whether settings contain only KMS actions, each with a positive number. */
+export const areValidQuotas = (given: Readonly<Record<string, number>>): boolean =>
+  Object.entries(given).every(([action, rate]) => isKmsAction(action) && rate > 0);

@@ -1,0 +1,125 @@
+import type { X509Certificate } from 'node:crypto';
+import type { CredentialAttributes } from '../../../audit/api-call.js';
+import type { Events } from '../../../audit/events.js';
+import type { Call } from '../../../core/call.js';
+import type { Clock } from '../../../core/clock.js';
+import type { VaultDirectory } from '../../../core/vault.js';
+import type { Identities } from '../../../auth/policies/identities.js';
+import type { Principal } from '../../../auth/principal.js';
+import type { RequestOrigin } from '../../../auth/request-origin.js';
+import type { KmsAction, KmsParams } from '../../../protocol/aws/kms.js';
+import type { Connections, KeyStoreStep } from '../key-store-connections.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import type { GrantTokens } from '../tokens/grant-tokens.js';
+import type { ImportTokens } from '../tokens/import-tokens.js';
+import type { KeyUsage } from '../cache/last-use.js';
+import type { StoredKey } from '../records/records.js';
+import type { QuotaSettings } from './request-quotas.js';
+import type { WrappingKeyRecords } from '../records/wrapping-key-records.js';
+
+/** The caller and its region. The principal's account owns what the request creates. */
+export interface KmsCaller {
+  readonly principal: Principal;
+  readonly region: string;
+  /** absent for requests that KMS makes itself */
+  readonly origin?: RequestOrigin | undefined;
+  /** for the audit log */
+  readonly credentials?: CredentialAttributes | undefined;
+}
+
+/** AWS behaviour that is off unless configured. */
+export interface KmsSettings {
+  /** delay until a changed policy or alias takes effect */
+  readonly consistencyDelayMs?: number | undefined;
+  readonly requestQuotas?: QuotaSettings | undefined;
+  /** key policies may only name existing users and roles */
+  readonly checkPrincipals?: boolean | undefined;
+}
+
+/** Points right after each step of KMS's work, where faults can be injected. */
+export type KmsStep =
+  | KeyStoreStep
+  | 'replication.prepared'
+  | 'replication.committed'
+  | 'primary.prepared'
+  | 'primary.committed'
+  | 'import.done'
+  | 'expiry.begun'
+  | 'expiry.done'
+  | 'removal.begun'
+  | 'removal.portion'
+  | 'removal.done'
+  | 'rotation.done';
+
+/** The dependencies of every operation. */
+export interface KmsContext {
+  readonly records: RecordCache;
+  readonly usage: KeyUsage;
+  readonly vaults: VaultDirectory;
+  /** the connections to custom key stores */
+  readonly connections: Connections;
+  readonly clock: Clock;
+  /** audits the actions of KMS itself; requests are audited elsewhere */
+  readonly events: Pick<Events, 'serviceEvent'>;
+  /** the policies and tags of principals */
+  readonly identities: Identities;
+  readonly grantTokens: GrantTokens;
+  readonly importTokens: ImportTokens;
+  readonly wrappingKeys: WrappingKeyRecords;
+  /**
+   * the delay until grant changes take effect, in milliseconds of simulated time; grant tokens work
+   * immediately
+   */
+  readonly grantDelayMs: number;
+  /** new key policies may only name existing users and roles */
+  readonly checksPrincipals: boolean;
+  /** called after each step, for fault injection */
+  readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
+  /** the trusted root certificates for enclave attestation documents */
+  readonly attestationRoots: () => readonly X509Certificate[];
+}
+
+/** A validated request. */
+export interface KmsRequest<A extends KmsAction = KmsAction> {
+  readonly action: A;
+  readonly params: KmsParams<A>;
+  /** the value of CreateKey's tag `_custom_key_material_`, which `params` does not contain */
+  readonly customMaterial?: string | undefined;
+  readonly caller: KmsCaller;
+  readonly call: Call;
+  /** the ARN for the audit line, set as soon as it is known */
+  resource: string | undefined;
+  /** the ARN of the authorized key, even if the resource is an alias */
+  key?: string | undefined;
+  /** the enclave that the response is encrypted for, as shown in the audit log */
+  recipient?: Readonly<Record<string, string>> | undefined;
+  /** the key that performed the operation; set once the request can no longer fail */
+  used?: StoredKey | undefined;
+  /** for ReEncrypt: the key that decrypted */
+  usedSource?: StoredKey | undefined;
+  /** what the request did in another region, which gets its own audit record */
+  related?: RelatedCall | undefined;
+  /**
+   * For a simulated request, the permission to explain, such as `kms:ReEncryptTo`. The request
+   * stops when it reaches that authorization.
+   */
+  readonly simulated?: string | undefined;
+}
+
+/** A call that KMS made in another region for a request. */
+export interface RelatedCall {
+  readonly request: KmsRequest;
+  readonly answer: KmsResponse;
+}
+
+/** A response with AWS's field names. Blobs are bytes, and timestamps are seconds since 1970. */
+export type KmsResponse = Record<string, unknown>;
+
+/**
+ * Runs one action: find the key, authorize, check state and usage, execute. Called again with the
+ * same request after a commit conflict.
+ */
+export type Operation<A extends KmsAction> = (
+  kms: KmsContext,
+  request: KmsRequest<A>,
+) => Promise<KmsResponse>;

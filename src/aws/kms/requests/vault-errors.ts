@@ -1,0 +1,82 @@
+import { AssertionError } from '../../../core/assert.js';
+import {
+  ERRORS,
+  isInternal,
+  isKeyspanError,
+  KeyspanError,
+  type ErrorCode,
+} from '../../../core/errors.js';
+
+/** The request in which an internal error occurred. */
+export interface ErrorContext {
+  readonly action: string;
+  /** the ARN of the key, if one was found */
+  readonly resource?: string | undefined;
+}
+
+const INTERNAL = 'The request could not be completed. Try again.';
+export const THROTTLED =
+  'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.';
+
+const DECRYPTING: ReadonlySet<string> = new Set([
+  'Decapsulate',
+  'Decrypt',
+  'ImportKeyMaterial',
+  'ReEncrypt',
+]);
+
+/** AWS returns no message for an invalid ciphertext. */
+export const invalidCiphertext = (cause?: unknown): KeyspanError =>
+  new KeyspanError('InvalidCiphertextException', '', { cause });
+
+/**
+ * Translates errors from vaults and the store to KMS API errors. AWS errors pass through unchanged,
+ * and so do assertion errors, which the endpoint must see.
+ */
+export function toKmsError(error: unknown, place: ErrorContext): KeyspanError | AssertionError {
+  if (error instanceof AssertionError) return error;
+  if (!isKeyspanError(error)) {
+    return new KeyspanError('KMSInternalException', INTERNAL, { cause: error });
+  }
+  if (!isInternal(error.code)) return error;
+  const { code, message } = translate(error, place);
+  return new KeyspanError(code, message, { cause: error });
+}
+
+function translate(
+  error: KeyspanError,
+  { action, resource }: ErrorContext,
+): { code: ErrorCode; message?: string } {
+  switch (error.code) {
+    case 'VaultUnavailable':
+      return { code: 'KeyUnavailableException', message: 'No HSM is active. Try again later.' };
+    case 'VaultKeyMissing':
+      return {
+        code: 'KMSInvalidStateException',
+        message: `${resource ?? 'The key'} is unavailable.`,
+      };
+    case 'VaultTimeout':
+    case 'KeyspanDeadlineExceeded':
+      return { code: 'DependencyTimeoutException' };
+    case 'VaultBusy':
+      return { code: 'ThrottlingException', message: THROTTLED };
+    case 'VaultDataInvalid':
+      return DECRYPTING.has(action)
+        ? { code: 'InvalidCiphertextException', message: '' }
+        : { code: 'KMSInternalException', message: INTERNAL };
+    case 'VaultUnsupported':
+      return {
+        code: 'UnsupportedOperationException',
+        message: 'The HSMs that hold the key do not support this operation.',
+      };
+    case 'StoreFull':
+      return { code: 'KMSInternalException', message: ERRORS.StoreFull };
+    case 'VaultNotDurable':
+      return {
+        code: 'KMSInternalException',
+        message: 'The key could not be stored on enough HSMs. Try again later.',
+      };
+    default:
+      return { code: 'KMSInternalException', message: INTERNAL };
+  }
+}

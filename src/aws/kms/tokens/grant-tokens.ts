@@ -1,0 +1,31 @@
+import { KeyspanError } from '../../../core/errors.js';
+import type { Sealer } from '../../../store/sealed.js';
+import { SealedTokens } from './sealed-tokens.js';
+
+/** the first byte of the content */
+const VERSION = 1;
+
+/** Grant tokens: references to a grant. */
+export class GrantTokens {
+  readonly #tokens: SealedTokens;
+
+  constructor(sealer: Sealer) {
+    this.#tokens = new SealedTokens(sealer, 'kms/grant-token');
+  }
+
+  /** @param path the grant's path in the store */
+  issue(path: string): string {
+    const content = Buffer.concat([Buffer.of(VERSION), Buffer.from(path, 'utf8')]);
+    return this.#tokens.issue(content).toString('base64');
+  }
+
+  /**
+   * The path of the grant, which may have been deleted.
+   * @throws InvalidGrantTokenException
+   */
+  read(token: string): string {
+    const content = this.#tokens.read(Buffer.from(token, 'base64'));
+    if (content?.[0] === VERSION) return content.toString('utf8', 1);
+    throw new KeyspanError('InvalidGrantTokenException');
+  }
+}

@@ -1,0 +1,126 @@
+import type { Conditions } from '../../../auth/policies/action-conditions.js';
+import { explainDenial, type PermissionCheck } from '../../../auth/policies/denial-advice.js';
+import { formatRefusal } from '../../../auth/policies/denial.js';
+import { evaluate, ownPolicies, type DenyReason } from '../../../auth/policies/evaluate.js';
+import type { Identities, Identity } from '../../../auth/policies/identities.js';
+import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
+import { indexStatements } from '../../../auth/policies/policy-index.js';
+import { RequestContext, withConditions } from '../../../auth/policies/request-context.js';
+import type { Principal, PrincipalArn } from '../../../auth/principal.js';
+import { S3Error } from '../errors.js';
+import { bucketArn, objectArn, type Bucket } from '../records/buckets.js';
+import type { S3Caller, S3Request } from '../request.js';
+import { isPublic } from './bucket-policy.js';
+import { describeCaller, describeRequest, toConditions } from './conditions.js';
+
+/** An unsigned request is like the root of an account that no policy can name. */
+export const ANONYMOUS: Principal = {
+  arn: 'anonymous' as PrincipalArn,
+  type: 'Account',
+  partition: 'aws',
+  account: 'anonymous',
+  names: [],
+  root: 'anonymous',
+};
+
+export interface AccessParts {
+  readonly identities: Identities;
+  readonly simulated: () => number;
+}
+
+/** One permission that a request needs. */
+export interface Permission {
+  /** without the prefix `s3:` */
+  readonly action: string;
+  /** the name of a bucket that does not exist yet, or `*` */
+  readonly bucket: Bucket | string;
+  readonly key?: string | undefined;
+  /** condition keys in addition to those that the request implies */
+  readonly conditions?: Conditions | undefined;
+}
+
+const NO_IDENTITY: Identity = { policies: [], tags: new Map() };
+const NO_POLICY: PolicyDocument = { statements: [], index: indexStatements([]) };
+/** The owner's root keeps these, so that no policy can lock it out (API reference). */
+const POLICY_ACTION = /^s3:(?:Get|Put|Delete)BucketPolicy$/;
+
+/** @param implied the condition keys that the request's headers and parameters set */
+export function buildCheck(
+  { identities, simulated }: AccessParts,
+  caller: S3Caller,
+  permission: Permission,
+  implied: () => Conditions,
+): PermissionCheck {
+  const { principal, origin } = caller;
+  const { key, conditions = [] } = permission;
+  const action = `s3:${permission.action}`;
+  const bucket = typeof permission.bucket === 'string' ? undefined : permission.bucket;
+  const name = bucket?.name ?? (permission.bucket as string);
+  const identity = principal === ANONYMOUS ? NO_IDENTITY : identities.of(principal);
+  const context = () => {
+    const region = bucket?.region ?? caller.region ?? 'us-east-1';
+    const global = new RequestContext({ principal, identity, region, origin, nowMs: simulated() });
+    const { account } = bucket ?? principal;
+    const owner = toConditions([
+      ['aws:resourceaccount', account],
+      ['s3:resourceaccount', account],
+    ]);
+    const general = withConditions(global, [...owner, ...describeCaller(caller), ...implied()]);
+    return withConditions(general, conditions);
+  };
+  const resource = key === undefined ? bucketArn(name) : objectArn(name, key);
+  const policy = bucket && {
+    document: findPolicy(bucket, principal, action),
+    account: bucket.account,
+    isOptional: true,
+  };
+  const request = { principal, action, resource, context };
+  return { request, policies: { ...ownPolicies(identity), resource: policy } };
+}
+
+function findPolicy(bucket: Bucket, principal: Principal, action: string): PolicyDocument {
+  if (bucket.policy === undefined) return NO_POLICY;
+  const document = cachedPolicy(bucket.policy, 'resource');
+  const isIgnored =
+    bucket.account === principal.account
+      ? principal.type === 'Account' && POLICY_ACTION.test(action)
+      : bucket.publicAccessBlock?.RestrictPublicBuckets && isPublic(document);
+  return isIgnored ? NO_POLICY : document;
+}
+
+const checkFor = (s3: AccessParts, request: S3Request, permission: Permission): PermissionCheck =>
+  buildCheck(s3, request.caller, permission, () => describeRequest(request));
+
+export function isAllowed(s3: AccessParts, request: S3Request, permission: Permission): boolean {
+  const check = checkFor(s3, request, permission);
+  return evaluate(check.request, check.policies).allowed;
+}
+
+/**
+ * Within the bucket's account, the bucket policy or the caller's own policies must allow the
+ * request. From another account, both must.
+ * @throws AccessDenied
+ */
+export function authorize(s3: AccessParts, request: S3Request, permission: Permission): void {
+  const check = checkFor(s3, request, permission);
+  if (!check.policies.resource && !request.caller.signature) throw new S3Error('AccessDenied');
+  const decision = evaluate(check.request, check.policies);
+  if (decision.allowed) return;
+  const { resource } = check.policies;
+  // AWS tells other accounts nothing about the policies
+  const isOwn = !resource || resource.account === request.caller.principal.account;
+  const message = isOwn ? formatS3Denial(check, decision.reason) : undefined;
+  const denial = request.caller.signature && explainDenial([check]);
+  throw new S3Error('AccessDenied', message, { denial });
+}
+
+/** Unlike other services, S3 puts the resource in quotes. */
+export const formatS3Denial = ({ request }: PermissionCheck, reason: DenyReason): string =>
+  formatRefusal(request, `on resource: "${request.resource}"`, reason);
+
+/** The denial of an action that a setting of the bucket blocks, whatever the policies allow. */
+export function blocked({ caller }: S3Request, action: string, arn: string, why: string): S3Error {
+  const opening = `User: ${caller.principal.arn} is not authorized to perform: s3:${action}`;
+  const message = `${opening} on resource: "${arn}" because ${why}`;
+  return new S3Error('AccessDenied', message, { denial: { reason: message, fixes: [] } });
+}

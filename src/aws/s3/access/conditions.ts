@@ -1,0 +1,96 @@
+import { aliasArn, keyArn } from '../../../core/arn.js';
+import type { Conditions, Tag } from '../../../auth/policies/action-conditions.js';
+import { SSE } from '../encryption/customer-key.js';
+import { KMS_KEY_ID } from '../encryption/encryption-headers.js';
+import type { S3Caller, S3Request } from '../request.js';
+
+/** S3's condition keys (Service Authorization Reference), in lower case. */
+
+type Pairs = readonly (readonly [key: string, value: string | undefined])[];
+
+export const toConditions = (pairs: Pairs): Conditions =>
+  pairs.flatMap(([key, value]) => (value === undefined ? [] : [[key, [value]] as const]));
+
+/** The keys that describe the signature and the connection. */
+export function describeCaller({ signature, tlsVersion }: S3Caller): Conditions {
+  if (!signature) {
+    return toConditions([
+      ['aws:principaltype', 'Anonymous'],
+      ['s3:tlsversion', tlsVersion],
+    ]);
+  }
+  const { version, isPresigned, ageMs } = signature;
+  return toConditions([
+    ['s3:authtype', isPresigned ? 'REST-QUERY-STRING' : 'REST-HEADER'],
+    ['s3:signatureversion', version === 4 ? 'AWS4-HMAC-SHA256' : 'AWS'],
+    ['s3:signatureage', isPresigned ? String(Math.floor(ageMs)) : undefined],
+    ['s3:tlsversion', tlsVersion],
+  ]);
+}
+
+const HEADER_KEYS = [
+  'if-match',
+  'if-none-match',
+  'x-amz-acl',
+  'x-amz-bucket-namespace',
+  'x-amz-content-sha256',
+  'x-amz-copy-source',
+  'x-amz-metadata-directive',
+  'x-amz-object-annotation-directive',
+  'x-amz-object-ownership',
+  'x-amz-storage-class',
+];
+const QUERY_KEYS = ['delimiter', 'max-keys', 'prefix'];
+
+/** The keys that repeat a header or a query parameter. */
+export const describeRequest = ({ headers, query }: S3Request): Conditions =>
+  toConditions([
+    ['aws:referer', headers.get('referer')],
+    ...HEADER_KEYS.map((name) => [`s3:${name}`, headers.get(name)] as const),
+    ...QUERY_KEYS.map((name) => [`s3:${name}`, query.get(name) ?? undefined] as const),
+  ]);
+
+const CUSTOMER_ALGORITHM = `${SSE}-customer-algorithm`;
+
+/** The keys for encryption. They come only from the headers, never from the bucket's default. */
+export function describeEncryptionHeaders(
+  { headers, caller }: Pick<S3Request, 'headers' | 'caller'>,
+  region: string,
+): [string, string][] {
+  const names = [SSE, KMS_KEY_ID, CUSTOMER_ALGORITHM];
+  return names.flatMap((name): [string, string][] => {
+    const value = headers.get(name);
+    if (value === undefined) return [];
+    return [[`s3:${name}`, name === KMS_KEY_ID ? toArn(value, region, caller) : value]];
+  });
+}
+
+/**
+ * The keys for encryption in the later requests of a multipart upload. They are those of its first
+ * request, except that each request must state SSE-C itself.
+ */
+export const describeUploadEncryption = ({ headers }: S3Request, first: Pairs): Conditions =>
+  toConditions([
+    ...first.filter(([key]) => key !== `s3:${CUSTOMER_ALGORITHM}`),
+    [`s3:${CUSTOMER_ALGORITHM}`, headers.get(CUSTOMER_ALGORITHM)],
+  ]);
+
+/** Policies compare the KMS key with an ARN. An alias stays an alias. */
+function toArn(keyId: string, region: string, { principal }: S3Caller): string {
+  if (keyId.startsWith('arn:')) return keyId;
+  return (keyId.startsWith('alias/') ? aliasArn : keyArn)(region, principal.account, keyId);
+}
+
+const describeTags = (prefix: string, tags: readonly Tag[]): Conditions =>
+  tags.map(({ key, value }) => [prefix + key.toLowerCase(), [value]]);
+
+export const describeExistingTags = (tags: readonly Tag[] = []): Conditions =>
+  describeTags('s3:existingobjecttag/', tags);
+
+export const describeRequestTags = (tags: readonly Tag[]): Conditions =>
+  tags.length === 0
+    ? []
+    : [
+        ['s3:requestobjecttagkeys', tags.map(({ key }) => key)],
+        ...describeTags('s3:requestobjecttag/', tags),
+      ];

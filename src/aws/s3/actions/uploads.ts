@@ -1,0 +1,226 @@
+import { LIMITS } from '../../../core/limits.js';
+import type { Conditions } from '../../../auth/policies/action-conditions.js';
+import { authorize } from '../access/authorize.js';
+import { describeEncryptionHeaders, describeUploadEncryption } from '../access/conditions.js';
+import type { Operation, S3Context } from '../context.js';
+import { readCustomerKey } from '../encryption/customer-key.js';
+import { requireCustomerKey } from '../encryption/data-keys.js';
+import { describeEncryption } from '../encryption/encryption-headers.js';
+import type { SecretKey } from '../encryption/secret-key.js';
+import { invalidRequest, S3Error, s3Error } from '../errors.js';
+import { ALGORITHMS, CHECKSUM_TYPES, getPolynomial } from '../formats/checksums.js';
+import { quote } from '../formats/preconditions.js';
+import { formatResult, type XmlFields } from '../formats/xml-writer.js';
+import type { Bucket } from '../records/buckets.js';
+import type { Manifest } from '../records/manifest.js';
+import type { UploadRecord } from '../records/schemas.js';
+import type { Part, Upload } from '../records/uploads.js';
+import type { Target } from '../records/versions.js';
+import { NO_CONTENT, parseCount, readChoice, type S3Request } from '../request.js';
+import { CHECKSUM_ALGORITHM } from './copy-object.js';
+import { Listing } from './list-objects.js';
+import { accessBucket, currentSecond, formatOwner, openTarget } from './lookup.js';
+import { checksumFields, openDigest } from './object-checksums.js';
+import { beginWrite, describeChoice, readAttributes } from './put-object.js';
+
+export const CHECKSUM_TYPE = 'x-amz-checksum-type';
+
+/** All parts are encrypted under the data key that is created here. */
+export const createMultipartUpload: Operation = async (s3, request) => {
+  const { caller } = request;
+  const checksum = readChecksumKind(request);
+  const attributes = readAttributes(request);
+  const { target, choice } = await beginWrite(s3, request, { attributes, creates: false });
+  const { dataKey, encryption } = await s3.dataKeys.create({ ...target, caller }, choice);
+  dataKey[Symbol.dispose]();
+  const UploadId = await s3.uploads.create(target, {
+    initiatedAt: currentSecond(s3),
+    initiator: caller.principal.arn,
+    encryption,
+    checksum,
+    conditions: describeEncryptionHeaders(request, target.bucket.region),
+    replaces: (await s3.versions.find(target))?.content?.id ?? '',
+    ...attributes,
+  });
+  const result = { Bucket: target.bucket.name, Key: target.key, UploadId };
+  const kind = { [CHECKSUM_ALGORITHM]: checksum?.algorithm, [CHECKSUM_TYPE]: checksum?.type };
+  return {
+    headers: { ...describeChoice(request, choice, encryption), ...kind },
+    body: formatResult('InitiateMultipartUploadResult', result),
+  };
+};
+
+/** Only CRCs can be combined into a checksum of the whole, and CRC64NVME always is. */
+function readChecksumKind(request: S3Request): UploadRecord['checksum'] {
+  const algorithm = readChoice(request, CHECKSUM_ALGORITHM, ALGORITHMS);
+  const given = readChoice(request, CHECKSUM_TYPE, CHECKSUM_TYPES);
+  if (!algorithm && !given) return undefined;
+  if (!algorithm) {
+    throw invalidRequest(
+      `The ${CHECKSUM_TYPE} header can only be used with the ${CHECKSUM_ALGORITHM} header.`,
+    );
+  }
+  const usual = algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE';
+  const type = given ?? usual;
+  if (type === usual || (type === 'FULL_OBJECT' && getPolynomial(algorithm))) {
+    return { algorithm, type };
+  }
+  const name = algorithm.toLowerCase();
+  throw invalidRequest(
+    `The ${type} checksum type cannot be used with the ${name} checksum algorithm.`,
+  );
+}
+
+export interface FoundUpload {
+  readonly target: Target;
+  readonly upload: Upload;
+}
+
+/** Finds the request's upload. Whether it exists is revealed only after `authorizeWith`. */
+export async function findUpload<T>(
+  s3: S3Context,
+  request: S3Request,
+  authorizeWith: (target: Target, conditions: Conditions) => T,
+): Promise<FoundUpload & { readonly authorized: T }> {
+  const target = await openTarget(s3, request);
+  const UploadId = request.query.get('uploadId') ?? '';
+  const upload = await s3.uploads.find(target, UploadId);
+  const first = upload?.conditions ?? (await recallConditions(s3, target, UploadId));
+  const authorized = authorizeWith(target, describeUploadEncryption(request, first));
+  if (!upload) throw s3Error('NoSuchUpload', { UploadId });
+  return { target, upload, authorized };
+}
+
+/** The condition keys of an upload that has become an object, for a repeated completion. */
+async function recallConditions(
+  s3: S3Context,
+  target: Target,
+  uploadId: string,
+): Promise<UploadRecord['conditions']> {
+  const content = (await s3.versions.find(target))?.content;
+  if (content?.id !== uploadId) return [];
+  const headers = Object.entries(describeEncryption(content.encryption));
+  return headers.flatMap(([name, value]) => (value ? [[`s3:${name}`, String(value)]] : []));
+}
+
+const accessUpload = (s3: S3Context, request: S3Request, action: string): Promise<FoundUpload> =>
+  findUpload(s3, request, (target) => authorize(s3, request, { action, ...target }));
+
+/** ListParts and CompleteMultipartUpload need the data key only to read the parts' checksums. */
+export async function openUploadKey(
+  s3: S3Context,
+  request: S3Request,
+  { target, upload }: { readonly target: Target; readonly upload: Pick<Upload, 'encryption'> },
+  { isNeeded }: { readonly isNeeded: boolean },
+): Promise<SecretKey | undefined> {
+  const key = readCustomerKey(request, { use: 'read', requiresTls: s3.requiresTls });
+  if (isNeeded || key) requireCustomerKey(upload.encryption, key, 'upload');
+  const use = { ...target, caller: request.caller };
+  return isNeeded ? await s3.dataKeys.open(use, upload.encryption, key) : undefined;
+}
+
+export const abortMultipartUpload: Operation = async (s3, request) => {
+  const { upload } = await accessUpload(s3, request, 'AbortMultipartUpload');
+  await s3.uploads.abort(upload);
+  await removeParts(s3, upload);
+  return NO_CONTENT;
+};
+
+export async function abortAllUploads(s3: S3Context, { name }: Bucket): Promise<void> {
+  const query = { prefix: '', delimiter: '', marker: '', limit: LIMITS.s3_page_max };
+  for (let more = true; more;) {
+    const { items, next } = await s3.uploads.list(name, query);
+    for (const upload of items) {
+      try {
+        await s3.uploads.abort(upload);
+        await removeParts(s3, upload);
+      } catch (error) {
+        // another request has ended it, and may be making an object of its parts
+        if (!(error instanceof S3Error) || error.code !== 'NoSuchUpload') throw error;
+      }
+    }
+    more = next !== undefined;
+  }
+}
+
+/**
+ * Cleans up after an upload has ended. The request has succeeded by now, so a sweep finishes the
+ * work if this fails.
+ * @param kept the parts that have become an object
+ */
+export async function removeParts(s3: S3Context, upload: Upload, kept?: Manifest): Promise<void> {
+  try {
+    await s3.step('upload.ended');
+    const needed = new Set(kept?.segments.map(({ file }) => file));
+    const files = await s3.uploads.removeParts(upload);
+    await s3.files.discard(files.filter((file) => !needed.has(file)));
+  } catch {
+    s3.files.sweepSoon();
+  }
+}
+
+function describeUpload({ account }: Bucket, upload: Upload): XmlFields {
+  const { id, initiator, storageClass, checksum } = upload;
+  return {
+    UploadId: id,
+    Initiator: { ID: initiator },
+    Owner: formatOwner(account),
+    StorageClass: storageClass,
+    ChecksumAlgorithm: checksum?.algorithm,
+    ChecksumType: checksum?.type,
+  };
+}
+
+export const listParts: Operation = async (s3, request) => {
+  const count = (name: string): number | undefined =>
+    parseCount(name, request.query.get(name) || undefined);
+  const MaxParts = Math.min(count('max-parts') ?? Infinity, LIMITS.s3_page_max);
+  const PartNumberMarker = count('part-number-marker') ?? 0;
+  const found = await accessUpload(s3, request, 'ListMultipartUploadParts');
+  const { target, upload } = found;
+  const algorithm = upload.checksum?.algorithm;
+  using dataKey = await openUploadKey(s3, request, found, { isNeeded: algorithm !== undefined });
+  const parts: Part[] = [];
+  const after = Math.min(PartNumberMarker, LIMITS.s3_parts_max);
+  for await (const part of s3.uploads.parts(upload, after)) if (parts.push(part) > MaxParts) break;
+  const Part = parts.slice(0, MaxParts).map(({ number, modifiedAt, etag, size, checksums }) => {
+    const sealed = algorithm && checksums[algorithm];
+    const checksum = dataKey && sealed && { algorithm, digest: openDigest(dataKey, sealed) };
+    const fields = { LastModified: new Date(modifiedAt), ETag: quote(etag), Size: size };
+    return { PartNumber: number, ...fields, ...checksumFields(checksum) };
+  });
+  const result = {
+    Bucket: target.bucket.name,
+    Key: target.key,
+    ...describeUpload(target.bucket, upload),
+    PartNumberMarker,
+    NextPartNumberMarker: Part.at(-1)?.PartNumber ?? 0,
+    MaxParts,
+    IsTruncated: parts.length > MaxParts,
+    Part,
+  };
+  return { body: formatResult('ListPartsResult', result) };
+};
+
+export const listMultipartUploads: Operation = async (s3, request) => {
+  const { query } = request;
+  const listing = new Listing(request, { marker: query.get('key-marker'), size: 'max-uploads' });
+  const afterId = query.get('upload-id-marker')?.slice(0, 64) || undefined;
+  const bucket = await accessBucket(s3, request, 'ListBucketMultipartUploads');
+  const page = await s3.uploads.list(bucket.name, listing.query, afterId);
+  const result = {
+    Bucket: bucket.name,
+    KeyMarker: listing.encode(listing.query.marker),
+    UploadIdMarker: afterId ?? '',
+    NextKeyMarker: listing.encode(page.next?.marker ?? page.items.at(-1)?.key ?? ''),
+    NextUploadIdMarker: (page.next ? page.next.item : page.items.at(-1))?.id ?? '',
+    MaxUploads: listing.max,
+    Upload: page.items.map((upload) => ({
+      Key: listing.encode(upload.key),
+      Initiated: new Date(upload.initiatedAt),
+      ...describeUpload(bucket, upload),
+    })),
+    ...listing.formatPage(page),
+  };
+  return { body: formatResult('ListMultipartUploadsResult', result) };
+};

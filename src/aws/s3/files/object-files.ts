@@ -1,0 +1,155 @@
+import { mkdir, open, readdir, unlink, type FileHandle } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { SecretKey } from '../encryption/secret-key.js';
+import type { ByteRange } from '../formats/ranges.js';
+import { FILE_NAME, getContentId, type Segment } from '../records/manifest.js';
+import { readEncrypted, writeEncrypted } from './file-format.js';
+
+export interface ObjectFilesOptions {
+  readonly directory: string;
+  /** whether other services have requests in progress */
+  readonly isBusy: () => boolean;
+  /** called when a file may have been left behind */
+  readonly requestSweep: () => void;
+}
+
+/** A file or manifest that a record names is gone: the object was replaced, or it is damaged. */
+export class MissingData extends KeyspanError {
+  constructor(name: string) {
+    super('KeyspanFileFormat', `the data of ${name} is missing`);
+  }
+}
+
+const isAbsent = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
+
+/**
+ * The directory of object data. Files have random names and never change. A file is deleted when no
+ * record, request or snapshot needs it (src/aws/s3/DESIGN.md, "Files").
+ */
+export class ObjectFiles {
+  readonly #options: ObjectFilesOptions;
+  /** for each id of `hold`: the number of requests, and the files to delete after the last */
+  readonly #held = new Map<string, { count: number; readonly unused: string[] }>();
+  /** for each snapshot, whether it needs the files of a content id */
+  readonly #snapshots = new Set<(id: string) => boolean>();
+
+  constructor(options: ObjectFilesOptions) {
+    this.#options = options;
+  }
+
+  locate(name: string): string {
+    return join(this.#options.directory, name);
+  }
+
+  /**
+   * Keeps files while a request uses them.
+   * @param id a reader's content id, or the name of a writer's new file
+   */
+  hold(id: string): Disposable {
+    const hold = this.#held.get(id) ?? { count: 0, unused: [] };
+    this.#held.set(id, hold);
+    hold.count += 1;
+    const release = (): void => {
+      hold.count -= 1;
+      if (hold.count > 0) return;
+      this.#held.delete(id);
+      void this.#delete(hold.unused);
+    };
+    return { [Symbol.dispose]: release };
+  }
+
+  /** Keeps files for a snapshot. Afterwards a sweep deletes those that no record refers to. */
+  retain(isNeeded: (id: string) => boolean): () => void {
+    this.#snapshots.add(isNeeded);
+    return () => {
+      this.#snapshots.delete(isNeeded);
+      this.#options.requestSweep();
+    };
+  }
+
+  /** Whether a request may be about to commit a record for this file, or a snapshot has one. */
+  isInUse(name: string): boolean {
+    return this.#held.has(name) || this.#isRetained(getContentId(name));
+  }
+
+  /** Deletes files that no record refers to, at once or when their last request ends. */
+  async discard(names: readonly string[]): Promise<void> {
+    const idle: string[] = [];
+    for (const name of names) {
+      const id = getContentId(name);
+      if (!this.#isRetained(id)) (this.#held.get(id)?.unused ?? idle).push(name);
+    }
+    await this.#delete(idle);
+  }
+
+  /** Has the directory searched for files whose fate a failed request could not decide. */
+  sweepSoon(): void {
+    this.#options.requestSweep();
+  }
+
+  async list(): Promise<string[]> {
+    try {
+      return (await readdir(this.#options.directory)).filter((name) => FILE_NAME.test(name));
+    } catch (error) {
+      if (isAbsent(error)) return [];
+      throw error;
+    }
+  }
+
+  /**
+   * Writes a new file, or leaves none. The caller holds it until a record refers to it.
+   * @returns the size of the plaintext
+   */
+  async write(name: string, dataKey: SecretKey, source: AsyncIterable<Buffer>): Promise<number> {
+    using key = dataKey.deriveFileKey(name);
+    try {
+      await using handle = await this.#create(name);
+      return await writeEncrypted({ handle, key: key.bytes, giveWay: this.#giveWay }, source);
+    } catch (error) {
+      await this.#delete([name]);
+      throw error;
+    }
+  }
+
+  /** @throws MissingData; KeyspanError KeyspanFileFormat */
+  async *read(segment: Segment, dataKey: SecretKey, range: ByteRange): AsyncGenerator<Buffer> {
+    using key = dataKey.deriveFileKey(segment.file);
+    await using handle = await open(this.locate(segment.file)).catch((error: unknown) => {
+      throw isAbsent(error) ? new MissingData(segment.file) : error;
+    });
+    yield* readEncrypted({ handle, key: key.bytes, giveWay: this.#giveWay }, segment.size, range);
+  }
+
+  /** Transfers share the daemon's thread with KMS, whose requests should not wait for them. */
+  readonly #giveWay = async (): Promise<void> => {
+    await setImmediate();
+    if (this.#options.isBusy()) await setTimeout(LIMITS.s3_give_way_ms);
+  };
+
+  async #create(name: string): Promise<FileHandle> {
+    const create = (): Promise<FileHandle> => open(this.locate(name), 'wx', 0o600);
+    try {
+      return await create();
+    } catch (error) {
+      if (!isAbsent(error)) throw error;
+      await mkdir(this.#options.directory, { recursive: true, mode: 0o700 });
+      return await create();
+    }
+  }
+
+  #isRetained(id: string): boolean {
+    for (const isNeeded of this.#snapshots) if (isNeeded(id)) return true;
+    return false;
+  }
+
+  async #delete(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      await unlink(this.locate(name)).catch((error: unknown) => {
+        if (!isAbsent(error)) this.#options.requestSweep();
+      });
+    }
+  }
+}

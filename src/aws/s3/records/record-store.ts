@@ -1,0 +1,42 @@
+import type { Compare, Write } from '../../../core/commit.js';
+import { deadlineIn, within } from '../../../core/deadline.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { Store } from '../../../store/store.js';
+import { encodeValue } from '../../../store/value.js';
+
+export type RecordStore = Pick<Store, 'get' | 'range' | 'commit' | 'watch'>;
+
+/** Gives each call of the store a deadline, because a request that streams data can have none. */
+export function withDeadlines(store: RecordStore): RecordStore {
+  const limit = <T>(call: Promise<T>): Promise<T> =>
+    within(call, deadlineIn(LIMITS.request_timeout_ms), 'the store');
+  return {
+    get: (key) => limit(store.get(key)),
+    range: (prefix, options) => limit(store.range(prefix, options)),
+    commit: (part) => limit(store.commit(part)),
+    watch: (prefix, revision) => limit(store.watch(prefix, revision)),
+  };
+}
+
+/** @param version of the format; it replaces that of a record that was read */
+export const put = (key: string, record: object, version = 1): Write => ({
+  op: 'put',
+  key,
+  value: encodeValue(version, { ...record, v: version }),
+});
+
+export const remove = (key: string): Write => ({ op: 'delete', key });
+
+/** Requires that the entry is still as it was read, or still absent. */
+export const unchanged = (key: string, read?: { readonly modRevision: number }): Compare => ({
+  key,
+  modRevision: read?.modRevision ?? null,
+});
+
+/** Deletes any number of entries, in commits that every store accepts. */
+export async function removeAll(store: RecordStore, keys: readonly string[]): Promise<void> {
+  for (let at = 0; at < keys.length; at += LIMITS.store_commit_writes_max) {
+    const writes = keys.slice(at, at + LIMITS.store_commit_writes_max).map(remove);
+    await store.commit({ compares: [], writes });
+  }
+}

@@ -1,0 +1,154 @@
+import { randomUUID } from 'node:crypto';
+import { KeyspanError } from '../../../core/errors.js';
+import { isKeyStoreId } from '../../../core/ids.js';
+import { ConnectionFailure } from '../../../core/key-stores/connection-failure.js';
+import type {
+  KeyStore,
+  KeyStoreCheck,
+  KeyStoreConnector,
+  KeyStoreSecrets,
+  ProxyLocation,
+} from '../../../core/key-stores/connector.js';
+import type { Logger } from '../../../core/system/log.js';
+import type { Vault, VaultDirectory } from '../../../core/vault.js';
+import type { XksResponses } from '../../../protocol/xks/responses.js';
+import type { Store } from '../../../store/store.js';
+import { connectionError, toException } from './exceptions.js';
+import { DisconnectedVault } from './disconnected-vault.js';
+import { ExternalKeys } from './external-keys.js';
+import { ExternalVault } from './external-vault.js';
+import { XksFailure } from './failure.js';
+import { HealthWatch } from './health-watch.js';
+import { ProxyClient, type ProxySettings } from './proxy-client.js';
+
+export interface ExternalKeyStoresOptions {
+  readonly store: Store;
+  readonly log: Logger;
+  /** the vaults on the installation's HSMs */
+  readonly vaults: VaultDirectory;
+  readonly settings: ProxySettings;
+}
+
+type ProxyStore = Pick<KeyStore<ProxyLocation>, 'id' | 'region' | 'place'>;
+
+/** Connects KMS to external key stores through their proxies. */
+export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disposable {
+  readonly #options: ExternalKeyStoresOptions;
+  /** what to dispose when each key store is disconnected */
+  readonly #open = new Map<Vault, Disposable>();
+
+  constructor(options: ExternalKeyStoresOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Checks the health of a new or changed proxy. When connecting, that check runs in the background
+   * instead.
+   */
+  async check(store: KeyStoreCheck<ProxyLocation>): Promise<void> {
+    const { place, others, step, secret } = store;
+    if (step === 'connect') return;
+    if (place.connectivity === 'VPC_ENDPOINT_SERVICE') {
+      const { serviceName = '' } = place;
+      const message = `No VPC endpoint service is named ${serviceName}. Use PUBLIC_ENDPOINT.`;
+      throw new KeyspanError('XksProxyVpcEndpointServiceNotFoundException', message);
+    }
+    const isSame = (other: KeyStore<ProxyLocation>): boolean =>
+      other.account === store.account &&
+      other.region === store.region &&
+      formatProxyUri(other.place) === formatProxyUri(place);
+    if (others.some(isSame)) {
+      const message = `Another external key store uses ${formatProxyUri(place)}.`;
+      throw new KeyspanError('XksProxyUriInUseException', message);
+    }
+    const action = step === 'create' ? 'CreateCustomKeyStore' : 'UpdateCustomKeyStore';
+    try {
+      using client = this.#client(store, secret);
+      await requireHealth(client, action);
+    } catch (error) {
+      throw toException(error, 'store');
+    }
+  }
+
+  /** @throws ConnectionFailure */
+  async connect(store: KeyStore<ProxyLocation>, { known }: KeyStoreSecrets): Promise<Vault> {
+    const client = this.#client(store, known[0] ?? new Uint8Array());
+    try {
+      await requireHealth(client, 'ConnectCustomKeyStore');
+    } catch (error) {
+      client[Symbol.dispose]();
+      if (!(error instanceof XksFailure)) throw error;
+      throw new ConnectionFailure(connectionError(error), error.message, { cause: error });
+    }
+    return this.#vault(store, client);
+  }
+
+  resume(store: KeyStore<ProxyLocation>, secret: Uint8Array): Vault {
+    return this.#vault(store, this.#client(store, secret));
+  }
+
+  disconnect(vault: Vault): void {
+    this.#open.get(vault)?.[Symbol.dispose]();
+    this.#open.delete(vault);
+  }
+
+  /**
+   * Extends a vault directory with vaults for disconnected key stores. These can only destroy the
+   * keys that external key stores have on the installation's HSMs.
+   */
+  directory(vaults: VaultDirectory): VaultDirectory {
+    return {
+      own: (region) => vaults.own(region),
+      byId: (id) => {
+        if (!isKeyStoreId(id)) return vaults.byId(id);
+        return new DisconnectedVault({
+          id,
+          keys: new ExternalKeys(this.#options.store, id),
+          vaults,
+        });
+      },
+    };
+  }
+
+  #client({ place, region }: ProxyStore, secretAccessKey: Uint8Array): ProxyClient {
+    const { endpoint, path: uriPath, accessKeyId } = place;
+    const access = { endpoint, uriPath, region, accessKeyId, secretAccessKey };
+    return new ProxyClient(access, this.#options.settings);
+  }
+
+  #vault({ id, region }: ProxyStore, client: ProxyClient): Vault {
+    const { store, vaults, log } = this.#options;
+    const keys = new ExternalKeys(store, id);
+    const vault = new ExternalVault({ id, region, client, keys, vaults });
+    const health = new HealthWatch(() => requestHealth(client, 'KmsHealthCheck'), {
+      keyStore: id,
+      log,
+    });
+    const end = (): void => {
+      health[Symbol.dispose]();
+      client[Symbol.dispose]();
+    };
+    this.#open.set(vault, { [Symbol.dispose]: end });
+    return vault;
+  }
+
+  /** Closes all connections. */
+  [Symbol.dispose](): void {
+    for (const vault of this.#open.keys()) this.disconnect(vault);
+  }
+}
+
+const formatProxyUri = ({ endpoint, path }: ProxyLocation): string =>
+  `${endpoint.toLowerCase()}${path}`;
+
+type Health = XksResponses['GetHealthStatus'];
+
+const requestHealth = (client: ProxyClient, kmsOperation: string): Promise<Health> =>
+  client.health({ requestMetadata: { kmsRequestId: randomUUID(), kmsOperation } });
+
+/** @throws XksFailure if the request fails or all key managers are unavailable */
+async function requireHealth(client: ProxyClient, action: string): Promise<void> {
+  const { ekmFleetDetails } = await requestHealth(client, action);
+  if (ekmFleetDetails.some(({ healthStatus }) => healthStatus !== 'UNAVAILABLE')) return;
+  throw new XksFailure('Unreachable', 'the proxy reports that all key managers are unavailable');
+}

@@ -1,0 +1,209 @@
+import { createHash } from 'node:crypto';
+import { equalConstantTime, wipe } from '../../../core/bytes.js';
+import type { Call } from '../../../core/call.js';
+import { joinParts, type CommitPart } from '../../../core/commit.js';
+import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
+import type { HsmKeyId } from '../../../core/ids.js';
+import {
+  SYMMETRIC,
+  type DataKey,
+  type DataKeyInput,
+  type DecryptInput,
+  type EncryptInput,
+  type OpenStep,
+  type PreparedKey,
+  type Sealed,
+  type SealStep,
+  type Vault,
+  type VaultKeyKind,
+} from '../../../core/vault.js';
+import { integrityValue } from '../../../protocol/xks/integrity.js';
+import type { XksRequests } from '../../../protocol/xks/requests.js';
+import type { DisconnectedVaultParts } from './disconnected-vault.js';
+import { wrongPlaintext, toException } from './exceptions.js';
+import type { ExternalKey } from './external-keys.js';
+import { XksFailure } from './failure.js';
+import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
+import type { ProxyClient } from './proxy-client.js';
+
+interface ExternalVaultParts extends DisconnectedVaultParts {
+  readonly region: string;
+  readonly client: ProxyClient;
+}
+
+const AES_GCM = { encryptionAlgorithm: 'AES_GCM' } as const;
+
+/**
+ * Keys in an external key manager. Everything is encrypted twice: first with a key in the
+ * installation's HSMs, so that the proxy never sees plaintext, then with the external key, so that
+ * the HSMs alone cannot decrypt anything. The id of the HSM key identifies both keys.
+ *
+ * Failures of the proxy are thrown as AWS's exceptions, and failures of the HSMs as vault errors.
+ */
+export class ExternalVault implements Vault {
+  readonly id: string;
+  readonly #parts: ExternalVaultParts;
+
+  constructor(parts: ExternalVaultParts) {
+    this.id = parts.id;
+    this.#parts = parts;
+  }
+
+  /** @throws XksKeyAlreadyInUseException, and AWS's other exceptions for CreateKey */
+  async createKey({ spec, purpose, inKeyStore }: VaultKeyKind, call: Call): Promise<PreparedKey> {
+    const { xksKey: externalKey, label: kmsKey } = inKeyStore ?? {};
+    if (spec !== SYMMETRIC.spec || purpose !== SYMMETRIC.purpose || !kmsKey || !externalKey) {
+      throw new KeyspanError('VaultUnsupported');
+    }
+    const { keys, vaults, region } = this.#parts;
+    await keys.requireUnused(externalKey);
+    await this.#requireUsable(externalKey, call);
+    const vault = vaults.own(region);
+    const prepared = await vault.createKey(SYMMETRIC, call);
+    const part = keys.addPart(prepared.id, { externalKey, kmsKey, vault: vault.id });
+    return {
+      id: prepared.id,
+      part: joinParts(prepared.part, part),
+      committed: () => prepared.committed(),
+      abandon: () => prepared.abandon(),
+    };
+  }
+
+  /** @throws XksKeyNotFoundException, XksKeyInvalidConfigurationException, and others */
+  async #requireUsable(externalKey: string, call: Call): Promise<void> {
+    const { client } = this.#parts;
+    try {
+      // the KMS key does not exist yet, so there is no ARN to send
+      const { kmsKeyArn: _, ...requestMetadata } = buildRequestMetadata(call, '');
+      const content = { requestMetadata };
+      const found = await client.ask('GetKeyMetadata', externalKey, content, call.deadline);
+      const { keySpec, keyUsage, keyStatus } = found;
+      if (keyStatus !== 'ENABLED') throw new XksFailure('InvalidStateException', 'disabled');
+      const isUsable = ['ENCRYPT', 'DECRYPT'].every((usage) => keyUsage.includes(usage));
+      if (keySpec === 'AES_256' && isUsable) return;
+      throw new XksFailure('InvalidKeyUsageException', `${keySpec} for ${keyUsage.join(', ')}`);
+    } catch (error) {
+      throw toException(error, 'key');
+    }
+  }
+
+  destroyKey(key: HsmKeyId): Promise<CommitPart> {
+    return this.#parts.keys.destroyPart(key, this.#parts.vaults);
+  }
+
+  async encrypt(key: HsmKeyId, input: EncryptInput, call: Call): Promise<Sealed> {
+    const external = await this.#parts.keys.get(key);
+    const inner = await this.#parts.vaults.byId(external.vault).encrypt(key, input, call);
+    try {
+      const ciphertext = await this.#encryptAgain(external, inner.ciphertext, input.aad, call);
+      return { iv: inner.iv, tag: inner.tag, ciphertext };
+    } catch (error) {
+      throw toException(error, 'cryptography');
+    }
+  }
+
+  async #encryptAgain(
+    { externalKey, kmsKey }: ExternalKey,
+    plaintext: Uint8Array,
+    aad: Uint8Array,
+    call: Call,
+  ): Promise<Uint8Array> {
+    const additionalAuthenticatedData = digestAad(aad);
+    const content: XksRequests['Encrypt'] = {
+      requestMetadata: buildRequestMetadata(call, kmsKey),
+      ...AES_GCM,
+      plaintext,
+      additionalAuthenticatedData,
+      ciphertextDataIntegrityValueAlgorithm: 'SHA_256',
+    };
+    const { client } = this.#parts;
+    const outer = await client.ask('Encrypt', externalKey, content, call.deadline);
+    if (outer.ciphertext.length !== plaintext.length) {
+      throw new XksFailure('Malformed', 'the ciphertext and the plaintext differ in length');
+    }
+    const expected = integrityValue({ additionalAuthenticatedData, ...outer });
+    const { ciphertextDataIntegrityValue: value } = outer;
+    if (!value || !equalConstantTime(value, expected)) {
+      throw new XksFailure('Malformed', 'the ciphertext data integrity value is wrong');
+    }
+    return encodeOuter(outer);
+  }
+
+  /** @throws VaultDataInvalid for a ciphertext that no proxy could have produced */
+  async decrypt(key: HsmKeyId, input: DecryptInput, call: Call): Promise<Uint8Array> {
+    const external = await this.#parts.keys.get(key);
+    const outer = decodeOuter(input.ciphertext);
+    const content: XksRequests['Decrypt'] = {
+      requestMetadata: buildRequestMetadata(call, external.kmsKey),
+      ...AES_GCM,
+      ...outer,
+      additionalAuthenticatedData: digestAad(input.aad),
+    };
+    const { client, vaults } = this.#parts;
+    let ciphertext: Uint8Array;
+    try {
+      const { externalKey } = external;
+      const response = await client.ask('Decrypt', externalKey, content, call.deadline);
+      ciphertext = response.plaintext;
+    } catch (error) {
+      throw toException(error, 'cryptography');
+    }
+    try {
+      return await vaults.byId(external.vault).decrypt(key, { ...input, ciphertext }, call);
+    } catch (error) {
+      throw isKeyspanError(error, 'VaultDataInvalid') ? wrongPlaintext(error) : error;
+    }
+  }
+
+  async reencrypt(from: OpenStep, to: SealStep, call: Call): Promise<Sealed> {
+    const plaintext = await this.decrypt(from.key, from.input, call);
+    try {
+      return await this.encrypt(to.key, { plaintext, aad: to.aad }, call);
+    } finally {
+      wipe(plaintext);
+    }
+  }
+
+  async dataKey(key: HsmKeyId, input: DataKeyInput, call: Call): Promise<DataKey> {
+    const { length, aad, withPlaintext } = input;
+    const { vault } = await this.#parts.keys.get(key);
+    const plaintext = await this.#parts.vaults.byId(vault).random(length, call);
+    let isGiven = false;
+    try {
+      const sealed = await this.encrypt(key, { plaintext, aad }, call);
+      isGiven = withPlaintext;
+      return withPlaintext ? { ...sealed, plaintext } : sealed;
+    } finally {
+      if (!isGiven) wipe(plaintext);
+    }
+  }
+
+  /**
+   * As in AWS, external key managers do not provide random bytes to KMS.
+   * @throws VaultUnsupported
+   */
+  async random(): Promise<Uint8Array> {
+    throw new KeyspanError('VaultUnsupported');
+  }
+}
+
+/** The proxy gets only a digest, because the encryption context may be confidential. */
+const digestAad = (aad: Uint8Array): Uint8Array => createHash('sha256').update(aad).digest();
+
+/** The value that AWS sends for its own calls. */
+const INTERNAL = 'AWS Internal';
+
+function buildRequestMetadata(
+  { requestId, purpose }: Call,
+  kmsKeyArn: string,
+): XksRequests['Encrypt']['requestMetadata'] {
+  const { viaService, sourceVpc } = purpose?.origin ?? {};
+  return {
+    awsPrincipalArn: purpose?.principalArn() ?? INTERNAL,
+    ...(sourceVpc !== undefined && { awsSourceVpc: sourceVpc }),
+    kmsKeyArn,
+    kmsOperation: purpose?.action ?? INTERNAL,
+    kmsRequestId: requestId,
+    ...(viaService !== undefined && { kmsViaService: viaService }),
+  };
+}

@@ -1,0 +1,48 @@
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { expect, test } from 'vitest';
+import { ClusterFixture } from '../../support/cluster-fixture.js';
+import { FOREVER, WRAPPING } from '../../support/imported-key.js';
+import { KmsFixture } from '../../support/kms-fixture.js';
+import { wrapMaterial } from '../../support/wrapped-material.js';
+
+const P256 = { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' };
+const HMAC = { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' };
+
+const privateKey = (namedCurve: string, type: 'sec1' | 'pkcs8'): Buffer =>
+  generateKeyPairSync('ec', { namedCurve }).privateKey.export({ format: 'der', type });
+
+test("the audit log says why a request failed where AWS's message does not", async () => {
+  await using hsms = await ClusterFixture.start(1);
+  await using at = await KmsFixture.onHsms(hsms);
+  const prepare = async (kind: object, material: Uint8Array): Promise<Record<string, unknown>> => {
+    const key = 'KeyId' in kind ? kind : await at.createKey({ ...kind, Origin: 'EXTERNAL' });
+    const { KeyId } = key;
+    const given = await at.call('GetParametersForImport', { KeyId, ...WRAPPING });
+    const wrapped = wrapMaterial(given.PublicKey, WRAPPING.WrappingAlgorithm, material);
+    return { KeyId, ImportToken: given.ImportToken, EncryptedKeyMaterial: wrapped, ...FOREVER };
+  };
+  const good = await prepare({}, randomBytes(32));
+  await at.call('ImportKeyMaterial', good);
+  const other = await prepare({}, randomBytes(32));
+  const imports: [object, RegExp][] = [
+    [await prepare(P256, privateKey('P-256', 'sec1')), /not a private key: .* PKCS #8 in DER$/],
+    [await prepare(P256, privateKey('secp256k1', 'pkcs8')), /must be .* of spec ECC_NIST_P256/],
+    [await prepare({}, randomBytes(16)), /must be 32 bytes$/],
+    [await prepare(HMAC, randomBytes(129)), /must be 32 to 128 bytes$/],
+    [{ ...good, EncryptedKeyMaterial: Buffer.alloc(256, 1) }, /cannot be decrypted/],
+    [{ ...good, EncryptedKeyMaterial: Buffer.alloc(344) }, /^344 bytes cannot be/],
+    [{ ...good, ImportToken: other['ImportToken'] }, /belongs to another key/],
+    [{ ...good, ImportToken: randomBytes(99) }, /token is damaged/],
+    [await prepare({ KeyId: good['KeyId'] }, randomBytes(32)), /given other material before/],
+    [{ ...good, ImportType: 'NEW_KEY_MATERIAL' }, /not new to this key/],
+  ];
+  for (const [request] of imports) await at.refused('ImportKeyMaterial', request);
+  const { KeyId } = await at.createKey(P256);
+  expect(await at.refused('RotateKeyOnDemand', { KeyId })).toBe('UnsupportedOperationException: ');
+
+  const failures = (await at.auditLines()).filter((line) => line['errorCode']);
+  const reasons = [...imports.map(([, reason]) => reason), /ECC_NIST_P256 cannot be rotated/];
+  expect(failures.map((line) => line['additionalEventData'])).toMatchObject(
+    reasons.map((reason) => ({ reason: expect.stringMatching(reason) as string })),
+  );
+});

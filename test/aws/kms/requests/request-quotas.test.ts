@@ -1,0 +1,127 @@
+import { describe, expect, test } from 'vitest';
+import {
+  areValidQuotas,
+  RequestQuotas,
+  type QuotaSettings,
+} from '../../../../src/aws/kms/requests/request-quotas.js';
+import { KmsFixture } from '../../../support/kms-fixture.js';
+
+const LOCATION = { account: '111122223333', region: 'eu-central-1' };
+const MESSAGE =
+  'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.';
+
+interface Scene {
+  /** sends `count` requests at time `now`, and returns how many are admitted */
+  readonly admit: (
+    now: number,
+    action: string,
+    count: number,
+    location?: typeof LOCATION,
+  ) => number;
+}
+
+function scene(settings: Exclude<QuotaSettings, false> = true): Scene {
+  let time = 0;
+  const quotas = new RequestQuotas(settings, () => time);
+  return {
+    admit: (now, action, count, location = LOCATION) => {
+      time = now;
+      let passed = 0;
+      for (let n = 0; n < count; n += 1) {
+        try {
+          quotas.take(location, action);
+          passed += 1;
+        } catch (error) {
+          expect(error).toMatchObject({ code: 'ThrottlingException', message: MESSAGE });
+        }
+      }
+      return passed;
+    },
+  };
+}
+
+describe('a quota', () => {
+  test.each<[string, object, number]>([
+    ['Sign', { SigningAlgorithm: 'RSASSA_PSS_SHA_256' }, 1_000],
+    ['Sign', { SigningAlgorithm: 'ECDSA_SHA_256' }, 1_000],
+    ['Encrypt', { EncryptionAlgorithm: 'RSAES_OAEP_SHA_1' }, 1_000],
+    ['Encrypt', { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' }, 10_000],
+    ['GenerateDataKeyPair', { KeyPairSpec: 'RSA_2048' }, 1],
+    ['GenerateDataKeyPair', { KeyPairSpec: 'ECC_NIST_P256' }, 25],
+  ])('for %s with %o is %d requests', (action, params, count) => {
+    const quotas = new RequestQuotas(true, () => 0);
+    for (let n = 0; n < count; n += 1) quotas.take(LOCATION, action, params);
+    expect(() => quotas.take(LOCATION, action, params)).toThrow(MESSAGE);
+  });
+
+  test('for one family of keys is shared by their actions', () => {
+    const quotas = new RequestQuotas(true, () => 0);
+    for (let n = 0; n < 1_000; n += 1) {
+      quotas.take(LOCATION, 'Verify', { SigningAlgorithm: 'RSASSA_PSS_SHA_512' });
+    }
+    const decrypt = { EncryptionAlgorithm: 'RSAES_OAEP_SHA_256' };
+    expect(() => quotas.take(LOCATION, 'Decrypt', decrypt)).toThrow(MESSAGE);
+    quotas.take(LOCATION, 'Sign', { SigningAlgorithm: 'ED25519_SHA_512' });
+  });
+
+  test.each<[string, number]>([
+    ['CreateKey', 5],
+    ['CreateAlias', 5],
+    ['CreateGrant', 50],
+    ['DescribeKey', 2_000],
+    ['ListAliases', 500],
+    ['ListKeys', 500],
+    ['ListGrants', 100],
+    ['GetKeyPolicy', 1_000],
+    ['PutKeyPolicy', 15],
+    ['RevokeGrant', 30],
+    ['GetParametersForImport', 1],
+    ['Encrypt', 10_000],
+  ])('for %s admits a burst of %d requests', (action, count) => {
+    expect(scene().admit(0, action, count + 7)).toBe(count);
+  });
+
+  test('refills over time', () => {
+    const at = scene();
+    expect(at.admit(0, 'CreateKey', 9)).toBe(5);
+    expect(at.admit(199, 'CreateKey', 9)).toBe(0);
+    expect(at.admit(200, 'CreateKey', 9)).toBe(1);
+    expect(at.admit(10_000, 'CreateKey', 9)).toBe(5);
+    expect(at.admit(10_000, 'GetParametersForImport', 9)).toBe(1);
+    expect(at.admit(13_999, 'GetParametersForImport', 9)).toBe(0);
+    expect(at.admit(14_000, 'GetParametersForImport', 9)).toBe(1);
+  });
+
+  test('applies per account, region and action, but cryptographic operations share one', () => {
+    const at = scene();
+    expect(at.admit(0, 'CreateKey', 9)).toBe(5);
+    expect(at.admit(0, 'CreateAlias', 9)).toBe(5);
+    expect(at.admit(0, 'CreateKey', 9, { ...LOCATION, account: '444455556666' })).toBe(5);
+    expect(at.admit(0, 'CreateKey', 9, { ...LOCATION, region: 'us-east-1' })).toBe(5);
+    expect(at.admit(0, 'Encrypt', 9_000)).toBe(9_000);
+    expect(at.admit(0, 'Decrypt', 9_000)).toBe(1_000);
+  });
+
+  test('can be customized', () => {
+    const at = scene({ Decrypt: 2, CreateKey: 0.5 });
+    expect(at.admit(0, 'Decrypt', 9)).toBe(2);
+    expect(at.admit(0, 'Encrypt', 9)).toBe(9);
+    expect(at.admit(0, 'CreateKey', 9)).toBe(1);
+    expect(at.admit(0, 'CreateAlias', 9)).toBe(5);
+    expect(areValidQuotas({ Decrypt: 2 })).toBe(true);
+    expect(areValidQuotas({ Decrypt: 0 })).toBe(false);
+    expect(areValidQuotas({ ListBuckets: 1 })).toBe(false);
+  });
+});
+
+test('KMS enforces quotas only when configured, and counts refused requests', async () => {
+  await using free = await KmsFixture.open();
+  for (let n = 0; n < 20; n += 1) await free.call('ListKeys');
+  const settings = { requestQuotas: { ListKeys: 2 } };
+  await using at = await KmsFixture.open(undefined, undefined, settings);
+  await at.call('ListKeys');
+  expect(await at.refused('ListKeys', { Limit: 0 })).toMatch(/^ValidationException/);
+  expect(await at.refused('ListKeys')).toBe(`ThrottlingException: ${MESSAGE}`);
+  at.time.ahead += 500;
+  await at.call('ListKeys');
+});

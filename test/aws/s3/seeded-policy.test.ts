@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest';
+import { allow, S3Scene, USERS } from '../../support/s3-scene.js';
+
+test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a warning', async () => {
+  const Statement = allow('s3:GetObjects', {
+    Principal: { AWS: USERS.nobody },
+    Resource: 'arn:aws:s3:::letters/*',
+  });
+  const buckets = [{ name: 'letters', policy: { Statement } }];
+  await using scene = await S3Scene.open({}, { buckets });
+  const { Policy } = await scene.s3.getBucketPolicy({ Bucket: 'letters' });
+  await expect(scene.s3.putBucketPolicy({ Bucket: 'letters', Policy })).rejects.toThrow(
+    'Policy has invalid action',
+  );
+  await expect.poll(() => scene.daemon.log()).toMatch(/s3:GetObjects.*AWS would refuse/);
+});

@@ -1,0 +1,126 @@
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import type {
+  KeyStoreCheck,
+  KeyStoreSecrets,
+  ProxyLocation,
+} from '../../../../src/core/key-stores/connector.js';
+import { MemoryStore } from '../../../../src/store/memory.js';
+import { AllowedAddresses } from '../../../../src/aws/xks/client/allowed-addresses.js';
+import type { ExternalKeyStores } from '../../../../src/aws/xks/client/external-key-stores.js';
+import { connectorTo, keyStoreAt } from '../../../support/external-key-stores.js';
+import { SoftwareVault, SoftwareVaults } from '../../../support/software-vault.js';
+import { expectCode } from '../../../support/store-calls.js';
+import { sendJson, XksProxy, type Fault } from '../../../support/xks-proxy.js';
+
+let proxy: XksProxy;
+let store: MemoryStore;
+let connector: ExternalKeyStores;
+
+beforeAll(async () => {
+  proxy = await XksProxy.start();
+  store = new MemoryStore();
+  connector = connectorTo(proxy, { store, vaults: new SoftwareVaults(new SoftwareVault()) });
+});
+afterEach(() => {
+  proxy.fault = undefined;
+  proxy.health = ['ACTIVE'];
+});
+afterAll(async () => {
+  connector[Symbol.dispose]();
+  await proxy[Symbol.asyncDispose]();
+  await store[Symbol.asyncDispose]();
+});
+
+const secrets = (secret: Uint8Array = proxy.access.secretAccessKey): KeyStoreSecrets => ({
+  known: [secret],
+  replace: async () => expect.unreachable(),
+});
+
+describe('a store can be created', () => {
+  const check = (
+    changes: Partial<ProxyLocation> = {},
+    more: Partial<KeyStoreCheck<ProxyLocation>> = {},
+  ): Promise<void> => {
+    const wanted = keyStoreAt(proxy);
+    const place = { ...wanted.place, ...changes };
+    const secret = proxy.access.secretAccessKey;
+    return connector.check({ ...wanted, place, secret, others: [], step: 'create', ...more });
+  };
+
+  test('with a proxy that responds to the health check', async () => {
+    await check();
+    expect(proxy.seen.at(-1)).toMatchObject({
+      path: '/tenant/kms/xks/v1/health',
+      body: { requestMetadata: { kmsOperation: 'CreateCustomKeyStore' } },
+    });
+  });
+
+  test('but not with another path or credential', async () => {
+    const another = check({ path: '/other/kms/xks/v1' });
+    await expectCode(another, 'XksProxyInvalidConfigurationException');
+    const wrong = check({}, { secret: Buffer.from('wrong') });
+    await expectCode(wrong, 'XksProxyIncorrectAuthenticationCredentialException');
+  });
+
+  test('but not at an address that the configuration does not allow', async () => {
+    const vaults = new SoftwareVaults(new SoftwareVault());
+    using strict = connectorTo(proxy, { store, vaults }, new AllowedAddresses(['127.0.0.2']));
+    const before = proxy.seen.length;
+    const wanted = keyStoreAt(proxy);
+    const secret = proxy.access.secretAccessKey;
+    const refused = strict.check({ ...wanted, secret, others: [], step: 'create' });
+    await expectCode(refused, 'XksProxyUriUnreachableException');
+    await expect(refused).rejects.toThrow('keyStoreAddresses');
+    expect(proxy.seen).toHaveLength(before);
+  });
+
+  test('but not while no key manager is available, or twice for one proxy', async () => {
+    proxy.health = ['UNAVAILABLE', 'UNAVAILABLE'];
+    await expectCode(check(), 'XksProxyUriUnreachableException');
+    proxy.health = ['UNAVAILABLE', 'DEGRADED'];
+    await check();
+    const others = [keyStoreAt(proxy, 'cks-00000000000000001')];
+    await expectCode(check({}, { others }), 'XksProxyUriInUseException');
+    await check({}, { others: others.map((other) => ({ ...other, region: 'eu-west-1' })) });
+  });
+
+  test('but not for a VPC endpoint service, because none exists', async () => {
+    const service = { connectivity: 'VPC_ENDPOINT_SERVICE', serviceName: 'a-service' } as const;
+    await expectCode(check(service), 'XksProxyVpcEndpointServiceNotFoundException');
+  });
+});
+
+const refuse =
+  (status: number, errorName: string): Fault =>
+  (response) =>
+    sendJson(response, status, { errorName });
+
+describe('a store', () => {
+  test('is connected when its proxy is healthy', async () => {
+    const vault = await connector.connect(keyStoreAt(proxy), secrets());
+    expect(vault.id).toBe('cks-0123456789abcdef0');
+    connector.disconnect(vault);
+  });
+
+  test.each<[string, Fault]>([
+    ['INVALID_CREDENTIALS', refuse(401, 'AuthenticationFailedException')],
+    ['XKS_PROXY_ACCESS_DENIED', refuse(403, 'AccessDeniedException')],
+    ['XKS_PROXY_INVALID_CONFIGURATION', refuse(404, 'InvalidUriPathException')],
+    ['XKS_PROXY_INVALID_RESPONSE', (response) => response.end('hello')],
+    ['XKS_PROXY_TIMED_OUT', () => undefined],
+    ['XKS_PROXY_NOT_REACHABLE', (response) => response.destroy()],
+  ])('is not connected: %s', async (code, fault) => {
+    proxy.fault = fault;
+    await expect(connector.connect(keyStoreAt(proxy), secrets())).rejects.toMatchObject({ code });
+  });
+
+  test('is not connected without a certificate that KMS trusts', async () => {
+    const { place, ...others } = keyStoreAt(proxy);
+    const code = 'XKS_PROXY_INVALID_TLS_CONFIGURATION';
+    // the proxy's certificate does not name this address
+    await using elsewhere = await XksProxy.start({ address: '127.0.0.2' });
+    const endpoint = `https://127.0.0.2:${elsewhere.port}`;
+    const wrong = { ...others, place: { ...place, endpoint } };
+    await expect(connector.connect(wrong, secrets())).rejects.toMatchObject({ code });
+  });
+});
