@@ -3,7 +3,7 @@
 // later or reports what is missing. A failure here therefore never fails the installation.
 import { existsSync } from 'node:fs';
 
-const compiler = new URL('../dist/pkcs11-module/compile.js', import.meta.url);
+const compiler = new URL('../dist/pkcs11/module/compile.js', import.meta.url);
 if (existsSync(compiler)) {
   const { compileModule, findModule } = await import(compiler.href);
   // npx also runs this script in a checkout

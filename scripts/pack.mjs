@@ -7,7 +7,7 @@ import { chmodSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { PROLOGUE } from '../dist/core/node-flags.js';
-import { writeSources } from '../dist/pkcs11-module/sources.js';
+import { writeSources } from '../dist/pkcs11/module/sources.js';
 import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
 
@@ -105,5 +105,5 @@ for (const dir of new Set(written.map(dirname))) {
 rmSync('dist/cache', { recursive: true, force: true });
 
 const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-writeSources('src/pkcs11-module', 'dist/pkcs11-module', version);
+writeSources('src/pkcs11/module', 'dist/pkcs11-module', version);
 writeFileSync('dist/keyspan.1', execFileSync(process.execPath, ['dist/cli/keyspan.cjs', 'man']));

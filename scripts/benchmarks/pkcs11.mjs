@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { compileModule } from '../../dist/pkcs11-module/compile.js';
+import { compileModule } from '../../dist/pkcs11/module/compile.js';
 import { loadModuleProfile } from '../../dist/token/softhsm.js';
 import { execFileSync, run, spawn, waitFor } from './deadlines.mjs';
 import { median, middle } from './figures.mjs';

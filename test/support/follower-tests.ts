@@ -26,7 +26,7 @@ const PLACES = [
   'test/front/websocket/',
   'test/aws/xks/proxy/',
   'test/aws/kms/',
-  'test/pkcs11-module/',
+  'test/pkcs11/module/',
   'test/aws/s3/',
 ];
 
@@ -35,7 +35,7 @@ export const QUICK_FOLLOWER_TESTS: readonly string[] = [
   'test/clients/key-stores.test.ts',
   'test/clients/kms-sdk.test.ts',
   'test/client/hsm-session.test.ts',
-  'test/front/p11-rpc/objects.test.ts',
+  'test/pkcs11/server/objects.test.ts',
   'test/aws/s3/encryption.test.ts',
 ];
 

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { compileModule, MODULE_NAME, moduleFolder } from '../../src/pkcs11-module/compile.js';
+import { compileModule, MODULE_NAME, moduleFolder } from '../../src/pkcs11/module/compile.js';
 import { packageFile } from '../../src/core/package-file.js';
 
 const SANITIZED = ['-g', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
@@ -70,7 +70,7 @@ export class RunningProgram {
   }
 }
 
-const SOURCES = packageFile('test/pkcs11-module');
+const SOURCES = packageFile('test/pkcs11/module');
 const BUILT = packageFile('node_modules/.cache/keyspan/pkcs11-module');
 
 /**
@@ -125,7 +125,7 @@ export class ModulePrograms implements Disposable {
     return this.module(['-Werror', '-O1', '-U_FORTIFY_SOURCE', ...SANITIZED, ...flags]);
   }
 
-  /** Builds a program in test/pkcs11-module, optionally with source files of the module. */
+  /** Builds a program in test/pkcs11/module, optionally with source files of the module. */
   program(
     name: string,
     options: { files?: readonly string[]; isSanitized?: boolean } = {},

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import { findHome } from '../../core/system/home.js';
-import { compileModule } from '../../pkcs11-module/compile.js';
+import { compileModule } from '../../pkcs11/module/compile.js';
 import { findStatus } from '../admin-client.js';
 import { environmentCredentials } from '../caller.js';
 import { usageError } from '../cloudhsm/context.js';

@@ -4,7 +4,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { readVersion } from '../../core/package-file.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import { homeDirectory, type Home } from '../../core/system/home.js';
-import { compileModule, findModule, moduleFolder } from '../../pkcs11-module/compile.js';
+import { compileModule, findModule, moduleFolder } from '../../pkcs11/module/compile.js';
 import { clientModule, findClientModule } from './module.js';
 
 /** Keyspan's PKCS #11 module, which is compiled on the machine where it is installed. */

@@ -11,7 +11,7 @@ import { Broadcast } from '../../front/websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../../front/websocket/eni-listener.js';
 import type { EniDataPlane } from '../../front/hsm-users/data-plane.js';
 import { Idempotency } from '../../front/websocket/idempotency.js';
-import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
+import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { WebSocketEndpoint } from '../../front/websocket/websocket.js';
 import type { HsmState } from '../../protocol/keyspan/admin.js';
 import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';

@@ -1,5 +1,5 @@
 import type { EniDataPlane } from '../../front/hsm-users/data-plane.js';
-import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
+import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { ClientServices } from '../kms/kms-services.js';

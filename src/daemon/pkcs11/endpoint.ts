@@ -1,11 +1,11 @@
 import type { Clusters } from '../../cluster/clusters.js';
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
-import { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
+import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { storeShownPassword } from '../../front/hsm-users/user-change.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
 import { selectCluster } from '../../front/operator/cluster-actions.js';
-import type { CallObserver, Slot } from '../../front/p11-rpc/application.js';
+import type { CallObserver, Slot } from '../../pkcs11/server/application.js';
 import type { DefaultToken } from '../../protocol/keyspan/admin.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';

@@ -74,7 +74,7 @@ export class SeededTokens {
   }
 
   async #hasPin(token: Partition, pin: string): Promise<boolean> {
-    const { isUserPin } = await import('../../front/p11-tokens/check-pin.js');
+    const { isUserPin } = await import('../../pkcs11/softhsm/check-pin.js');
     if (await isUserPin(token, Buffer.from(pin))) return true;
     this.#context.log.warn({ serial: token.serial }, 'a seeded token exists with another PIN');
     return false;

@@ -2,8 +2,8 @@ import type { Clusters } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/system/log.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
-import type { CloudHsmCheck } from '../../front/p11-check/cloudhsm-check.js';
-import { Tracer } from '../../front/p11-trace/tracer.js';
+import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
+import { Tracer } from '../../pkcs11/trace/tracer.js';
 
 type TraceAction = Extract<keyof AdminHandlers, `Pkcs11${string}`>;
 
@@ -27,7 +27,7 @@ export function createTracing(clusters: Clusters, log: Logger): Tracing {
       Pkcs11Trace: (params) => tracer.read(params),
       Pkcs11Refusals: async () => ({ calls: await tracer.lastRefusals() }),
       Pkcs11CheckStart: async () => {
-        const loaded = await import('../../front/p11-check/cloudhsm-check.js');
+        const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
         check = new loaded.CloudHsmCheck();
         tracer.listen((call) => check?.check(call));
         return {};

@@ -35,7 +35,7 @@ import { createMessageWriter } from '../../protocol/keyspan/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
 import { isFaultAction, performFault, type FaultControl } from '../operator/fault-actions.js';
 import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
-import type { RemoteClient } from '../p11-rpc/server.js';
+import type { RemoteClient } from '../../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
 import type { Idempotency } from './idempotency.js';

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { findClientModule } from '../../../src/cli/pkcs11/module.js';
 import { applicationModule, isFoundWithoutSocket } from '../../../src/cli/pkcs11/own-module.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { findModule, MODULE_NAME } from '../../../src/pkcs11-module/compile.js';
+import { findModule, MODULE_NAME } from '../../../src/pkcs11/module/compile.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 afterEach(() => vi.unstubAllEnvs());

@@ -9,7 +9,7 @@ import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { CheckReport, TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
-import { Interpreter } from '../../pkcs11-module/comparison/interpreter.js';
+import { Interpreter } from '../../pkcs11/module/comparison/interpreter.js';
 import { outputIn } from '../../support/installed-project.js';
 import { withoutNpm } from '../../support/manual-examples.js';
 import { ModulePrograms } from '../../support/p11-module.js';

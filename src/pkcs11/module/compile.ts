@@ -1,0 +1,95 @@
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { packageFile } from '../../core/package-file.js';
+import { isOnPath, readVariable } from '../../core/system/environment.js';
+
+/** The module's file name. */
+export const MODULE_NAME = 'libkeyspan_pkcs11.so';
+
+/** The folder that holds the C sources and the most recently compiled module. */
+export const moduleFolder = (): string => packageFile('dist/pkcs11-module');
+
+/** Finds the compiled module, unless its sources are newer. */
+export function findModule(among: readonly string[] = [moduleFolder()]): string | undefined {
+  const sources = moduleFolder();
+  if (!existsSync(sources)) return undefined;
+  const changedMs = Math.max(
+    ...readdirSync(sources)
+      .filter((name) => /\.[ch]$/.test(name))
+      .map((name) => statSync(join(sources, name)).mtimeMs),
+  );
+  return among
+    .map((folder) => join(folder, MODULE_NAME))
+    .find((path) => (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > changedMs);
+}
+
+const FLAGS =
+  '-std=c11 -O2 -fPIC -shared -pthread -fvisibility=hidden -Wall -Wextra ' +
+  '-D_FORTIFY_SOURCE=2 -fstack-protector-strong';
+
+/** macOS has a different linker, which needs none of these flags. */
+const LINKER_FLAGS =
+  process.platform === 'darwin' ? [] : ['-Wl,-z,relro,-z,now,-z,noexecstack,-z,defs'];
+
+const run = promisify(execFile);
+
+/** @throws KeyspanError KeyspanConfig without a C compiler */
+function compiler(): string {
+  const own = readVariable('CC');
+  const found = [...(own === undefined ? [] : [own]), 'cc', 'gcc', 'clang'].find((name) =>
+    isOnPath(name),
+  );
+  if (found !== undefined) return found;
+  const message = 'The PKCS #11 module needs a C compiler: install gcc (or clang), or set CC.';
+  throw new KeyspanError('KeyspanConfig', message);
+}
+
+/**
+ * Compiles `libkeyspan_pkcs11.so`, which takes about a second. Applications that have already
+ * loaded an older one keep using it.
+ * @param directory where to put the module; created if missing
+ * @param flags additional compiler flags
+ * @returns the module's path
+ * @throws KeyspanError KeyspanConfig if there is no C compiler, or if it fails
+ */
+export async function compileModule(
+  directory: string = moduleFolder(),
+  flags: readonly string[] = [],
+): Promise<string> {
+  const program = compiler();
+  const folder = moduleFolder();
+  const sources = (await readdir(folder)).filter((name) => name.endsWith('.c')).sort();
+  await mkdir(directory, { recursive: true });
+  const path = join(directory, MODULE_NAME);
+  const temporary = `${path}.${randomBytes(4).toString('hex')}`;
+  const paths = sources.map((name) => join(folder, name));
+  try {
+    await run(
+      program,
+      [...FLAGS.split(' '), ...flags, ...paths, ...LINKER_FLAGS, '-o', temporary],
+      {
+        timeout: LIMITS.module_compile_timeout_ms,
+      },
+    );
+    await rename(temporary, path);
+    return path;
+  } catch (error) {
+    const { stderr, killed } = error as { stderr?: string; killed?: boolean };
+    if (killed) {
+      const seconds = LIMITS.module_compile_timeout_ms / 1_000;
+      const message = `${program} timed out after ${seconds} s while compiling the PKCS #11 module`;
+      throw new KeyspanError('KeyspanConfig', message, { cause: error });
+    }
+    const [reason = ''] = /\berror: .*/.exec(stderr ?? '') ?? [];
+    const message = `${program} cannot compile the PKCS #11 module${reason && `: ${reason}`}`;
+    throw new KeyspanError('KeyspanConfig', message, { cause: error });
+  } finally {
+    await rm(temporary, { force: true });
+  }
+}

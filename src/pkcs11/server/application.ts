@@ -1,0 +1,231 @@
+import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { Events } from '../../audit/events.js';
+import type { Call } from '../../core/call.js';
+import { deadlineIn } from '../../core/deadline.js';
+import { newRequestId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import type { CloudHsmSettings } from '../../protocol/keyspan/client-frames.js';
+import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
+import type { P11CkVersion } from '../../protocol/p11/calls.js';
+import type { P11Request } from '../../protocol/p11/codec.js';
+import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
+import { TokenApplication } from '../softhsm/token-application.js';
+import type { Catalogs } from '../../cluster/objects/catalog.js';
+import { fail } from './failure.js';
+import { InputBudget } from './operations/hsm-stream.js';
+import {
+  isInFips,
+  MECHANISMS,
+  mechanismsFor,
+  type MechanismInfo,
+  type Profile,
+} from '../../protocol/p11/mechanism-table.js';
+import { P11Session } from './session.js';
+import { TokenView, type P11User } from './token-view.js';
+
+/** A PKCS #11 slot, which represents one cluster. */
+export interface Slot {
+  /** stable while the daemon runs */
+  readonly id: number;
+  readonly cluster: RunningCluster;
+  /** user types whose last PIN was wrong; shared by all applications */
+  readonly wrongPins: Set<P11User>;
+}
+
+/** A request, and what the daemon learned while it ran. */
+export interface ObservedRequest extends P11Request {
+  readonly body: Uint8Array;
+  /** whether it is over the size limit, so that only its call and session are known */
+  readonly isCut?: boolean | undefined;
+  /** see `TokenCall` */
+  readonly wasUnanswered?: boolean | undefined;
+  /** the context of its HSM requests, if it made any */
+  hsmCall: Call | undefined;
+}
+
+/** The values of a reply, or the error that refused the call. */
+export type CallResult =
+  | { readonly values: readonly unknown[] }
+  | { readonly values?: undefined; readonly error: unknown };
+
+/** Is told about every call that the daemon answers. */
+export interface CallObserver {
+  /** whether calls must pass through the daemon instead of going directly to an HSM */
+  readonly needsEveryCall: boolean;
+  /** Never throws, and never makes the application wait. */
+  observe(application: Application, request: ObservedRequest, result: CallResult): void;
+}
+
+export interface P11Options {
+  readonly observer: CallObserver;
+  /** one slot for each cluster in the ACTIVE state */
+  readonly slots: () => readonly Slot[];
+  readonly catalogs: Catalogs;
+  readonly events: Events;
+  readonly log: Logger;
+  /** Keyspan's version, as `major.minor…` */
+  readonly version: string;
+  readonly profile: Profile;
+  /** set if the application uses the library in AWS's client layout */
+  readonly cloudHsm?: CloudHsmSettings | undefined;
+  /** whether the application is on this machine, and so can reach the HSMs' sockets directly */
+  readonly isLocal: boolean;
+  /** set if the application is one too many, so that all its calls are refused */
+  readonly isSurplus?: boolean | undefined;
+  /** returns the crypto-user for a PIN that has no username */
+  readonly defaultUser: (cluster: RunningCluster) => string | undefined;
+  /** called after a user changes their password */
+  readonly passwordChanged: (slot: Slot, username: string, password: string) => Promise<void>;
+}
+
+/** The state of one PKCS #11 application, which has one connection. */
+export class Application {
+  static #count = 0;
+  /** identifies it in the trace */
+  readonly id = ++Application.#count;
+  /** the request whose handler is starting; handlers use `call` before they first await */
+  starting: ObservedRequest | undefined;
+  readonly options: P11Options;
+  readonly version: P11Version;
+  readonly libraryVersion: P11CkVersion;
+  /** answers the calls about slots and sessions in the `softhsm` profile */
+  tokens: TokenApplication | undefined;
+  readonly budget = new InputBudget();
+  readonly sessions = new Map<number, P11Session>();
+  readonly #views = new Map<number, TokenView>();
+  #mechanisms: readonly MechanismInfo[] | undefined;
+  #nextSession = 1;
+  isInitialized = false;
+  /**
+   * pending C_WaitForSlotEvent calls, which complete only when the application finalizes or
+   * disconnects
+   */
+  readonly waiting = new Set<() => void>();
+
+  constructor(options: P11Options, version: P11Version) {
+    this.options = options;
+    this.version = version;
+    const [major = 0, minor = 0] = options.version.split('.').map(Number);
+    this.libraryVersion = { major, minor };
+    this.tokens = this.#openTokens();
+  }
+
+  #openTokens(): TokenApplication | undefined {
+    const { profile, slots, isLocal } = this.options;
+    if (profile !== 'softhsm') return undefined;
+    return new TokenApplication({
+      partitions: () => findTokenCluster(slots().map(({ cluster }) => cluster))?.partitions,
+      version: this.version,
+      ownVersion: this.libraryVersion,
+      isLocal,
+    });
+  }
+
+  /** @throws P11Failure SLOT_ID_INVALID */
+  slot(id: number): Slot {
+    const slot = this.options.slots().find((one) => one.id === id);
+    if (!slot) throw fail('SLOT_ID_INVALID');
+    return slot;
+  }
+
+  view(slot: Slot): TokenView {
+    const known = this.#views.get(slot.id);
+    if (known) return known;
+    const isOwn = this.version === P11_DIALECT;
+    const view = new TokenView(slot.cluster, this.options.catalogs, {
+      hasStableHandles: isOwn,
+      cloudHsm: this.options.cloudHsm,
+    });
+    this.#views.set(slot.id, view);
+    return view;
+  }
+
+  /** The HSM mechanisms that this client's protocol version can carry. */
+  get #offered(): readonly MechanismInfo[] {
+    const { version } = this;
+    const carried =
+      version === P11_DIALECT ? new Set(MECHANISMS.keys()) : getStockMechanisms(version);
+    return (this.#mechanisms ??= mechanismsFor(this.options.profile, carried));
+  }
+
+  /**
+   * The mechanisms of a token.
+   * @throws P11Failure SLOT_ID_INVALID
+   */
+  mechanismsAt(slot: number): readonly MechanismInfo[] {
+    const isFips = this.slot(slot).cluster.record.mode === 'FIPS';
+    return isFips ? this.#offered.filter(isInFips) : this.#offered;
+  }
+
+  /** @throws P11Failure SESSION_HANDLE_INVALID */
+  session(handle: number): P11Session {
+    const session = this.sessions.get(handle);
+    if (!session) throw fail('SESSION_HANDLE_INVALID');
+    return session;
+  }
+
+  /** @throws P11Failure SESSION_COUNT */
+  open(slot: Slot, isReadWrite: boolean): P11Session {
+    if (this.sessions.size >= LIMITS.p11_sessions_max) throw fail('SESSION_COUNT');
+    const handle = this.#nextSession;
+    this.#nextSession += 1;
+    const session = new P11Session({ handle, slot: slot.id, view: this.view(slot), isReadWrite });
+    this.sessions.set(handle, session);
+    return session;
+  }
+
+  listSessions(slot: number): P11Session[] {
+    return [...this.sessions.values()].filter((one) => one.slot === slot);
+  }
+
+  /**
+   * Closes a session and deletes its objects. Closing the last session on a token logs the user
+   * out.
+   */
+  close(session: P11Session): void {
+    session.cancel();
+    this.sessions.delete(session.handle);
+    const { view } = session;
+    if (this.listSessions(session.slot).length === 0) return view.logout();
+    for (const object of view.listSessionObjects(session.handle)) {
+      view.forget(object.id);
+      const call = this.call();
+      const { session: clusterSession } = view;
+      clusterSession
+        .run('key-drop', { keyId: object.id }, call, object.id)
+        .catch(() => undefined)
+        .finally(() => clusterSession.sessionKeys.delete(object.id));
+    }
+  }
+
+  /** Logs out of the clusters that have ended the login, as they do when a password changes. */
+  dropEndedLogins(): void {
+    for (const [slot, view] of this.#views) {
+      if (!view.hasEndedLogin) continue;
+      for (const session of this.listSessions(slot)) session.cancel();
+      view.logout();
+      view.hasLostLogin = true;
+    }
+  }
+
+  /** Closes all sessions, after C_Finalize or a disconnect. */
+  end(): void {
+    for (const session of this.sessions.values()) session.cancel();
+    this.sessions.clear();
+    for (const view of this.#views.values()) view.close();
+    this.#views.clear();
+    this.tokens?.end();
+    this.tokens = this.#openTokens();
+    for (const wake of this.waiting) wake();
+    this.waiting.clear();
+    this.isInitialized = false;
+  }
+
+  call(timeoutMs: number = LIMITS.request_timeout_ms): Call {
+    const call = { requestId: newRequestId(), deadline: deadlineIn(timeoutMs) };
+    if (this.starting) this.starting.hsmCall = call;
+    return call;
+  }
+}

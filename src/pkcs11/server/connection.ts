@@ -1,0 +1,424 @@
+import type { Duplex } from 'node:stream';
+import {
+  CALLS_WITHOUT_SESSION,
+  findOperation,
+  OPERATION_KINDS,
+  P11_CALLS,
+  type P11CallName,
+  type P11Values,
+} from '../../protocol/p11/calls.js';
+import {
+  readCutRequest,
+  readRequest,
+  writeError,
+  writeReply,
+  type P11Request,
+} from '../../protocol/p11/codec.js';
+import {
+  isOverLimit,
+  isQuiet,
+  P11FrameReader,
+  UNANSWERED_OPTION,
+  type P11Frame,
+} from '../../protocol/p11/frames.js';
+import {
+  P11_DIALECT,
+  P11_STRICT_DIALECT,
+  P11WireError,
+  type P11Version,
+} from '../../protocol/p11/wire.js';
+import { monotonic } from '../../core/clock.js';
+import { newRequestId } from '../../core/ids.js';
+import { CKR, ckrName } from '../../core/pkcs11.js';
+import { LIMITS } from '../../core/limits.js';
+import { StallTimer } from '../../core/tasks/stall-timer.js';
+import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
+import type { TokenSession } from '../softhsm/token-client.js';
+import type { TokenCall } from '../softhsm/token-session.js';
+import { Application, type ObservedRequest, type P11Options } from './application.js';
+import { CRYPT_CALLS } from './calls/crypt-calls.js';
+import { DIRECT_CALLS } from './calls/direct-calls.js';
+import { P11Failure, blameLostLogin, fail, returnValue } from './failure.js';
+import { GENERAL_CALLS } from './calls/general-calls.js';
+import type { Handlers } from './calls/handlers.js';
+import { KEY_CALLS } from './calls/key-calls.js';
+import { CALLS_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mechanism-table.js';
+import { OBJECT_CALLS } from './calls/object-calls.js';
+import { SESSION_CALLS } from './calls/session-calls.js';
+import type { P11Session } from './session.js';
+
+const VERSION_MAX = 2;
+const UNDECODABLE = "p11-kit's protocol cannot carry this mechanism; use Keyspan's module";
+const TOO_LARGE = `one call carries at most ${LIMITS.p11_body_max_bytes >> 20} MiB each way`;
+const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, which is the limit`;
+
+type AnyHandler = (application: Application, args: readonly unknown[]) => unknown;
+
+const HANDLERS = {
+  ...GENERAL_CALLS,
+  ...SESSION_CALLS,
+  ...OBJECT_CALLS,
+  ...KEY_CALLS,
+  ...CRYPT_CALLS,
+  ...DIRECT_CALLS,
+} as Handlers as Readonly<Record<string, AnyHandler | undefined>>;
+
+/** @returns undefined if the profile does not have the call */
+export const findHandler = (call: P11CallName, profile: Profile): AnyHandler | undefined =>
+  profile === 'cloudhsm' && CALLS_NOT_IN_CLOUDHSM.has(call) ? undefined : HANDLERS[call];
+
+/** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
+const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
+  'C_InitToken',
+  'C_InitToken2',
+  'C_InitPIN',
+  'C_SetPIN',
+  'C_CreateObject',
+  'C_CopyObject',
+  'C_DestroyObject',
+  'C_SetAttributeValue',
+  'C_GenerateKey',
+  'C_GenerateKeyPair',
+  'C_WrapKey',
+  'C_UnwrapKey',
+  'C_DeriveKey',
+  'C_DeriveKey2',
+]);
+
+/** The calls that are the same in all profiles. */
+const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
+  'C_Initialize',
+  'C_Finalize',
+  'C_GetInfo',
+  'C_WaitForSlotEvent',
+  'C_LocalAnswer',
+]);
+
+/** Calls that read cached objects, so the cache must be up to date first. */
+const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
+  'C_CopyObject',
+  'C_DecryptInit',
+  'C_DeriveKey',
+  'C_DeriveKey2',
+  'C_DestroyObject',
+  'C_DigestKey',
+  'C_DirectUse',
+  'C_EncryptInit',
+  'C_FindObjectsInit',
+  'C_GetAttributeValue',
+  'C_GetObjectSize',
+  'C_SetAttributeValue',
+  'C_SignInit',
+  'C_UnwrapKey',
+  'C_VerifyInit',
+  'C_WrapKey',
+]);
+
+/**
+ * One p11-kit RPC connection, which represents one PKCS #11 application. Calls on the same session
+ * run in order. Calls on different sessions run concurrently, and their responses are sent as they
+ * finish.
+ */
+export class P11Connection {
+  readonly #stream: Duplex;
+  readonly #options: P11Options;
+  readonly #reader = new P11FrameReader({ cutsUpTo: LIMITS.p11_refused_body_max_bytes });
+  #application: Application | undefined;
+  /** the codes of requests that get a response only if they fail */
+  readonly #quiet = new Set<number>();
+  readonly #stall: StallTimer;
+  #inflight = 0;
+  /** the size of the requests that run or wait */
+  #inflightBytes = 0;
+  #out: Buffer[] = [];
+  #isReceiving = false;
+  #isEnded = false;
+  /**
+   * whether the client has stopped reading responses, in which case its requests are not read
+   * either
+   */
+  #isBlocked = false;
+  /** queued calls that wait until the client reads again */
+  #blockedCalls: (() => void)[] = [];
+
+  constructor(stream: Duplex, options: P11Options) {
+    this.#stream = stream;
+    this.#options = options;
+    this.#stall = new StallTimer({
+      onStall: () => this.end(),
+      isPaused: () => stream.isPaused(),
+      // the rest of a frame may come through another ENI, until the application gives up
+      timeoutMs: stream instanceof ResumableStream ? LIMITS.p11_module_timeout_ms : undefined,
+    });
+    // modules send their version as soon as they connect
+    if (options.isLocal) this.#stall.start();
+    stream.on('data', (chunk: Buffer) => this.#receive(chunk));
+    stream.on('error', () => this.end());
+    stream.on('drain', () => this.#unblock());
+    stream.once('end', () => this.end());
+    stream.once('close', () => this.end());
+  }
+
+  /** Whether the application has sessions on a cluster that it can no longer see. */
+  hasLostSlot(): boolean {
+    const visible = new Set(this.#options.slots().map(({ id }) => id));
+    const sessions = this.#application?.sessions.values() ?? [];
+    return [...sessions].some(({ slot }) => !visible.has(slot));
+  }
+
+  end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#stall.stop();
+    this.#application?.end();
+    this.#stream.destroy();
+  }
+
+  #receive(chunk: Buffer): void {
+    this.#isReceiving = true;
+    try {
+      const rest = this.#application ? chunk : this.#greet(chunk);
+      const frames = this.#reader.push(rest);
+      this.#stall.received(chunk.length, {
+        frames: frames.length,
+        isPartial: this.#reader.partial,
+      });
+      for (const frame of frames) this.#take(frame);
+    } catch (error) {
+      if (!(error instanceof P11WireError)) {
+        this.#options.log.error({ err: error }, 'a PKCS #11 connection failed');
+      }
+      this.end();
+    } finally {
+      this.#isReceiving = false;
+      this.#flush();
+    }
+  }
+
+  /**
+   * Negotiates the protocol version: Keyspan's dialect if the client offers it, and otherwise the
+   * lower of the two versions.
+   */
+  #greet(chunk: Buffer): Buffer {
+    const [offer = 0] = chunk;
+    const version = (offer === P11_DIALECT ? offer : Math.min(offer, VERSION_MAX)) as P11Version;
+    this.#application = new Application(this.#options, version);
+    const isStrict = version === P11_DIALECT && this.#application.tokens !== undefined;
+    this.#stream.write(Buffer.of(isStrict ? P11_STRICT_DIALECT : version));
+    return chunk.subarray(1);
+  }
+
+  #take(frame: P11Frame): void {
+    if (this.#isEnded) return;
+    const { version } = this.#application as Application;
+    const { code, body, isCut } = frame;
+    const isHeldInit = version === P11_DIALECT && isQuiet(frame);
+    const request = {
+      ...(isCut ? readCutRequest(body) : readRequest(body, version)),
+      body,
+      isCut,
+      wasUnanswered: isHeldInit && frame.options[0] === UNANSWERED_OPTION,
+      hsmCall: undefined,
+    };
+    if (isHeldInit) this.#quiet.add(code);
+    const session = this.#findSession(request) ?? this.#findTokenSession(request);
+    const running = session?.tail
+      ? this.#queue(session.tail, () => this.#run(code, request))
+      : this.#run(code, request);
+    if (running) this.#track(running, session, frame.body.length);
+  }
+
+  #findSession({ call, args }: P11Request): P11Session | undefined {
+    if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return undefined;
+    const [handle] = args;
+    return typeof handle === 'number' ? this.#application?.sessions.get(handle) : undefined;
+  }
+
+  #findTokenSession({ call, args }: P11Request): TokenSession | undefined {
+    if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return undefined;
+    return this.#application?.tokens?.sessions.get(args[0] as number);
+  }
+
+  /** Counts a call until it is answered, and makes later calls of its session wait. */
+  #track(
+    running: Promise<void>,
+    session: Pick<P11Session, 'tail'> | undefined,
+    bytes: number,
+  ): void {
+    this.#inflight += 1;
+    this.#inflightBytes += bytes;
+    this.#pace();
+    const tail = running.then(() => {
+      if (session?.tail === tail) session.tail = undefined;
+      this.#inflight -= 1;
+      this.#inflightBytes -= bytes;
+      this.#pace();
+    });
+    if (session) session.tail = tail;
+  }
+
+  /** Runs a call after the previous one, and only while the client reads its responses. */
+  async #queue(previous: Promise<void>, work: () => Promise<void> | undefined): Promise<void> {
+    await previous;
+    if (this.#isBlocked) await new Promise<void>((resume) => this.#blockedCalls.push(resume));
+    await work();
+  }
+
+  /** @returns undefined if the response was sent synchronously */
+  #run(code: number, request: ObservedRequest): Promise<void> | undefined {
+    const { call } = request;
+    if (this.#isEnded) return undefined;
+    try {
+      const values = this.#perform(request);
+      if (!(values instanceof Promise)) {
+        this.#answer(code, request, values);
+        return undefined;
+      }
+      if (MANAGEMENT.has(call as P11CallName)) this.#audit(request, values);
+      return values
+        .then((all: unknown) => this.#answer(code, request, all))
+        .catch((error: unknown) => this.#refuse(code, request, error));
+    } catch (error) {
+      this.#refuse(code, request, error);
+      return undefined;
+    }
+  }
+
+  /** Audits a call, whether it succeeds or not. */
+  #audit(request: P11Request, values: Promise<unknown>): void {
+    const begin = monotonic();
+    const view = this.#findSession(request)?.view;
+    const client = this.#findTokenSession(request)?.client;
+    const principal = view?.user === undefined ? 'nobody' : view.session.username;
+    const record = (code?: string): void =>
+      this.#options.events.requestEvent({
+        requestId: newRequestId(),
+        door: 'pkcs11',
+        principal: client?.login.principal ?? principal,
+        action: request.call ?? 'Unknown',
+        resource: view?.cluster.id ?? client?.partition.serial,
+        code,
+        latencyMs: monotonic() - begin,
+      });
+    values.then(
+      () => record(),
+      (error: unknown) => record(ckrName(returnValue(error) ?? CKR.GENERAL_ERROR)),
+    );
+  }
+
+  #perform(request: ObservedRequest): unknown {
+    const { call, refusal } = request;
+    const application = this.#application as Application;
+    if (this.#options.isSurplus) throw fail('DEVICE_MEMORY', TOO_MANY);
+    if (!application.isInitialized && call !== 'C_Initialize') {
+      throw fail('CRYPTOKI_NOT_INITIALIZED');
+    }
+    if (request.isCut) return this.#refuseCut(request);
+    application.dropEndedLogins();
+    if (call === 'C_DirectUse' && this.#options.observer.needsEveryCall) {
+      throw fail('FUNCTION_REJECTED');
+    }
+    const isUnsupported = call === undefined || P11_CALLS[call].since > application.version;
+    const { tokens } = application;
+    if (tokens && !isUnsupported && !LIBRARY_CALLS.has(call)) {
+      if (refusal !== undefined) throw new P11Failure(refusal, UNDECODABLE);
+      return tokens.perform(request as TokenCall);
+    }
+    const { profile } = this.#options;
+    const handler = isUnsupported ? undefined : findHandler(call, profile);
+    if (!handler) {
+      throw fail('FUNCTION_NOT_SUPPORTED', `the ${profile} profile does not have this function`);
+    }
+    if (refusal !== undefined) throw new P11Failure(refusal, UNDECODABLE);
+    const session = READS_OBJECTS.has(call as P11CallName) ? this.#findSession(request) : undefined;
+    const refreshing = session?.view.refresh(application.call());
+    if (refreshing) return refreshing.then(() => this.#start(handler, request));
+    return this.#start(handler, request);
+  }
+
+  /** Like any other failed step, one with too much data ends its operation. */
+  async #refuseCut(request: ObservedRequest): Promise<never> {
+    const session = this.#findSession(request);
+    const call = findOperation(request.id);
+    if (call) session?.end(OPERATION_KINDS[call]);
+    const tokenSession = this.#findTokenSession(request);
+    await tokenSession?.client.endOperation(tokenSession, request.id);
+    throw fail('DATA_LEN_RANGE', TOO_LARGE);
+  }
+
+  #start(handler: AnyHandler, request: ObservedRequest): unknown {
+    const application = this.#application as Application;
+    application.starting = request;
+    try {
+      return handler(application, request.args);
+    } finally {
+      application.starting = undefined;
+    }
+  }
+
+  #answer(code: number, request: ObservedRequest, given: unknown): void {
+    const application = this.#application as Application;
+    const values = given as P11Values<P11CallName>;
+    if (!this.#quiet.delete(code)) {
+      const reply = writeReply(code, request.call as P11CallName, values, application.version);
+      if (isOverLimit(reply)) throw fail('DEVICE_MEMORY', TOO_LARGE);
+      this.#send(reply);
+    }
+    this.#options.observer.observe(application, request, { values });
+  }
+
+  #refuse(code: number, request: ObservedRequest, cause: unknown): void {
+    const { call } = request;
+    const hasLostLogin =
+      this.#findSession(request)?.view.hasLostLogin ??
+      this.#findTokenSession(request)?.client.login.isLost;
+    const error = hasLostLogin ? blameLostLogin(cause) : cause;
+    this.#quiet.delete(code);
+    const rv = returnValue(error);
+    if (rv === undefined) {
+      // do not log the arguments, which may contain a PIN or a key
+      this.#options.log.error({ err: error, call }, 'a PKCS #11 call failed');
+    }
+    this.#send(writeError(code, rv ?? CKR.GENERAL_ERROR));
+    this.#options.observer.observe(this.#application as Application, request, { error });
+  }
+
+  #send(frame: Buffer): void {
+    if (this.#isEnded) return;
+    this.#out.push(frame);
+    if (this.#isReceiving || this.#out.length > 1) return;
+    // no other request is in flight, so there is nothing to batch this response with
+    if (this.#inflight === 1) this.#flush();
+    else setImmediate(() => this.#flush());
+  }
+
+  /** Sends all responses from one event loop turn in a single write. */
+  #flush(): void {
+    const frames = this.#out;
+    if (frames.length === 0 || this.#isEnded) return;
+    this.#out = [];
+    const bytes = frames.length === 1 ? (frames[0] as Buffer) : Buffer.concat(frames);
+    if (this.#stream.write(bytes)) return;
+    this.#isBlocked = true;
+    this.#pace();
+  }
+
+  #unblock(): void {
+    this.#isBlocked = false;
+    for (const resume of this.#blockedCalls.splice(0)) resume();
+    this.#pace();
+  }
+
+  /**
+   * Pauses reading while too many requests are in progress or the client is not reading its
+   * responses.
+   */
+  #pace(): void {
+    const isFull =
+      this.#isBlocked ||
+      this.#inflight >= LIMITS.p11_inflight_max ||
+      this.#inflightBytes >= LIMITS.p11_inflight_max_bytes;
+    if (isFull && !this.#stream.isPaused()) this.#stream.pause();
+    else if (!isFull && this.#stream.isPaused()) this.#stream.resume();
+  }
+}

@@ -1,0 +1,76 @@
+import { ERRORS, KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { CKR } from '../../core/pkcs11.js';
+import { P11Failure, fail } from '../failure.js';
+
+export { P11Failure, fail };
+
+/** The default mapping from HSM and cluster errors to PKCS #11 return values. */
+const CODES: Readonly<Record<string, keyof typeof CKR>> = {
+  HsmAttributeRefused: 'ATTRIBUTE_VALUE_INVALID',
+  HsmBusy: 'DEVICE_MEMORY',
+  HsmCredentialsRefused: 'PIN_INCORRECT',
+  HsmDataInvalid: 'DATA_INVALID',
+  HsmDeadlineExceeded: 'DEVICE_ERROR',
+  HsmKeyNotFound: 'OBJECT_HANDLE_INVALID',
+  HsmMechanismInvalid: 'MECHANISM_INVALID',
+  HsmMechanismParamInvalid: 'MECHANISM_PARAM_INVALID',
+  HsmMfaRequired: 'FUNCTION_REJECTED',
+  HsmNotLoggedIn: 'USER_NOT_LOGGED_IN',
+  HsmQuorumRequired: 'ACTION_PROHIBITED',
+  HsmRoleRefused: 'ACTION_PROHIBITED',
+  HsmUsageRefused: 'KEY_FUNCTION_NOT_PERMITTED',
+  HsmUserLocked: 'PIN_LOCKED',
+  HsmUserNotFound: 'PIN_INCORRECT',
+  VaultBusy: 'DEVICE_MEMORY',
+  // the only HSM that had the key is gone
+  VaultKeyMissing: 'DEVICE_REMOVED',
+  VaultNotDurable: 'DEVICE_ERROR',
+  VaultTimeout: 'DEVICE_ERROR',
+  VaultUnavailable: 'DEVICE_REMOVED',
+};
+
+/**
+ * Maps an error to a PKCS #11 return value, or undefined for an internal error.
+ * @param overrides more specific return values for this operation
+ */
+export function returnValue(
+  error: unknown,
+  overrides: Readonly<Record<string, keyof typeof CKR>> = {},
+): number | undefined {
+  if (error instanceof P11Failure) return error.rv;
+  if (!isKeyspanError(error)) return undefined;
+  const name = overrides[error.code] ?? CODES[error.code] ?? 'DEVICE_ERROR';
+  return CKR[name];
+}
+
+/** The errors that follow when a login ends, because its handles and operations end with it. */
+const AFTER_LOGOUT: ReadonlySet<number | undefined> = new Set([
+  CKR.KEY_HANDLE_INVALID,
+  CKR.OBJECT_HANDLE_INVALID,
+  CKR.OPERATION_NOT_INITIALIZED,
+  CKR.UNWRAPPING_KEY_HANDLE_INVALID,
+  CKR.USER_NOT_LOGGED_IN,
+  CKR.WRAPPING_KEY_HANDLE_INVALID,
+]);
+
+/** Replaces an error that results from a lost login with its cause. */
+export const blameLostLogin = (error: unknown): unknown =>
+  AFTER_LOGOUT.has(returnValue(error))
+    ? fail('USER_NOT_LOGGED_IN', 'the login ended because its PIN or user changed; log in again')
+    : error;
+
+/** Maps the errors of `work` to this operation's specific return values. */
+export async function withReturnValues<T>(
+  overrides: Readonly<Record<string, keyof typeof CKR>>,
+  work: Promise<T>,
+): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!(error instanceof KeyspanError)) throw error;
+    const name = overrides[error.code];
+    if (name === undefined) throw error;
+    // an error's default message says less than the specific return value
+    throw fail(name, error.message === ERRORS[error.code] ? undefined : error.message);
+  }
+}

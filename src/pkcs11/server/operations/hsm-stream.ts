@@ -1,0 +1,180 @@
+import type { OperationRunner } from '../../../cluster/sessions/public-session.js';
+import type { Call } from '../../../core/call.js';
+import { deadlineIn, hasPassed } from '../../../core/deadline.js';
+import { isKeyspanError } from '../../../core/errors.js';
+import type { HsmId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { fail } from '../failure.js';
+
+/** Limits the total bytes of input that the operations of one connection may buffer. */
+export class InputBudget {
+  #used = 0;
+
+  /** @throws P11Failure DEVICE_MEMORY */
+  take(bytes: number): void {
+    if (this.#used + bytes > LIMITS.p11_connection_input_max_bytes)
+      throw fail('DEVICE_MEMORY', "the application's unfinished operations hold too much input");
+    this.#used += bytes;
+  }
+
+  give(bytes: number): void {
+    this.#used -= bytes;
+  }
+}
+
+/** Errors after which the operation can be restarted on another HSM. */
+const RETRYABLE: ReadonlySet<string> = new Set([
+  'KeyspanConnection',
+  'VaultKeyMissing',
+  'HsmNotLoggedIn',
+  'HsmBusy',
+  'HsmDeviceError',
+  'HsmPhase',
+]);
+
+type Open = HsmFields<'stream-open'>;
+
+/**
+ * A multi-part digest or MAC. Input that fits in one frame is buffered and sent as a single
+ * operation. Longer input is streamed to one HSM and also retained here, so that the operation can
+ * be restarted on another HSM. Once the input exceeds the replay limit, the operation can no longer
+ * fail over.
+ */
+export class HsmStream {
+  readonly #runner: () => OperationRunner;
+  readonly #open: Open;
+  readonly #budget: InputBudget;
+  /** all input so far, up to the replay limit */
+  #kept: Uint8Array[] = [];
+  #keptBytes = 0;
+  #isKept = true;
+  /** input that has not been sent to the HSM yet */
+  #unsent: Uint8Array[] = [];
+  #unsentBytes = 0;
+  #at: { readonly hsm: HsmId; readonly stream: number } | undefined;
+
+  constructor(runner: () => OperationRunner, open: Open, budget: InputBudget) {
+    this.#runner = runner;
+    this.#open = open;
+    this.#budget = budget;
+  }
+
+  /** Returns the whole input, provided that none of it has been sent to an HSM. */
+  whole(): Uint8Array | undefined {
+    return this.#at ? undefined : Buffer.concat(this.#kept);
+  }
+
+  /** @param data the stream takes ownership of it */
+  async push(data: Uint8Array, call: Call): Promise<void> {
+    if (data.length === 0) return;
+    this.#keep(data);
+    this.#unsent.push(data);
+    this.#unsentBytes += data.length;
+    if (this.#unsentBytes > LIMITS.p11_chunk_max_bytes)
+      await this.#withFailover(() => this.#send(call), call);
+  }
+
+  /** Finishes an operation whose input was sent to an HSM. */
+  async finish(call: Call, signature?: Uint8Array): Promise<HsmResults['stream-final']> {
+    const result = await this.#withFailover(async () => {
+      await this.#send(call);
+      const { hsm, stream } = this.#at as { hsm: HsmId; stream: number };
+      const fields = { stream, ...(signature && { signature }) };
+      return await this.#runner().runOn(hsm, 'stream-final', fields, call);
+    }, call);
+    this.#at = undefined;
+    this.close();
+    return result;
+  }
+
+  close(): void {
+    const at = this.#at;
+    this.#at = undefined;
+    this.#forget();
+    this.#unsent = [];
+    this.#unsentBytes = 0;
+    if (!at) return;
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    const call: Call = { requestId: 'stream-close', deadline };
+    this.#runner()
+      .runOn(at.hsm, 'stream-close', { stream: at.stream }, call)
+      .catch(() => undefined);
+  }
+
+  #keep(data: Uint8Array): void {
+    if (!this.#isKept) return;
+    if (this.#keptBytes + data.length > LIMITS.p11_replay_max_bytes) {
+      this.#isKept = false;
+      this.#forget();
+      return;
+    }
+    this.#budget.take(data.length);
+    this.#kept.push(data);
+    this.#keptBytes += data.length;
+  }
+
+  #forget(): void {
+    this.#budget.give(this.#keptBytes);
+    this.#kept = [];
+    this.#keptBytes = 0;
+  }
+
+  /** Sends the unsent input. */
+  async #send(call: Call): Promise<void> {
+    if (!this.#at) await this.#begin(call);
+    const { hsm, stream } = this.#at as { hsm: HsmId; stream: number };
+    const chunks = this.#unsent;
+    this.#unsent = [];
+    this.#unsentBytes = 0;
+    for (const data of inChunks(chunks)) {
+      await this.#runner().runOn(hsm, 'stream-update', { stream, data }, call);
+    }
+  }
+
+  async #begin(call: Call): Promise<void> {
+    const { keyId } = this.#open;
+    const { stream } = await this.#runner().run('stream-open', this.#open, call, keyId);
+    if (call.servedBy === undefined) throw fail('DEVICE_ERROR', 'no HSM took the operation');
+    this.#at = { hsm: call.servedBy, stream };
+  }
+
+  async #withFailover<T>(work: () => Promise<T>, call: Call): Promise<T> {
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!isKeyspanError(error) || !RETRYABLE.has(error.code)) throw error;
+        const isSpent = attempt + 1 >= LIMITS.attempts_max || hasPassed(call.deadline);
+        if (!this.#isKept || isSpent)
+          throw fail(
+            'DEVICE_REMOVED',
+            'the HSM was lost, and the operation could not be repeated on another',
+          );
+        this.#at = undefined;
+        this.#unsent = [...this.#kept];
+        this.#unsentBytes = this.#keptBytes;
+      }
+    }
+  }
+}
+
+/** Regroups data into frame-sized chunks, joining small pieces and splitting large ones. */
+export function* inChunks(pieces: readonly Uint8Array[]): Generator<Uint8Array> {
+  const max = LIMITS.p11_chunk_max_bytes;
+  let waiting: Uint8Array[] = [];
+  let bytes = 0;
+  for (const piece of pieces) {
+    for (let at = 0; at < piece.length; at += max) {
+      const part = piece.subarray(at, at + max);
+      if (bytes + part.length > max) {
+        yield Buffer.concat(waiting);
+        waiting = [];
+        bytes = 0;
+      }
+      waiting.push(part);
+      bytes += part.length;
+    }
+  }
+  if (bytes > 0) yield Buffer.concat(waiting);
+}

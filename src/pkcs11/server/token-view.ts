@@ -1,0 +1,296 @@
+import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
+import { PublicSession, type OperationRunner } from '../../cluster/sessions/public-session.js';
+import type { ObjectPage, PageRequest } from '../../cluster/users/user-objects.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { Call } from '../../core/call.js';
+import type { HsmId, HsmKeyId } from '../../core/ids.js';
+import { hasFlag, type ObjectClass } from '../../protocol/hsm/objects.js';
+import type { CloudHsmSettings } from '../../protocol/keyspan/client-frames.js';
+import type { P11Value } from '../../protocol/p11/attributes.js';
+import { KeyAvailability } from './availability.js';
+import { getAttribute, sameValue } from '../../cluster/objects/attribute-values.js';
+import type { Catalog, Catalogs } from '../../cluster/objects/catalog.js';
+import { fail } from './failure.js';
+import { KnownObject } from '../../cluster/objects/known-object.js';
+
+/** The type of a logged-in user (CKU_USER, CKU_SO). */
+export type P11User = 'user' | 'so';
+
+interface Login {
+  readonly user: P11User;
+  readonly session: ClusterSession;
+  readonly catalog: Catalog;
+}
+
+interface Placement {
+  readonly isSession: boolean;
+  readonly oneCopyIsEnough?: boolean;
+}
+
+interface ViewOptions {
+  /** if true, a handle refers to the same object in every connection */
+  readonly hasStableHandles: boolean;
+  readonly cloudHsm: CloudHsmSettings | undefined;
+}
+
+/** the length of an AES-GCM IV that an HSM generates */
+export const IV_BYTES = 12;
+const IVS_AHEAD = 64;
+
+/** One connection's view of a token: its login, objects and handles. */
+export class TokenView {
+  readonly cluster: RunningCluster;
+  /** set if the application has the key availability check of AWS's library */
+  readonly availability: KeyAvailability | undefined;
+  /** whether the last login ended without the application's doing */
+  hasLostLogin = false;
+  readonly #cloudHsm: ViewOptions['cloudHsm'];
+  readonly #catalogs: Catalogs;
+  readonly #public: PublicSession;
+  readonly #publicCatalog: Catalog;
+  #login: Login | undefined;
+  /** session objects */
+  readonly #sessionObjects = new Map<HsmKeyId, KnownObject>();
+  readonly #handles = new Map<HsmKeyId, number>();
+  readonly #ids = new Map<number, HsmKeyId>();
+  #nextHandle = 1;
+  /** random bytes for IVs */
+  #ivs: Uint8Array = new Uint8Array(0);
+  readonly #hasStableHandles: boolean;
+  static #turn = 0;
+  /** the HSM that the application connects to directly, bypassing the daemon */
+  #direct: HsmId | undefined;
+
+  constructor(cluster: RunningCluster, catalogs: Catalogs, options: ViewOptions) {
+    const { hasStableHandles, cloudHsm } = options;
+    this.#cloudHsm = cloudHsm;
+    if (cloudHsm?.keyAvailabilityCheck) this.availability = new KeyAvailability(cluster, cloudHsm);
+    this.cluster = cluster;
+    this.#hasStableHandles = hasStableHandles;
+    this.#catalogs = catalogs;
+    this.#public = new PublicSession(
+      () => cluster.members,
+      (key) => cluster.missingCopies.hsmsWithout(key),
+    );
+    this.#publicCatalog = catalogs.open(cluster.id, undefined);
+  }
+
+  get user(): P11User | undefined {
+    return this.#login?.user;
+  }
+
+  /** Whether the cluster has ended a login that this view still holds. */
+  get hasEndedLogin(): boolean {
+    return this.#login?.session.isLoggedOut === true;
+  }
+
+  /** @throws P11Failure USER_NOT_LOGGED_IN */
+  get session(): ClusterSession {
+    if (!this.#login) throw fail('USER_NOT_LOGGED_IN');
+    return this.#login.session;
+  }
+
+  /** The logged-in session, or the public session if nobody is logged in. */
+  get runner(): OperationRunner {
+    return this.#login?.session ?? this.#public;
+  }
+
+  /**
+   * Picks the HSM that the application may contact directly to use a key. The same HSM is kept for
+   * all keys, because the application holds only one direct connection. Applications are assigned
+   * round-robin to spread the load.
+   */
+  directHsm(key: HsmKeyId): HsmId | undefined {
+    const isHere = (id: HsmId): boolean => this.cluster.member(id).supervisor.isFar !== true;
+    const holders = this.session.hsmsWith(key).filter(isHere);
+    if (this.#direct === undefined || !holders.includes(this.#direct)) {
+      TokenView.#turn += 1;
+      this.#direct = holders[TokenView.#turn % holders.length];
+    }
+    return this.#direct;
+  }
+
+  /** Returns a new HSM-generated IV for AES-GCM. IVs are fetched in batches. */
+  async newIv(call: Call): Promise<Uint8Array> {
+    if (this.#ivs.length < IV_BYTES) {
+      this.#ivs = (await this.runner.run('random', { length: IVS_AHEAD * IV_BYTES }, call)).data;
+    }
+    const iv = this.#ivs.subarray(0, IV_BYTES);
+    this.#ivs = this.#ivs.subarray(IV_BYTES);
+    return iv;
+  }
+
+  get #catalog(): Catalog {
+    return this.#login?.catalog ?? this.#publicCatalog;
+  }
+
+  loggedIn(user: P11User, session: ClusterSession): void {
+    // an admin sees only public objects
+    const name = user === 'user' ? session.username : undefined;
+    const catalog = this.#catalogs.open(this.cluster.id, name);
+    this.#login = { user, session, catalog };
+    this.hasLostLogin = false;
+  }
+
+  /** Invalidates all handles and drops session objects. */
+  logout(): void {
+    const login = this.#login;
+    this.hasLostLogin = false;
+    if (!login) return;
+    this.#login = undefined;
+    this.#sessionObjects.clear();
+    this.#handles.clear();
+    this.#ids.clear();
+    const { user, session } = login;
+    this.#catalogs.close(this.cluster.id, user === 'user' ? session.username : undefined);
+    this.cluster.logout(session);
+  }
+
+  close(): void {
+    this.logout();
+    this.#catalogs.close(this.cluster.id, undefined);
+  }
+
+  /**
+   * Updates the cached objects.
+   * @returns undefined if they are up to date
+   */
+  refresh(call: Call): Promise<void> | undefined {
+    const waiting = this.availability?.waitForHsms(call);
+    if (waiting) return waiting.then(() => this.#refreshCatalog(call));
+    return this.#refreshCatalog(call);
+  }
+
+  #refreshCatalog(call: Call): Promise<void> | undefined {
+    this.cluster.requireCurrent();
+    return this.#catalog.refresh((page, own) => this.objects(page, own), call);
+  }
+
+  /** AWS's library has certificates only if certificate storage is enabled. */
+  offers(kind: ObjectClass): boolean {
+    return kind !== 'certificate' || this.#cloudHsm?.certificateStorage !== false;
+  }
+
+  /**
+   * Decides where a new object is kept.
+   * @throws P11Failure FUNCTION_FAILED if a key would fail the key availability check
+   */
+  place(as: { readonly isToken: boolean; readonly isKey?: boolean }): Placement {
+    const { isToken, isKey = true } = as;
+    if (isToken && isKey) this.availability?.requireRoomForKey();
+    const isUnchecked = this.#cloudHsm?.keyAvailabilityCheck === false;
+    return { isSession: !isToken, ...(isUnchecked && { oneCopyIsEnough: true }) };
+  }
+
+  /** Reads objects from the HSMs. */
+  objects(page: PageRequest, call: Call): Promise<ObjectPage> {
+    return this.cluster.objects.find(this.#login?.session ?? this.#public, page, call);
+  }
+
+  /**
+   * Marks objects that this connection changed as stale, without waiting for the ledger to report
+   * the change.
+   */
+  changed(...ids: readonly HsmKeyId[]): void {
+    this.#catalog.changed(ids);
+  }
+
+  /** Adds or replaces a session object. */
+  keep(object: KnownObject): void {
+    this.#sessionObjects.set(object.id, object);
+  }
+
+  forget(id: HsmKeyId): void {
+    this.#sessionObjects.delete(id);
+    const handle = this.#handles.get(id);
+    if (handle === undefined) return;
+    this.#handles.delete(id);
+    this.#ids.delete(handle);
+  }
+
+  /** Lists the session objects of one session, or of all sessions. */
+  listSessionObjects(session?: number): KnownObject[] {
+    const all = [...this.#sessionObjects.values()];
+    return session === undefined ? all : all.filter((one) => one.session === session);
+  }
+
+  /**
+   * Returns the handle of an object. Handles either count up from 1 within this connection, or are
+   * derived from the object's id. They are never reused, so an old handle cannot refer to a
+   * different object.
+   */
+  getHandle(id: HsmKeyId): number {
+    const known = this.#handles.get(id);
+    if (known !== undefined) return known;
+    const lasting = this.#hasStableHandles ? stableHandle(id) : 0;
+    const handle = lasting === 0 || this.#ids.has(lasting) ? this.#nextHandle : lasting;
+    this.#nextHandle += 1;
+    this.#handles.set(id, handle);
+    this.#ids.set(handle, id);
+    return handle;
+  }
+
+  /** @returns undefined for an unknown or invisible object */
+  objectAt(handle: number): KnownObject | undefined {
+    const id = this.#ids.get(handle);
+    if (id !== undefined) return this.object(id);
+    return this.#hasStableHandles ? this.#findByStableHandle(handle) : undefined;
+  }
+
+  /**
+   * Finds an object by a handle that the application obtained in an earlier connection or login.
+   */
+  #findByStableHandle(handle: number): KnownObject | undefined {
+    for (const object of this.#candidates(new Map())) {
+      if (stableHandle(object.id) === handle) return this.objectAt(this.getHandle(object.id));
+    }
+    return undefined;
+  }
+
+  object(id: HsmKeyId): KnownObject | undefined {
+    return this.#sessionObjects.get(id) ?? this.#catalog.get(id);
+  }
+
+  /**
+   * Finds the objects that have these attribute values. `undecided` lists those that can only be
+   * matched after their content is read from an HSM.
+   */
+  find(values: ReadonlyMap<number, P11Value>): { found: KnownObject[]; undecided: KnownObject[] } {
+    const found: KnownObject[] = [];
+    const undecided: KnownObject[] = [];
+    for (const object of this.#candidates(values)) {
+      const verdict = this.offers(object.info.object.class) ? matches(object, values) : 'no';
+      if (verdict === 'yes') found.push(object);
+      else if (verdict === 'content') undecided.push(object);
+    }
+    return { found, undecided };
+  }
+
+  *#candidates(values: ReadonlyMap<number, P11Value>): Generator<KnownObject> {
+    yield* this.#catalog.candidates(values);
+    yield* this.#sessionObjects.values();
+  }
+
+  static isPrivate({ info }: KnownObject): boolean {
+    return hasFlag(info.object.flags, 'private');
+  }
+}
+
+const STABLE_HANDLE_DIGITS = 13;
+
+/** The first 52 bits of the id, as many as a number can hold. */
+const stableHandle = (id: HsmKeyId): number =>
+  Number.parseInt(id.slice(0, STABLE_HANDLE_DIGITS), 16);
+
+function matches(
+  object: KnownObject,
+  values: ReadonlyMap<number, P11Value>,
+): 'yes' | 'no' | 'content' {
+  let verdict: 'yes' | 'content' = 'yes';
+  for (const [type, wanted] of values) {
+    const value = getAttribute(object, type);
+    if (value === 'content') verdict = 'content';
+    else if (typeof value === 'string' || !sameValue(value, wanted)) return 'no';
+  }
+  return verdict;
+}

@@ -1,0 +1,110 @@
+import type { Mount } from '../../cluster/partitions/mount.js';
+import type { HsmKeyId } from '../../core/ids.js';
+import { CKR } from '../../core/pkcs11.js';
+import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
+import type { P11Version } from '../../protocol/p11/wire.js';
+import { P11Failure } from '../failure.js';
+import { encodeCall } from './encode-call.js';
+import type { ObjectHandles } from './object-handles.js';
+import type { TokenLogin } from './token-login.js';
+import type { RelayedSession } from './token-session.js';
+
+/** The application's state in an instance, which must be restored when a new instance starts. */
+export interface InstanceState {
+  readonly sessions: ReadonlySet<RelayedSession>;
+  readonly login: TokenLogin;
+  readonly objects: ObjectHandles;
+}
+
+/** An application's private copy of SoftHSM2, running on the HSM that serves a token. */
+export class TokenInstance {
+  readonly mount: Mount;
+  readonly id: number;
+  /** the version of the token file from which this instance read the PINs */
+  pins: HsmKeyId | undefined;
+  readonly #version: P11Version;
+
+  private constructor(mount: Mount, id: number, version: P11Version) {
+    this.mount = mount;
+    this.id = id;
+    this.pins = mount.files.get(TOKEN_FILE);
+    this.#version = version;
+  }
+
+  /**
+   * Starts an instance, and restores the sessions, login, handles and operations of the previous
+   * one.
+   */
+  static async start(
+    mount: Mount,
+    version: P11Version,
+    state: InstanceState,
+  ): Promise<TokenInstance> {
+    const { instance: id } = await mount.ask('partition-attach', { mount: mount.id });
+    const instance = new TokenInstance(mount, id, version);
+    try {
+      await instance.#restore(state);
+      return instance;
+    } catch (error) {
+      await instance.stop();
+      throw error;
+    }
+  }
+
+  /**
+   * Whether the token file has changed since this instance read the PINs. SoftHSM2 reads them only
+   * at startup.
+   */
+  get hasOldPins(): boolean {
+    return this.pins !== this.mount.files.get(TOKEN_FILE);
+  }
+
+  /** @param handles the handles as this instance knows them: first the session, then the objects */
+  call(body: Uint8Array, handles: readonly number[], timeoutMs?: number): Promise<CallOutcome> {
+    return this.mount.call({ instance: this.id, version: this.#version, body, handles }, timeoutMs);
+  }
+
+  /** Stops the instance, which logs it out and revokes its direct access to keys. Never rejects. */
+  async stop(): Promise<void> {
+    if (!this.mount.isOpen) return;
+    await this.mount.ask('partition-detach', { instance: this.id }).catch(() => undefined);
+  }
+
+  async #restore({ sessions, login, objects }: InstanceState): Promise<void> {
+    const [first] = sessions;
+    if (!first) return;
+    await Promise.all([...sessions].map((session) => this.#reopen(session)));
+    const request = login.encode();
+    if (request) {
+      const { rv } = await this.call(request, [first.native]).finally(() => request.fill(0));
+      // the login fails if another application or a snapshot restore has changed the PIN
+      if (rv !== CKR.OK) login.lose();
+    }
+    const listed = objects.hasTokenObjects
+      ? await this.mount.ask('partition-objects', { instance: this.id })
+      : undefined;
+    objects.rebind(listed?.objects ?? []);
+    for (const session of sessions) await this.#repeatOperation(session, objects);
+  }
+
+  async #reopen(session: RelayedSession): Promise<void> {
+    const { rv, values } = await this.call(session.opening.body, [0]);
+    if (rv !== CKR.OK) throw new P11Failure(rv);
+    session.native = values[0] as number;
+  }
+
+  /**
+   * Replays the session's active operation. If its key no longer exists, the operation is aborted,
+   * because it would otherwise continue in the wrong state.
+   */
+  async #repeatOperation(session: RelayedSession, objects: ObjectHandles): Promise<void> {
+    for (const step of session.operation) {
+      const handles = [session.native, ...step.objects.map((one) => objects.toNative(one))];
+      if ((await this.call(step.body, handles)).rv === CKR.OK) continue;
+      const { native } = session;
+      await this.#reopen(session);
+      await this.call(encodeCall('C_CloseSession'), [native]);
+      return session.endOperation();
+    }
+  }
+}

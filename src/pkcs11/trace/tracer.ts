@@ -1,0 +1,162 @@
+import { pause } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
+import { CKR, ckrName } from '../../core/pkcs11.js';
+import type { Logger } from '../../core/system/log.js';
+import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
+import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
+import type {
+  Application,
+  CallObserver,
+  CallResult,
+  ObservedRequest,
+} from '../server/application.js';
+import {
+  describeArguments,
+  describeResults,
+  findReturnValue,
+  nameFunction,
+} from './describe-call.js';
+import { explainReturnValue, findGivenReason } from './general-reasons.js';
+import { readLocalAnswer } from './local-answers.js';
+import { SoftHsmExplainer } from './softhsm-explainer.js';
+import { TraceBuffer, type PendingCall } from './trace-buffer.js';
+
+export interface FinishedCall {
+  readonly application: Application;
+  readonly request: ObservedRequest;
+  readonly result: CallResult;
+  readonly rv: number;
+}
+
+interface TracerOptions {
+  /** revokes all permits to call an HSM directly */
+  readonly revokeDirectUse: () => void;
+  readonly log: Logger;
+}
+
+/** Errors that correctly working applications cause on purpose. */
+const ROUTINE: ReadonlySet<number> = new Set([
+  CKR.BUFFER_TOO_SMALL,
+  CKR.CRYPTOKI_ALREADY_INITIALIZED,
+  CKR.USER_ALREADY_LOGGED_IN,
+]);
+
+const isRoutine = ({ call }: ObservedRequest, rv: number): boolean =>
+  ROUTINE.has(rv) ||
+  call === 'C_GetMechanismInfo' ||
+  call === 'C_WaitForSlotEvent' ||
+  (call === 'C_GetAttributeValue' && rv === CKR.ATTRIBUTE_TYPE_INVALID);
+
+/**
+ * Records the calls of all applications for `keyspan pkcs11 trace`, and keeps the most recent
+ * refusals.
+ */
+export class Tracer implements CallObserver, AsyncDisposable {
+  readonly #options: TracerOptions;
+  readonly #calls = new TraceBuffer();
+  readonly #errors = new TraceBuffer();
+  readonly #lastRefusals: PendingCall[] = [];
+  readonly #softHsm = new SoftHsmExplainer();
+  #listener: ((call: FinishedCall) => void) | undefined;
+
+  constructor(options: TracerOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Whether every call must pass through the daemon. Tracing only errors does not require this,
+   * because the module retries failed direct calls through the daemon.
+   */
+  get needsEveryCall(): boolean {
+    return this.#calls.hasReader || this.#listener !== undefined;
+  }
+
+  read({ from, errors }: { from?: number | undefined; errors: boolean }): Promise<TracePage> {
+    if (errors) return this.#errors.read(from);
+    this.#options.revokeDirectUse();
+    return this.#calls.read(from);
+  }
+
+  /** Passes all future calls to `listener`, which replaces any previous listener. */
+  listen(listener: (call: FinishedCall) => void): void {
+    this.#listener = listener;
+    this.#options.revokeDirectUse();
+  }
+
+  lastRefusals(): Promise<TracedCall[]> {
+    return Promise.all(this.#lastRefusals.map(async (call) => await call));
+  }
+
+  observe(application: Application, request: ObservedRequest, result: CallResult): void {
+    try {
+      if (request.call === 'C_LocalAnswer') {
+        if (result.values) this.#record(application, ...readLocalAnswer(request));
+        return;
+      }
+      if (request.call === 'C_HasLogin' || request.call === 'C_EndOperation') return;
+      // C_DirectUse comes from the module, not the application, so it is not traced. Its permit is
+      // revoked because the request may have been in progress when tracing began.
+      if (request.call !== 'C_DirectUse') this.#record(application, request, result);
+      else if (this.needsEveryCall) this.#options.revokeDirectUse();
+    } catch (error) {
+      this.#options.log.error({ err: error, call: request.call }, 'a call could not be traced');
+    }
+  }
+
+  /** Gives readers a moment to fetch the last calls before the daemon stops. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#calls.hasUnread || this.#errors.hasUnread) await pause(LIMITS.p11_trace_linger_ms);
+  }
+
+  #record(application: Application, request: ObservedRequest, result: CallResult): void {
+    const rv = findReturnValue(request, result);
+    const isOk = rv === CKR.OK;
+    if (isOk && application.tokens) this.#softHsm.noteSuccess(application.tokens, request);
+    const isKept = !isOk && !isRoutine(request, rv);
+    const isWanted = isKept || this.#calls.hasReader || (!isOk && this.#errors.hasReader);
+    const call = isWanted ? this.#explain({ application, request, result, rv }) : undefined;
+    this.#calls.add(call);
+    if (!isOk) this.#errors.add(call);
+    if (call && isKept && this.#lastRefusals.push(call) > LIMITS.p11_last_refusals_max) {
+      void this.#lastRefusals.shift();
+    }
+    this.#listener?.({ application, request, result, rv });
+  }
+
+  #explain(finished: FinishedCall): PendingCall {
+    const { application, request, result, rv } = finished;
+    const call = describeCall(finished);
+    const { tokens } = application;
+    if (rv === CKR.OK || !tokens || findGivenReason(request, result, rv)) return call;
+    return this.#softHsm.explain(tokens, request, rv).then(
+      (reason) => (reason === undefined ? call : { ...call, reason }),
+      () => call,
+    );
+  }
+}
+
+/** Decodes a call, without its secrets. */
+export function describeCall(finished: FinishedCall): TracedCall {
+  const { application, request, result, rv } = finished;
+  const hsm = findHsm(finished);
+  return {
+    time: new Date().toISOString(),
+    application: application.id,
+    function: nameFunction(request),
+    arguments: describeArguments(request),
+    results: describeResults(request, result),
+    rv: ckrName(rv),
+    ...(rv !== CKR.OK && {
+      reason: findGivenReason(request, result, rv) ?? explainReturnValue(rv),
+    }),
+    ...(hsm !== undefined && { hsm }),
+  };
+}
+
+function findHsm({ application: { tokens }, request, result }: FinishedCall): string | undefined {
+  const { call, args, hsmCall } = request;
+  if (!tokens) return hsmCall?.servedBy ?? hsmCall?.refusedBy;
+  if (call === undefined || !RELAYED_CALLS[call]) return undefined;
+  const handle = call === 'C_OpenSession' ? result.values?.[0] : args[0];
+  return tokens.sessions.get(handle as number)?.client.partition.host;
+}

@@ -1,0 +1,14 @@
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { moduleFolder } from '../../../src/pkcs11/module/compile.js';
+import { ModulePrograms, RunningProgram } from '../../support/p11-module.js';
+
+const programs = new ModulePrograms();
+afterAll(() => programs[Symbol.dispose]());
+
+test('a rejected reply does not increase the buffer size for the next reply', async () => {
+  const names = ['values', 'mechanism', 'template', 'tables', 'bytes'];
+  const files = names.map((name) => join(moduleFolder(), `${name}.c`));
+  const { ended } = new RunningProgram([await programs.program('answers', { files })], {});
+  expect(await ended).toEqual({ code: 0, output: '' });
+});

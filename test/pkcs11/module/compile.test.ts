@@ -1,0 +1,46 @@
+import { execFileSync } from 'node:child_process';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { compileModule, MODULE_NAME } from '../../../src/pkcs11/module/compile.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+afterEach(() => vi.unstubAllEnvs());
+
+test('the module is compiled into a folder, and exports only its entry points', async () => {
+  const folder = temporaryDirectory();
+  const path = await compileModule(`${folder}/new`);
+  expect(path).toBe(`${folder}/new/${MODULE_NAME}`);
+  expect(readdirSync(`${folder}/new`)).toEqual([MODULE_NAME]);
+  const symbols = execFileSync('nm', ['-D', '--defined-only', path], { encoding: 'utf8' });
+  const names = symbols.match(/ T (\w+)/g)?.map((one) => one.slice(3));
+  expect(names).toEqual(['C_GetFunctionList', 'C_GetInterface', 'C_GetInterfaceList']);
+});
+
+test('it compiles against musl, without warnings', async () => {
+  vi.stubEnv('CC', 'musl-gcc');
+  const path = await compileModule(temporaryDirectory(), ['-Werror']);
+  // glibc's name is libc.so.6
+  expect(execFileSync('readelf', ['-d', path], { encoding: 'utf8' })).toContain('[libc.so]');
+});
+
+test('a compiler that hangs is reported as timed out', async () => {
+  const folder = temporaryDirectory();
+  writeFileSync(`${folder}/slow-cc`, '#!/bin/sh\nexec sleep 600\n', { mode: 0o755 });
+  vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
+  vi.stubEnv('CC', 'slow-cc');
+  const { module_compile_timeout_ms } = LIMITS;
+  Object.assign(LIMITS, { module_compile_timeout_ms: 100 });
+  onTestFinished(() => void Object.assign(LIMITS, { module_compile_timeout_ms }));
+  await expect(compileModule(folder)).rejects.toThrow(/^slow-cc timed out after 0.1 s/);
+});
+
+test('a missing or failing compiler is reported', async () => {
+  const folder = temporaryDirectory();
+  await expect(compileModule(folder, ['-fno-such-option'])).rejects.toThrow(
+    /cannot compile the PKCS #11 module: error: /,
+  );
+  expect(readdirSync(folder)).toEqual([]);
+  vi.stubEnv('PATH', folder);
+  await expect(compileModule(folder)).rejects.toThrow(/needs a C compiler: install gcc/);
+});
