@@ -2,7 +2,7 @@
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { rolldown } from 'rolldown';
 
-const [SOURCE, TARGET] = ['src/console', 'dist/console'];
+const [SOURCE, TARGET] = ['src/console/pages', 'dist/console'];
 
 /** @returns the modules that were read */
 export async function packConsole() {

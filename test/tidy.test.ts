@@ -98,12 +98,12 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'src/cluster/partitions/token-cluster.ts': 'test/cluster/partitions/partitions.test.ts',
   'src/protocol/p11/relayed-calls.ts': 'test/pkcs11/softhsm/token-client.test.ts',
   'src/token/instances/': 'test/pkcs11/softhsm/token-client.test.ts',
-  'src/console/': 'test/console/console.test.ts',
+  'src/console/pages/': 'test/console/console.test.ts',
   'src/protocol/keyspan/console-api.ts': 'test/console/console.test.ts',
   'src/machines/': 'test/daemon/machines/machines.test.ts',
   'src/aws/s3/': 'test/aws/s3/objects.test.ts',
   'src/daemon/': 'test/daemon/daemon.test.ts',
-  'src/front/': 'test/front/websocket/websocket.test.ts',
+  'src/front/': 'test/websocket/websocket.test.ts',
   'src/testing/global-setup.ts': 'test/testing/examples.test.ts',
 };
 

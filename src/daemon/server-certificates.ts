@@ -8,7 +8,7 @@ import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyCluster, certifyServer, privateKeyPem } from '../cluster/trust/certificates.js';
 import type { ServerIdentity } from '../aws/endpoint/listener.js';
-import type { TlsIdentity } from '../front/websocket/eni-listener.js';
+import type { TlsIdentity } from '../websocket/eni-listener.js';
 import type { DaemonConfig } from './config.js';
 
 /**

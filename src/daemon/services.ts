@@ -1,8 +1,8 @@
 import type { AwsServer } from '../aws/endpoint/server.js';
-import { DataPlane } from '../front/hsm-users/data-plane.js';
-import type { LoginSessions } from '../front/hsm-users/login-sessions.js';
-import type { AdminServer } from '../front/operator/admin.js';
-import { rootCredentialHandlers } from '../front/operator/credential-actions.js';
+import { DataPlane } from '../hsm-users/data-plane.js';
+import type { LoginSessions } from '../hsm-users/login-sessions.js';
+import type { AdminServer } from '../operator/admin.js';
+import { rootCredentialHandlers } from '../operator/credential-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import { openAdminSocket, serviceHandlers } from './admin-socket.js';
 import { openAwsEndpoint } from './aws/endpoint.js';

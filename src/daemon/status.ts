@@ -1,7 +1,7 @@
 import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
-import { describeToken } from '../front/operator/token-actions.js';
+import { describeToken } from '../operator/token-actions.js';
 import type {
   ClusterStatus,
   HsmStatus,

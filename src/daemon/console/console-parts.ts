@@ -1,6 +1,6 @@
-import type { ViewHandlers } from '../../front/console/page-actions.js';
-import type { TrafficReading } from '../../front/console/traffic-meter.js';
-import type { AdminServer } from '../../front/operator/admin.js';
+import type { ViewHandlers } from '../../console/server/page-actions.js';
+import type { TrafficReading } from '../../console/server/traffic-meter.js';
+import type { AdminServer } from '../../operator/admin.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import type { ServedClusters } from '../clusters/startup.js';

@@ -2,7 +2,7 @@ import { rootArn } from '../../core/arn.js';
 import type { Call } from '../../core/call.js';
 import type { HsmId } from '../../core/ids.js';
 import { LOCAL_ORIGIN } from '../../aws/endpoint/service.js';
-import { LoadGenerator, newLoadCall } from '../../front/operator/load-generator.js';
+import { LoadGenerator, newLoadCall } from '../../operator/load-generator.js';
 import { parsePrincipal } from '../../auth/principal.js';
 import type { CONSOLE_ACTIONS } from '../../protocol/keyspan/console-actions.js';
 import { toKeyReference } from '../../protocol/keyspan/key-actions.js';

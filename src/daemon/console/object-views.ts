@@ -1,6 +1,6 @@
 import { formatBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { ViewHandlers } from '../../front/console/page-actions.js';
+import type { ViewHandlers } from '../../console/server/page-actions.js';
 import { parseCiphertext } from '../../aws/kms/formats/ciphertext.js';
 import type {
   ObjectDetails,

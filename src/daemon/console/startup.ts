@@ -1,4 +1,4 @@
-import type { LoadGenerator } from '../../front/operator/load-generator.js';
+import type { LoadGenerator } from '../../operator/load-generator.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import type { ConsoleParts } from './console-parts.js';
 import { readSavedConsole } from './saved-console.js';

@@ -4,12 +4,12 @@ import { hostname } from 'node:os';
 import { KeyspanError } from '../../core/errors.js';
 import { isLoopback, isWildcardAddress, originAt } from '../../core/system/server.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
-import { readAssets } from '../../front/console/assets.js';
-import { searchAudit } from '../../front/console/audit-search.js';
-import { LiveFeed } from '../../front/console/live-feed.js';
-import { listPageActions, type ViewHandlers } from '../../front/console/page-actions.js';
-import { ConsoleServer, type PageAction } from '../../front/console/server.js';
-import { TrafficMeter, type TrafficReading } from '../../front/console/traffic-meter.js';
+import { readAssets } from '../../console/server/assets.js';
+import { searchAudit } from '../../console/server/audit-search.js';
+import { LiveFeed } from '../../console/server/live-feed.js';
+import { listPageActions, type ViewHandlers } from '../../console/server/page-actions.js';
+import { ConsoleServer, type PageAction } from '../../console/server/server.js';
+import { TrafficMeter, type TrafficReading } from '../../console/server/traffic-meter.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import {
   forgetConsole,

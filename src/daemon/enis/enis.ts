@@ -1,4 +1,4 @@
-import type { EniDataPlane } from '../../front/hsm-users/data-plane.js';
+import type { EniDataPlane } from '../../hsm-users/data-plane.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';

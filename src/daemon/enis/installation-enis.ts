@@ -2,7 +2,7 @@ import { allEnis, type Block } from '../../cluster/records/eni-addresses.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { HsmId } from '../../core/ids.js';
-import type { TlsIdentity } from '../../front/websocket/eni-listener.js';
+import type { TlsIdentity } from '../../websocket/eni-listener.js';
 import type { HsmState } from '../../protocol/keyspan/admin.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';

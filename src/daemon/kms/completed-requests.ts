@@ -7,7 +7,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { recoverFrom } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import type { RequestIdentity } from '../../front/websocket/idempotency.js';
+import type { RequestIdentity } from '../../websocket/idempotency.js';
 import {
   bytes,
   SchemaError,

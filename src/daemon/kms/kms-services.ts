@@ -2,7 +2,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
-import type { CompletedRequests } from '../../front/websocket/idempotency.js';
+import type { CompletedRequests } from '../../websocket/idempotency.js';
 import type { KmsForwarder } from '../../aws/kms/following.js';
 import { Kms } from '../../aws/kms/kms.js';
 import type { ServedClusters } from '../clusters/startup.js';

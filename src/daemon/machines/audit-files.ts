@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/system/home.js';
-import type { AdminHandlers } from '../../front/operator/admin.js';
+import type { AdminHandlers } from '../../operator/admin.js';
 import type { Method } from '../../machines/peers/messages.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
 import type { Machine } from './machine.js';

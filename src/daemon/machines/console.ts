@@ -5,7 +5,7 @@ import {
   addReadings,
   TrafficMeter,
   type TrafficReading,
-} from '../../front/console/traffic-meter.js';
+} from '../../console/server/traffic-meter.js';
 import type { Method } from '../../machines/peers/messages.js';
 import { CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
 import type { ServedClusters } from '../clusters/startup.js';

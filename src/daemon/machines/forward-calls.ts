@@ -2,7 +2,7 @@ import type { Call } from '../../core/call.js';
 import type { Completion } from '../../core/completion.js';
 import { remainingMs } from '../../core/deadline.js';
 import { isInternal, isKeyspanError, KeyspanError } from '../../core/errors.js';
-import type { CompletedRequests, RequestIdentity } from '../../front/websocket/idempotency.js';
+import type { CompletedRequests, RequestIdentity } from '../../websocket/idempotency.js';
 import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { KMS, type Answer, type SentCall } from './calls.js';

@@ -4,7 +4,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { toFileError } from '../../core/text/input-file.js';
-import type { AdminHandlers } from '../../front/operator/admin.js';
+import type { AdminHandlers } from '../../operator/admin.js';
 import { ADMIN_ACTIONS, type AdminAction, type SeedResult } from '../../protocol/keyspan/admin.js';
 import type { Seed } from '../seed/seed-file.js';
 import { OPERATOR, SEED } from './calls.js';

@@ -1,7 +1,7 @@
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import { AdminServer } from '../../front/operator/admin.js';
-import { tokenHandlers } from '../../front/operator/token-actions.js';
+import { AdminServer } from '../../operator/admin.js';
+import { tokenHandlers } from '../../operator/token-actions.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';

@@ -1,10 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import type {
-  FindStream,
-  Resumption,
-  StreamRelay,
-} from '../../front/websocket/application-streams.js';
+import type { FindStream, Resumption, StreamRelay } from '../../websocket/application-streams.js';
 import type { Tunnel } from '../../machines/peers/messages.js';
 import { splice } from '../../machines/peers/tunnel-socket.js';
 import type { Machine } from './machine.js';

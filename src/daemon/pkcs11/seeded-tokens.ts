@@ -3,7 +3,7 @@ import type { Partition } from '../../cluster/partitions/partition.js';
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
-import { tokenHandlers } from '../../front/operator/token-actions.js';
+import { tokenHandlers } from '../../operator/token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/admin.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import type { DaemonContext } from '../context.js';

@@ -1,7 +1,7 @@
 import type { Clusters } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/system/log.js';
-import type { AdminHandlers } from '../../front/operator/admin.js';
+import type { AdminHandlers } from '../../operator/admin.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import { Tracer } from '../../pkcs11/trace/tracer.js';
 

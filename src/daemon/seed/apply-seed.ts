@@ -6,7 +6,7 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import type { AdminHandlers } from '../../front/operator/admin.js';
+import type { AdminHandlers } from '../../operator/admin.js';
 import { seedPrincipals } from '../../auth/directory/seed.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';

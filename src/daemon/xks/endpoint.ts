@@ -1,9 +1,9 @@
 import type { Clusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { isLoopback } from '../../core/system/server.js';
-import type { AdminHandlers } from '../../front/operator/admin.js';
-import { selectCluster } from '../../front/operator/cluster-actions.js';
-import { xksHandlers, type XksAction } from '../../front/operator/xks-actions.js';
+import type { AdminHandlers } from '../../operator/admin.js';
+import { selectCluster } from '../../operator/cluster-actions.js';
+import { xksHandlers, type XksAction } from '../../operator/xks-actions.js';
 import { XksServer } from '../../aws/xks/proxy/server.js';
 import { XksProxy } from '../../aws/xks/proxy/proxy.js';
 import { XksTenants } from '../../aws/xks/tenants/tenants.js';

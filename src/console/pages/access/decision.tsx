@@ -1,0 +1,125 @@
+import type {
+  ExplainedPart,
+  ExplainedStatement,
+  PolicyExplanation,
+  PolicyFix,
+} from '../../../protocol/aws/policy-explanation.js';
+import { CopyButton } from '../components/command.js';
+import { CodeBlock, Notice, Panel } from '../components/layout.js';
+import { Mark, Shape } from '../components/status.js';
+
+const POLICY_NAMES: Readonly<Record<string, string>> = {
+  'resource-based policy': 'Key policy',
+  'identity-based policy': 'IAM policy',
+  'permissions boundary': 'Permissions boundary',
+  'session policy': 'Session policy',
+};
+
+interface DecisionProps {
+  readonly saved: PolicyExplanation;
+  /** the decision under the edited policy, if there is one */
+  readonly drafted: PolicyExplanation | undefined;
+  /** adds a statement to the key policy in the editor */
+  readonly onAdd: ((statement: object) => void) | undefined;
+}
+
+export function Decision({ saved, drafted, onAdd }: DecisionProps) {
+  const { allowed, reason, denial, policies, principal } = drafted ?? saved;
+  const verdict = allowed ? 'Allowed' : 'Denied';
+  return (
+    <Panel
+      title="Decision"
+      aside={drafted && `Under the saved policy: ${saved.allowed ? 'allowed' : 'denied'}`}
+    >
+      <Notice tone={allowed ? 'yes' : 'bad'} role="status">
+        <strong class="verdict">{drafted ? `${verdict} with your edit` : verdict}</strong>
+        <p>{denial?.reason ?? reason}</p>
+      </Notice>
+      {policies.map(({ type, statements }, at) => (
+        <div key={at}>
+          <h3>{POLICY_NAMES[type] ?? type}</h3>
+          <ol class="statements">
+            {statements.map((statement) => (
+              <Statement key={statement.number} statement={statement} />
+            ))}
+          </ol>
+        </div>
+      ))}
+      {denial?.fixes.map((fix) => (
+        <Fix key={fix.where} fix={fix} principal={principal} onAdd={onAdd} />
+      ))}
+    </Panel>
+  );
+}
+
+function Statement({ statement }: { statement: ExplainedStatement }) {
+  const { number, sid, effect, applies, delegates, parts } = statement;
+  const outcome = delegates
+    ? 'Leaves it to IAM policies'
+    : effect === 'Allow'
+      ? 'Allows it'
+      : 'Denies it';
+  const tone = delegates ? 'warn' : effect === 'Allow' ? 'yes' : 'bad';
+  return (
+    <li>
+      <div class="row">
+        <span class="zone-letter">{number}</span>
+        <strong>{effect}</strong>
+        <span class="sid">{sid}</span>
+        {applies ? <Mark tone={tone}>{outcome}</Mark> : <Mark tone="off">Does not apply</Mark>}
+      </div>
+      <ul>
+        {parts.map((part) => (
+          <Part key={part.part} {...part} />
+        ))}
+      </ul>
+    </li>
+  );
+}
+
+const Part = ({ part, matched, wanted, given }: ExplainedPart) => (
+  <li class={matched ? 'part muted' : 'part'}>
+    <Shape tone={matched ? 'yes' : 'bad'} />
+    <span>
+      {part} <code>{wanted.join(', ')}</code>
+      {matched ? (
+        <span class="unseen"> matches</span>
+      ) : (
+        <span class="mismatch">
+          {' '}
+          but the request has {given ? <code>{given.join(', ')}</code> : 'no such key'}
+        </span>
+      )}
+    </span>
+  </li>
+);
+
+function Fix({
+  fix,
+  principal,
+  onAdd,
+}: { fix: PolicyFix; principal: string } & Pick<DecisionProps, 'onAdd'>) {
+  const { Effect, Principal = { AWS: principal }, Action } = fix.statement;
+  const text = JSON.stringify(fix.statement, null, 2);
+  // within one account, a key policy can allow whatever an IAM policy can
+  const canAdd = onAdd && /^(?:resource|identity)-based/.test(fix.policy);
+  return (
+    <div class="stack">
+      <div>
+        <h3>The smallest statement that would allow it</h3>
+        <p class="muted">Add it to {fix.where}.</p>
+      </div>
+      <CodeBlock label={`Statement for ${fix.where}`} text={text} />
+      <div class="row">
+        {canAdd && (
+          <button type="button" onClick={() => onAdd({ Effect, Principal, Action, Resource: '*' })}>
+            {fix.statement.Principal
+              ? 'Add it in the editor'
+              : 'Allow it in the key policy instead'}
+          </button>
+        )}
+        <CopyButton text={text} what="the statement" isNamed />
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,100 @@
+import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-frames.js';
+import { ActionButton, ActionSwitch } from '../components/action-button.js';
+import { Empty, Notice, Page, Tabs } from '../components/layout.js';
+import { Status } from '../components/status.js';
+import { frame } from '../state/live.js';
+import { link, params } from '../state/route.js';
+import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
+import { Failovers } from './failovers.js';
+import { Machines } from './machines.js';
+import { RecentChanges, RecentRequests } from './recent.js';
+import { TrafficSummary } from './traffic-summary.js';
+import { Zones } from './zones.js';
+
+export function ClusterPage() {
+  const { clusters, load } = frame.value as LiveFrame;
+  const cluster = clusters.find(({ id }) => id === params.value['id']) ?? clusters[0];
+  if (!cluster) return <NoCluster />;
+  const latest = narrowTo(cluster, frame.value as LiveFrame);
+  const hasOwn = clusters.some(({ isOwn }) => isOwn);
+  const actions = (
+    <>
+      <ActionSwitch
+        isOn={load !== undefined}
+        action={load ? stopLoad() : startLoad()}
+        blocked={!load && !hasOwn && 'KMS has no cluster. Start the load from the page of a key.'}
+      >
+        Generate load
+      </ActionSwitch>
+      <ActionButton
+        action={addHsm(cluster)}
+        blocked={cluster.state !== 'ACTIVE' && 'The cluster is not active yet.'}
+      >
+        Add HSM
+      </ActionButton>
+    </>
+  );
+  return (
+    <Page
+      title="Cluster"
+      badge={<Status state={cluster.state} />}
+      summary={describe(cluster)}
+      actions={actions}
+    >
+      {clusters.length > 1 && (
+        <Tabs
+          label="Clusters"
+          tabs={clusters.map(({ id }) => [id, link('cluster', { id }), id === cluster.id])}
+        />
+      )}
+      {cluster.nextStep && (
+        <Notice tone="warn">
+          {cluster.nextStep.text}{' '}
+          <a href={link('initialization', { cluster: cluster.id })}>Continue the initialization</a>
+        </Notice>
+      )}
+      <TrafficSummary traffic={latest.traffic} cluster={cluster} />
+      <Zones cluster={cluster} frame={latest} />
+      <Machines frame={latest} />
+      <div class="columns wide-first">
+        <Failovers frame={latest} cluster={cluster} />
+        <div class="stack loose">
+          <RecentChanges changes={latest.changes} />
+          <RecentRequests requests={latest.requests} />
+        </div>
+      </div>
+    </Page>
+  );
+}
+
+/** Leaves out what happened on the HSMs of other clusters. */
+function narrowTo(cluster: LiveCluster, all: LiveFrame): LiveFrame {
+  const others = all.clusters.filter((one) => one !== cluster).flatMap(({ hsms }) => hsms);
+  const isHere = ({ hsm }: { hsm: string }): boolean => others.every(({ id }) => id !== hsm);
+  return {
+    ...all,
+    requests: all.requests.filter(({ attempts }) => attempts.every(isHere)),
+    failovers: all.failovers.filter(({ attempts }) => attempts.every(isHere)),
+    changes: all.changes.filter(isHere),
+  };
+}
+
+const describe = ({ id, region, isOwn }: LiveCluster) => (
+  <>
+    <span class="mono">{id}</span> in {region}
+    {isOwn && ', which holds the keys of KMS'}
+  </>
+);
+
+const NoCluster = () => (
+  <Page title="Cluster">
+    <div class="panel">
+      <Empty
+        title="There is no cluster yet"
+        action={<a href={link('initialization')}>Create and initialize a cluster</a>}
+      >
+        This installation was started without a cluster of its own.
+      </Empty>
+    </div>
+  </Page>
+);

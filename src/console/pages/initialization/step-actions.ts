@@ -1,0 +1,111 @@
+import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
+import { defineAction, type Action } from '../state/actions.js';
+import type { Place } from '../state/callers.js';
+import { installation, type Cluster } from '../state/live.js';
+import { sh } from '../state/shell-words.js';
+
+type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
+
+/** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
+export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
+
+/** The commands are those of the CloudHSM User Guide, and use its file names. */
+function awsCommand({ account, region }: Place, words: string): string {
+  const isOwn = account === installation.value?.account;
+  const program = isOwn ? 'aws' : sh`keyspan aws --as ${`arn:aws:iam::${account}:root`}`;
+  return `${program} cloudhsmv2 ${words} --region ${region}`;
+}
+
+const callCloudHsm = (place: Place, words: string, action: string, params: object) =>
+  defineAction(awsCommand(place, words), 'CloudHsmCall', {
+    action,
+    params,
+    account: place.account,
+    region: place.region,
+  });
+
+export function createCluster(
+  place: Place,
+  subnets: readonly string[],
+): Action<{ Cluster: { ClusterId: string } }> {
+  const ids = subnets.map((id) => sh`${id}`).join(' ');
+  const words = `create-cluster --hsm-type hsm2m.medium --subnet-ids ${ids}`;
+  const params = { HsmType: 'hsm2m.medium', SubnetIds: subnets };
+  return callCloudHsm(place, words, 'CreateCluster', params) as ReturnType<typeof createCluster>;
+}
+
+export function createHsm(cluster: Target, zone: string): Action {
+  const words = sh`create-hsm --cluster-id ${cluster.id} --availability-zone ${zone}`;
+  return callCloudHsm(cluster, words, 'CreateHsm', {
+    ClusterId: cluster.id,
+    AvailabilityZone: zone,
+  });
+}
+
+const download = (cluster: Target, name: string, extension = 'crt'): string =>
+  awsCommand(cluster, `describe-clusters --filters clusterIds=${cluster.id}`) +
+  ` \\\n  --output text --query 'Clusters[].Certificates.${name}'` +
+  ` > ${cluster.id}_${name}.${extension}`;
+
+export function verifyIdentity(cluster: Target) {
+  const { id } = cluster;
+  const verifyChain = (name: string, root: string): string[] => [
+    download(cluster, name),
+    `curl -fsS -O "$AWS_ENDPOINT_URL/public/${root}"`,
+    `openssl verify -CAfile ${root} -untrusted ${id}_${name}.crt ${id}_HsmCertificate.crt`,
+  ];
+  const lines = [
+    download(cluster, 'ClusterCsr', 'csr'),
+    download(cluster, 'HsmCertificate'),
+    ...verifyChain('AwsHardwareCertificate', 'AWS_CloudHSM_Root-G1.crt'),
+    ...verifyChain('ManufacturerHardwareCertificate', 'liquid_security_certificate.crt'),
+    `diff <(openssl x509 -in ${id}_HsmCertificate.crt -pubkey -noout) \\`,
+    `  <(openssl req -in ${id}_ClusterCsr.csr -verify -pubkey -noout)`,
+  ];
+  return defineAction(lines.join('\n'), 'VerifyHsmIdentity', { cluster: id });
+}
+
+export const signCsr = ({ id }: Target) =>
+  defineAction(sh`keyspan cert sign --cluster ${id}`, 'SignClusterCsr', { cluster: id });
+
+export const signWithOwnCa = ({ id }: Target): string =>
+  [
+    'openssl req -x509 -newkey rsa:2048 -nodes -keyout customerCA.key \\',
+    '  -subj /CN=operator -days 3652 -out customerCA.crt',
+    `openssl x509 -req -days 3652 -in ${id}_ClusterCsr.csr -CA customerCA.crt \\`,
+    `  -CAkey customerCA.key -CAcreateserial -out ${id}_CustomerHsmCertificate.crt`,
+  ].join('\n');
+
+export function initializeCluster(cluster: Target, { signedCert, trustAnchor }: SignedCsr): Action {
+  const { id } = cluster;
+  const files =
+    `--signed-cert file://${id}_CustomerHsmCertificate.crt ` +
+    '--trust-anchor file://customerCA.crt';
+  const params = { ClusterId: id, SignedCert: signedCert, TrustAnchor: trustAnchor };
+  return callCloudHsm(
+    cluster,
+    `initialize-cluster --cluster-id ${id} \\\n  ${files}`,
+    'InitializeCluster',
+    params,
+  );
+}
+
+export const activateCluster = ({ id }: Target, password: string): Action =>
+  defineAction(
+    `cloudhsm-cli cluster activate --cluster-id ${id} --password "$ADMIN_PASSWORD"`,
+    'ClusterActivate',
+    { cluster: id, password },
+  );
+
+/** The command of each step, for those that are not the current one. */
+export function listAwsCommands(cluster: Cluster | undefined): string[] {
+  const target = cluster ?? { ...(installation.value as Place), id: 'CLUSTER_ID' };
+  return [
+    createCluster(target, SUBNETS).command,
+    createHsm(target, cluster?.zones[0] ?? `${target.region}a`).command,
+    verifyIdentity(target).command,
+    signWithOwnCa(target),
+    initializeCluster(target, { signedCert: '', trustAnchor: '' }).command,
+    activateCluster(target, '').command,
+  ];
+}

@@ -1,0 +1,120 @@
+import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
+import type { CertificateReport } from '../../../protocol/keyspan/console-api.js';
+import { ActionForm } from '../components/action-button.js';
+import { Command } from '../components/command.js';
+import { Choice, TextArea, TextField, useField } from '../components/fields.js';
+import type { Place } from '../state/callers.js';
+import { installation, type Cluster } from '../state/live.js';
+import { link } from '../state/route.js';
+import * as actions from './step-actions.js';
+
+export function CreateClusterForm() {
+  const subnets = useField(actions.SUBNETS.join(' '));
+  return (
+    <ActionForm
+      submit="Create the cluster"
+      action={actions.createCluster(
+        installation.value as Place,
+        subnets.value.split(/[\s,]+/).filter(Boolean),
+      )}
+      onDone={({ Cluster }) =>
+        (location.hash = link('initialization', { cluster: Cluster.ClusterId }))
+      }
+    >
+      <TextField label="Subnets, one for each zone" required {...subnets} />
+    </ActionForm>
+  );
+}
+
+export function CreateHsmForm({ cluster }: { cluster: Cluster }) {
+  const zone = useField(cluster.zones[0]);
+  return (
+    <ActionForm submit="Create the HSM" action={actions.createHsm(cluster, zone.value)}>
+      <div class="toolbar">
+        <Choice label="Availability zone" choices={cluster.zones} {...zone} />
+      </div>
+    </ActionForm>
+  );
+}
+
+export const VerifyForm = (props: {
+  cluster: Cluster;
+  onDone: (report: CertificateReport) => void;
+}) => (
+  <ActionForm
+    submit="Verify the certificates"
+    action={actions.verifyIdentity(props.cluster)}
+    onDone={props.onDone}
+  />
+);
+
+export function SignForm({
+  cluster,
+  onDone,
+}: {
+  cluster: Cluster;
+  onDone: (claim: SignedCsr) => void;
+}) {
+  const [signedCert, trustAnchor] = [useField(), useField()];
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    onDone({ signedCert: signedCert.value, trustAnchor: trustAnchor.value });
+  };
+  return (
+    <>
+      <p>For AWS, you sign it with a CA of your own:</p>
+      <Command text={actions.signWithOwnCa(cluster)} />
+      <details>
+        <summary>Paste the two certificates that these commands made</summary>
+        <form class="stack" onSubmit={submit}>
+          <div class="fields">
+            <TextArea label="Cluster certificate" required rows={5} {...signedCert} />
+            <TextArea label="Trust anchor (customerCA.crt)" required rows={5} {...trustAnchor} />
+          </div>
+          <div>
+            <button type="submit">Use these certificates</button>
+          </div>
+        </form>
+      </details>
+      <p>To rehearse, the CA of this installation can sign it instead:</p>
+      <ActionForm submit="Sign the CSR" action={actions.signCsr(cluster)} onDone={onDone} />
+    </>
+  );
+}
+
+export const InitializeForm = (props: {
+  cluster: Cluster;
+  claim: SignedCsr;
+  onBack: () => void;
+}) => (
+  <>
+    <ActionForm
+      submit="Initialize the cluster"
+      action={actions.initializeCluster(props.cluster, props.claim)}
+    />
+    <div>
+      <button type="button" class="quiet" onClick={props.onBack}>
+        Use other certificates
+      </button>
+    </div>
+  </>
+);
+
+export function ActivateForm({ cluster }: { cluster: Cluster }) {
+  const password = useField();
+  return (
+    <ActionForm
+      submit="Activate the cluster"
+      action={actions.activateCluster(cluster, password.value)}
+    >
+      <div class="toolbar">
+        <TextField
+          label="Password for the admin, 8 to 32 characters"
+          type="password"
+          required
+          {...password}
+        />
+      </div>
+    </ActionForm>
+  );
+}

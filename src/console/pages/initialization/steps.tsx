@@ -1,0 +1,148 @@
+import type { ComponentChildren } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
+import type { CertificateReport } from '../../../protocol/keyspan/console-api.js';
+import { Command } from '../components/command.js';
+import { Notice } from '../components/layout.js';
+import { Shape } from '../components/status.js';
+import type { Cluster } from '../state/live.js';
+import { useQuery } from '../state/query.js';
+import { link } from '../state/route.js';
+import { Certificates } from './certificates.js';
+import { listAwsCommands } from './step-actions.js';
+import {
+  ActivateForm,
+  CreateClusterForm,
+  CreateHsmForm,
+  InitializeForm,
+  SignForm,
+  VerifyForm,
+} from './step-forms.js';
+
+const STEPS = [
+  ['Create the cluster', 'A cluster starts as a record of its subnets, with no HSM.'],
+  [
+    'Create the first HSM',
+    "It generates the cluster's key, and a certificate signing request (CSR) for it.",
+  ],
+  ['Verify the HSM', "Two certificate chains prove that the CSR's key was generated in the HSM."],
+  [
+    'Sign the CSR',
+    'Your certificate authority claims the cluster. Clients will trust only this CA.',
+  ],
+  [
+    'Initialize the cluster',
+    'CloudHSM checks the certificate and installs it. This cannot be undone.',
+  ],
+  ['Activate the cluster', "Setting the admin's password makes the cluster usable."],
+] as const;
+
+/** Returns the number of steps that are done. Only the page knows about verifying and signing. */
+function countDone(
+  cluster: Cluster | undefined,
+  local: { isVerified: boolean; isSigned: boolean },
+): number {
+  if (!cluster || cluster.state === 'CREATE_IN_PROGRESS') return 0;
+  if (!cluster.nextStep) return STEPS.length;
+  if (cluster.state === 'INITIALIZED') return 5;
+  if (cluster.state !== 'UNINITIALIZED') return 4;
+  if (cluster.nextStep.step !== 'initialize') return 1;
+  return local.isSigned ? 4 : local.isVerified ? 3 : 2;
+}
+
+export function Steps({ cluster }: { cluster: Cluster | undefined }) {
+  const [identity, setIdentity] = useState<CertificateReport>();
+  const [claim, setClaim] = useState<SignedCsr>();
+  const isVerified = identity?.checks.every(({ passed }) => passed) ?? false;
+  const done = countDone(cluster, { isVerified, isSigned: claim !== undefined });
+  const isInspectable = cluster && (done > 4 || claim);
+  const signed = useQuery(
+    'InspectClaim',
+    isInspectable ? { cluster: cluster.id, claim: done > 4 ? undefined : claim } : undefined,
+  ).data;
+  const forms = cluster
+    ? [
+        null,
+        <CreateHsmForm cluster={cluster} />,
+        <VerifyForm cluster={cluster} onDone={setIdentity} />,
+        <SignForm cluster={cluster} onDone={setClaim} />,
+        claim && (
+          <InitializeForm cluster={cluster} claim={claim} onBack={() => setClaim(undefined)} />
+        ),
+        <ActivateForm cluster={cluster} />,
+      ]
+    : [<CreateClusterForm />];
+  const commands = listAwsCommands(cluster);
+  const reports = [undefined, undefined, identity, signed];
+  const { step, text } = cluster?.nextStep ?? {};
+  const waiting = (step === 'wait' || step === 'start-hsm') && (
+    <Notice tone="busy" role="status">
+      {text}
+    </Notice>
+  );
+  return (
+    <>
+      <ol class="panel steps">
+        {STEPS.map(([title, purpose], at) => (
+          <Step key={title} number={at + 1} done={done} title={title} purpose={purpose}>
+            {reports[at] && <Certificates report={reports[at]} />}
+            {at === done ? (
+              waiting || forms[at]
+            ) : (
+              <details>
+                <summary>Command</summary>
+                <Command text={commands[at] ?? ''} />
+              </details>
+            )}
+          </Step>
+        ))}
+      </ol>
+      {cluster && done === STEPS.length && (
+        <Notice tone="ok" role="status">
+          <strong>The cluster is {cluster.state}.</strong> Next,{' '}
+          <a href={link('cluster', { id: cluster.id })}>add an HSM in a second zone</a> and{' '}
+          <a href={link('key-stores')}>connect a key store</a>.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function Step(props: {
+  number: number;
+  done: number;
+  title: string;
+  purpose: string;
+  children: ComponentChildren;
+}) {
+  const { number, done } = props;
+  const isCurrent = number === done + 1;
+  const heading = useRef<HTMLHeadingElement>(null);
+  // the button that was pressed has gone, so the keyboard continues at the new step
+  useEffect(() => {
+    if (isCurrent && number > 1 && document.activeElement === document.body)
+      heading.current?.focus();
+  }, [isCurrent]);
+  return (
+    <li
+      aria-current={isCurrent ? 'step' : undefined}
+      class={number <= done ? 'is-done' : undefined}
+    >
+      <span class="step-number" aria-hidden="true">
+        {number <= done ? <Shape tone="yes" /> : number}
+      </span>
+      <div class="stack">
+        <div>
+          <div class="row">
+            <h2 ref={heading} tabIndex={-1}>
+              {props.title}
+            </h2>
+            {number <= done && <span class="unseen">Done</span>}
+          </div>
+          <p class="muted">{props.purpose}</p>
+        </div>
+        {props.children}
+      </div>
+    </li>
+  );
+}

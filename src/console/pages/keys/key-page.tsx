@@ -1,0 +1,158 @@
+import type { GrantSummary, KeyDetails } from '../../../protocol/keyspan/key-actions.js';
+import { startLoad } from '../cluster/cluster-actions.js';
+import { ActionButton } from '../components/action-button.js';
+import { CopyButton } from '../components/command.js';
+import { CodeBlock, Details, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { Status } from '../components/status.js';
+import { Table, type Column } from '../components/table.js';
+import { callerAt, kmsAction } from '../state/callers.js';
+import { formatDateTime, indentPolicy, shortenArn } from '../state/format.js';
+import { useQuery } from '../state/query.js';
+import { link } from '../state/route.js';
+import { sh } from '../state/shell-words.js';
+import { Materials } from './materials.js';
+import { TryKey } from './try-key.js';
+
+export function KeyPage({ reference }: { reference: string }) {
+  const { data: key, error } = useQuery('KeyShow', { key: reference });
+  return (
+    <Page
+      title={key ? (key.aliases[0] ?? key.id) : 'Key'}
+      badge={key && <Status state={key.state} />}
+      summary={<a href={link('keys')}>All keys</a>}
+      actions={key && <KeyButtons details={key} />}
+    >
+      <ErrorNotice error={error} />
+      {key && (
+        <>
+          <div class="columns">
+            <Overview details={key} />
+            <TryKey details={key} />
+          </div>
+          <Materials details={key} />
+          <div class="columns">
+            <Panel
+              title="Key policy"
+              aside={<a href={link('access', { key: key.arn })}>Test and edit it</a>}
+            >
+              <CodeBlock label="Key policy" text={indentPolicy(key.policy)} />
+            </Panel>
+            <Grants details={key} />
+          </div>
+        </>
+      )}
+    </Page>
+  );
+}
+
+function KeyButtons({ details: key }: { details: KeyDetails }) {
+  const change = (action: string, verb: string, flags = '', more = {}) =>
+    kmsAction(
+      action,
+      { KeyId: key.arn, ...more },
+      callerAt(key),
+      sh`keyspan key ${verb} ${key.id}` + flags,
+    );
+  const isLeaving = key.state.endsWith('Deletion');
+  const unusable = key.state !== 'Enabled' && `The key's state is ${key.state}.`;
+  const notSymmetric = key.spec !== 'SYMMETRIC_DEFAULT' && 'This needs a symmetric encryption key.';
+  const consequence =
+    'The key stops working now. After 30 days it is destroyed, and nothing that it ' +
+    'encrypted can be read again.';
+  return (
+    <>
+      <ActionButton
+        action={startLoad(key.arn)}
+        blocked={unusable || notSymmetric}
+        onDone={() => (location.hash = link('cluster'))}
+      >
+        Generate load
+      </ActionButton>
+      <ActionButton
+        action={change('RotateKeyOnDemand', 'rotate')}
+        blocked={unusable || notSymmetric}
+      >
+        Rotate now
+      </ActionButton>
+      <ActionButton
+        action={
+          key.state === 'Disabled' ? change('EnableKey', 'enable') : change('DisableKey', 'disable')
+        }
+        blocked={isLeaving && unusable}
+      >
+        {key.state === 'Disabled' ? 'Enable' : 'Disable'}
+      </ActionButton>
+      <ActionButton
+        class={isLeaving ? undefined : 'danger'}
+        action={
+          isLeaving
+            ? change('CancelKeyDeletion', 'delete', ' --cancel')
+            : change('ScheduleKeyDeletion', 'delete', ' --days 30', { PendingWindowInDays: 30 })
+        }
+        confirm={isLeaving ? undefined : ['Schedule the deletion of this key?', consequence]}
+      >
+        {isLeaving ? 'Cancel deletion' : 'Schedule deletion'}
+      </ActionButton>
+    </>
+  );
+}
+
+function Overview({ details: key }: { details: KeyDetails }) {
+  const { rotation, deletionDate, keyStore } = key;
+  const tags = Object.entries(key.tags).map(([name, value]) => (
+    <li key={name}>{`${name} = ${value}`}</li>
+  ));
+  return (
+    <Panel title="Overview" aside={<CopyButton text={key.arn} what="the ARN" isNamed />}>
+      <Details
+        items={[
+          ['ARN', <code>{key.arn}</code>],
+          ['Aliases', key.aliases.join(', ')],
+          ['Description', key.description],
+          ['Spec', <code>{key.spec}</code>],
+          ['Usage', <code>{key.usage}</code>],
+          ['Origin', <code>{key.origin}</code>],
+          ['Key store', keyStore && <a href={link('key-stores')}>{keyStore}</a>],
+          ['Managed by', key.manager === 'AWS' && 'AWS'],
+          ['Multi-Region', key.multiRegion && 'Yes'],
+          ['Created', `${formatDateTime(key.created)} UTC`],
+          [
+            'Rotation',
+            rotation
+              ? `Every ${rotation.periodDays} days, next on ${formatDateTime(rotation.next)} UTC`
+              : 'Not automatic',
+          ],
+          ['Deletion', deletionDate && `${formatDateTime(deletionDate)} UTC`],
+          ['Tags', tags.length > 0 && <ul>{tags}</ul>],
+          ['Use', <a href={link('audit', { text: key.id })}>See its requests in the audit log</a>],
+        ]}
+      />
+    </Panel>
+  );
+}
+
+const GRANT_COLUMNS: readonly Column<GrantSummary>[] = [
+  { title: 'Grantee', cell: ({ grantee }) => <span title={grantee}>{shortenArn(grantee)}</span> },
+  { title: 'Operations', class: 'fill wrap', cell: ({ operations }) => operations.join(', ') },
+  {
+    title: 'Name',
+    class: 'muted',
+    cell: ({ id, name }) => <span title={id}>{name ?? `${id.slice(0, 12)}…`}</span>,
+  },
+];
+
+const Grants = ({ details: { grants, hasMoreGrants } }: { details: KeyDetails }) => (
+  <Panel
+    title="Grants"
+    aside={hasMoreGrants && `The first ${grants.length}; ListGrants has all`}
+    flush
+  >
+    {grants.length > 0 ? (
+      <Table label="Grants" columns={GRANT_COLUMNS} rows={grants} rowKey={({ id }) => id} />
+    ) : (
+      <p class="panel-body muted">
+        This key has no grants, so policies alone decide who may use it.
+      </p>
+    )}
+  </Panel>
+);

@@ -1,0 +1,126 @@
+import { useState } from 'preact/hooks';
+import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
+import { ActionButton } from '../components/action-button.js';
+import { Choice, TextArea, TextField, useField } from '../components/fields.js';
+import { Panel } from '../components/layout.js';
+import { usePrincipals } from '../state/principals.js';
+import { Mark } from '../components/status.js';
+import type { Action } from '../state/actions.js';
+import { callerAt, kmsAction } from '../state/callers.js';
+import { fromBase64, parsePairs, toBase64 } from '../state/format.js';
+
+/** A pair of KMS actions, and the names of their fields. */
+type Trial = readonly [
+  forward: string,
+  backward: string,
+  input: string,
+  output: string,
+  algorithm: string,
+];
+
+const TRIALS: Readonly<Record<string, Trial>> = {
+  ENCRYPT_DECRYPT: ['Encrypt', 'Decrypt', 'Plaintext', 'CiphertextBlob', 'EncryptionAlgorithm'],
+  SIGN_VERIFY: ['Sign', 'Verify', 'Message', 'Signature', 'SigningAlgorithm'],
+  GENERATE_VERIFY_MAC: ['GenerateMac', 'VerifyMac', 'Message', 'Mac', 'MacAlgorithm'],
+};
+
+type Result = Readonly<Record<string, string | undefined>>;
+
+interface Inputs {
+  readonly as: string;
+  readonly algorithm: string;
+  readonly context: string;
+}
+
+function buildRequest(
+  key: KeyDetails,
+  algorithmName: string,
+  inputs: Inputs,
+  action: string,
+  fields: object,
+) {
+  const pairs = parsePairs(inputs.context);
+  const context = pairs.length > 0 && { EncryptionContext: Object.fromEntries(pairs) };
+  const how = isSymmetric(key) ? context : { [algorithmName]: inputs.algorithm };
+  const params = { KeyId: key.id, ...fields, ...how };
+  return kmsAction<Result>(action, params, callerAt(key, inputs.as));
+}
+
+const isSymmetric = ({ spec }: KeyDetails): boolean => spec === 'SYMMETRIC_DEFAULT';
+
+export function TryKey({ details: key }: { details: KeyDetails }) {
+  const [context, as, algorithm] = [useField(), useField(), useField(key.algorithms[0])];
+  const suggestions = usePrincipals(key.account);
+  const trial = TRIALS[key.usage];
+  if (!trial) return <NoTrial usage={key.usage} />;
+  const inputs = { as: as.value, algorithm: algorithm.value, context: context.value };
+  const request = (action: string, fields: object) =>
+    buildRequest(key, trial[4], inputs, action, fields);
+  return (
+    <Panel title="Try it" aside="Real requests, authorized and audited">
+      <div class="fields">
+        <TextField label="Caller" placeholder="the account's root" {...{ suggestions, ...as }} />
+        {isSymmetric(key) ? (
+          <TextArea label="Encryption context" placeholder="name=value" rows={1} {...context} />
+        ) : (
+          <Choice label="Algorithm" choices={key.algorithms} {...algorithm} />
+        )}
+      </div>
+      <RoundTrip trial={trial} request={request} />
+    </Panel>
+  );
+}
+
+interface RoundTripProps {
+  readonly trial: Trial;
+  readonly request: (action: string, fields: object) => Action<Result>;
+}
+
+function RoundTrip({ trial: [forward, backward, inputName, outputName], request }: RoundTripProps) {
+  const [input, output] = [useField('Hello, Keyspan'), useField()];
+  const [outcome, setOutcome] = useState<{ readonly command: string; readonly text: string }>();
+  const message = { [inputName]: toBase64(input.value) };
+  const check = request(backward, {
+    ...(backward !== 'Decrypt' && message),
+    [outputName]: output.value.trim(),
+  });
+  const checked = ({ Plaintext }: Result): void =>
+    setOutcome({
+      command: check.command,
+      text: Plaintext === undefined ? 'Valid' : `Decrypted: ${fromBase64(Plaintext)}`,
+    });
+  return (
+    <>
+      <TextField label={inputName} {...input} />
+      <TextArea label={`${outputName}, in base64`} rows={3} {...output} />
+      <div class="row">
+        <ActionButton
+          class="primary"
+          action={request(forward, message)}
+          onDone={(result) => output.onInput(result[outputName] ?? '')}
+        >
+          {forward}
+        </ActionButton>
+        <ActionButton
+          action={check}
+          onDone={checked}
+          blocked={output.value.trim() === '' && `Choose ${forward} first.`}
+        >
+          {backward}
+        </ActionButton>
+        {/* an outcome is shown only while the inputs are those that produced it */}
+        <span role="status">
+          {outcome?.command === check.command && <Mark tone="yes">{outcome.text}</Mark>}
+        </span>
+      </div>
+    </>
+  );
+}
+
+const NoTrial = ({ usage }: { usage: string }) => (
+  <Panel title="Try it">
+    <p class="muted">
+      A key for {usage} neither encrypts nor signs. Use it with <code>keyspan call</code>.
+    </p>
+  </Panel>
+);

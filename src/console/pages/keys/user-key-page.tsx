@@ -1,0 +1,177 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { DescribedKey, KeyUser } from '../../../protocol/hsm/session-results.js';
+import { ActionButton } from '../components/action-button.js';
+import { TextArea, TextField, useField } from '../components/fields.js';
+import { HsmName } from '../components/hsm-name.js';
+import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
+import { Mark } from '../components/status.js';
+import { defineAction } from '../state/actions.js';
+import { cloudhsmCli } from '../state/callers.js';
+import { toBase64 } from '../state/format.js';
+import { clusters } from '../state/live.js';
+import { useQuery } from '../state/query.js';
+import { link } from '../state/route.js';
+import { options } from '../state/shell-words.js';
+import { login as currentLogin, type Login } from './user-login.js';
+
+export const listUsers = (users: readonly KeyUser[]): string =>
+  users.map(({ username }) => username).join(', ');
+
+export function UserKeyPage({ login, reference }: { login: Login; reference: string }) {
+  const { session, user } = login;
+  const { data, error } = useQuery('KeyFind', {
+    session,
+    filter: { reference },
+    verbose: true,
+    availabilityCheck: false,
+  });
+  const copies = useQuery('UserKeyCopies', data && { session, key: reference }).data;
+  useEffect(() => {
+    if (error?.code === 'HsmNotLoggedIn') currentLogin.value = undefined;
+  }, [error]);
+  const key = data?.keys.find((one) => 'key-info' in one);
+  const hsms = clusters.value.find(({ id }) => id === user.cluster)?.hsms ?? [];
+  const describeCopy = (id: string) => {
+    if (copies?.holding.includes(id)) return <Mark tone="yes">Held</Mark>;
+    return copies?.lacking.includes(id) ? (
+      <Mark tone="bad">No copy</Mark>
+    ) : (
+      <Mark tone="off">No answer</Mark>
+    );
+  };
+  return (
+    <Page
+      title={String(key?.attributes['label'] || reference)}
+      summary={<a href={link('keys', { view: 'users' })}>All keys of {user.username}</a>}
+    >
+      <ErrorNotice error={error} />
+      {data && !key && (
+        <Notice tone="warn">{user.username} can see no key with this reference.</Notice>
+      )}
+      {key && (
+        <div class="columns">
+          <Attributes described={key} />
+          <div class="stack loose">
+            <Panel title="Copies on HSMs" aside="As each HSM reports">
+              <ul class="copies">
+                {copies &&
+                  hsms.map(({ id }) => (
+                    <li key={id}>
+                      <HsmName id={id} /> {describeCopy(id)}
+                    </li>
+                  ))}
+              </ul>
+            </Panel>
+            <TryUserKey login={login} described={key} />
+          </div>
+        </div>
+      )}
+    </Page>
+  );
+}
+
+function Attributes({ described }: { described: DescribedKey }) {
+  const {
+    'key-owners': owners,
+    'shared-users': shared,
+    'key-quorum-values': quorum,
+  } = described['key-info'];
+  const { 'use-key-quorum-value': toUse, 'manage-key-quorum-value': toManage } = quorum;
+  const attributes = Object.entries(described.attributes);
+  const named = (flag: boolean): string =>
+    attributes.flatMap(([name, value]) => (value === flag ? [name] : [])).join(', ');
+  const values = attributes.filter(([, value]) => typeof value !== 'boolean');
+  return (
+    <Panel title="Owners and attributes">
+      <Details
+        items={[
+          ['Reference', <code>{described['key-reference']}</code>],
+          ['Owner', listUsers(owners)],
+          ['Shared with', listUsers(shared) || 'Nobody'],
+          ['Approvals', `${toUse} to use it, ${toManage} to manage it`],
+          ['True', named(true)],
+          ['False', named(false)],
+          ...values.map(([name, value]) => [name, <code>{value}</code>] as const),
+        ]}
+      />
+    </Panel>
+  );
+}
+
+/** For each key type, a mechanism and the options that `cloudhsm-cli` needs for it. */
+const MECHANISMS: Readonly<Record<string, readonly [{ name: string; hash?: string }, string]>> = {
+  rsa: [{ name: 'rsa-pkcs', hash: 'sha256' }, ' --hash-function sha256'],
+  ec: [{ name: 'ecdsa', hash: 'sha256' }, ' --hash-function sha256'],
+  ed25519: [{ name: 'ed25519' }, ''],
+  'ml-dsa': [{ name: 'ml-dsa' }, ' --hash-function shake256 --data-type raw'],
+};
+
+function TryUserKey({
+  login: { user, session },
+  described,
+}: {
+  login: Login;
+  described: DescribedKey;
+}) {
+  const { attributes, 'key-reference': key } = described;
+  const [message, signature] = [useField('Hello, Keyspan'), useField()];
+  const [outcome, setOutcome] = useState<{ readonly command: string; readonly valid: boolean }>();
+  const [mechanism, flags] =
+    MECHANISMS[String(attributes['curve'] === 'ed25519' ? 'ed25519' : attributes['key-type'])] ??
+    [];
+  if (!mechanism) return <OnlySigning />;
+  const request = <A extends 'KeySign' | 'KeyVerify'>(
+    action: A,
+    more: { signature?: string } = {},
+  ) => {
+    const fields = { data: toBase64(message.value), ...more };
+    const words = `crypto ${action === 'KeySign' ? 'sign' : 'verify'} ${mechanism.name}${flags}`;
+    const command = cloudhsmCli(
+      user,
+      words + options({ 'key-filter': `key-reference=${key}`, ...fields }),
+    );
+    return defineAction(command, action, { session, key, mechanism, ...fields });
+  };
+  const verify = request('KeyVerify', { signature: signature.value.trim() });
+  return (
+    <Panel title="Try it" aside={mechanism.name}>
+      <TextField label="Message" {...message} />
+      <TextArea label="Signature, in base64" rows={3} {...signature} />
+      <div class="row">
+        {attributes['class'] === 'private-key' ? (
+          <ActionButton
+            class="primary"
+            action={request('KeySign')}
+            onDone={(result) => signature.onInput(String(result.signature))}
+          >
+            Sign
+          </ActionButton>
+        ) : (
+          <ActionButton
+            class="primary"
+            action={verify}
+            onDone={({ valid }) => setOutcome({ command: verify.command, valid })}
+          >
+            Verify
+          </ActionButton>
+        )}
+        <span role="status">
+          {outcome?.command === verify.command && (
+            <Mark tone={outcome.valid ? 'yes' : 'bad'}>
+              {outcome.valid ? 'Valid' : 'Not valid'}
+            </Mark>
+          )}
+        </span>
+      </div>
+    </Panel>
+  );
+}
+
+const OnlySigning = () => (
+  <Panel title="Try it">
+    <p class="muted">
+      Like CloudHSM's own command line, the console only signs and verifies. Use this key through
+      PKCS #11.
+    </p>
+  </Panel>
+);

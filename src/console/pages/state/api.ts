@@ -1,0 +1,40 @@
+import type { ConsoleAction, ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import { forgetSecret, secret } from './secret.js';
+
+/** Long enough for a new HSM to join a cluster with many keys. */
+const TIMEOUT_MS = 180_000;
+
+export class ApiError extends Error {
+  readonly code: string;
+
+  constructor(code: string, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** @throws ApiError */
+export async function request(path: string, options: RequestInit): Promise<Response> {
+  const sent = secret.peek();
+  const headers = { authorization: `Bearer ${sent}` };
+  const response = await fetch(`api/${path}`, { ...options, headers }).catch(() => {
+    throw new ApiError('KeyspanConnection', 'The daemon does not answer.');
+  });
+  if (response.ok) return response;
+  if (response.status === 401 && secret.peek() === sent) forgetSecret();
+  const { error } = (await response.json()) as { error: ApiError };
+  throw new ApiError(error.code, error.message);
+}
+
+/**
+ * Runs an action of the daemon. Bytes are base64 strings in both directions.
+ * @throws ApiError
+ */
+export async function call<A extends ConsoleAction>(
+  action: A,
+  params: object = {},
+): Promise<ConsoleResults[A]> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const response = await request(action, { method: 'POST', body: JSON.stringify(params), signal });
+  return (await response.json()) as ConsoleResults[A];
+}

@@ -1,0 +1,78 @@
+import { signal } from '@preact/signals';
+import { useEffect, useState } from 'preact/hooks';
+import type { ConsoleAction, ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import { call, type ApiError } from './api.js';
+import { connection } from './live.js';
+
+/** Queries are repeated at this interval, to show what other clients change. */
+const REFRESH_MS = 2_000;
+const TYPING_MS = 150;
+
+const revision = signal(0);
+
+/** Repeats all queries now, because something has changed. */
+export const refreshQueries = (): void => void (revision.value += 1);
+
+export interface Query<T> {
+  /** while new parameters are loading, this is still the previous result */
+  readonly data?: T;
+  readonly error?: ApiError;
+}
+
+/**
+ * Keeps the result of a reading action up to date.
+ * @param params undefined to ask nothing
+ */
+export function useQuery<A extends ConsoleAction>(
+  action: A,
+  params: object | undefined,
+): Query<ConsoleResults[A]> {
+  const [query, setQuery] = useState<Query<ConsoleResults[A]>>({});
+  const body = useSettled(JSON.stringify(params) as string | undefined);
+  useRepeated(REFRESH_MS, [action, body], async (isCurrent) => {
+    if (body === undefined) return setQuery({});
+    const next: typeof query = await call(action, JSON.parse(body) as object).then(
+      (data) => ({ data }),
+      (error: ApiError) => ({ error }),
+    );
+    // the shell reports a lost connection, and the last result stays on the page
+    if (isCurrent() && next.error?.code !== 'KeyspanConnection') setQuery(next);
+  });
+  return params === undefined ? {} : query;
+}
+
+/**
+ * Runs `load` now, at an interval while the tab is visible, and after each action or reconnection.
+ * Its argument tells whether its result is still wanted.
+ */
+export function useRepeated(
+  intervalMs: number,
+  inputs: readonly unknown[],
+  load: (isCurrent: () => boolean) => Promise<void>,
+): void {
+  const isOpen = connection.value === 'open';
+  useEffect(() => {
+    if (!isOpen) return undefined;
+    let isCurrent = true;
+    let timer: ReturnType<typeof setTimeout>;
+    const repeat = async (isFirst: boolean): Promise<void> => {
+      if (isFirst || !document.hidden) await load(() => isCurrent);
+      if (isCurrent) timer = setTimeout(() => void repeat(false), intervalMs);
+    };
+    void repeat(true);
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [...inputs, isOpen, revision.value]);
+}
+
+/** Follows a value once it has stopped changing, so that typing does not send a request per key. */
+export function useSettled<T>(value: T): T {
+  const [settled, setSettled] = useState(value);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(value), settled === undefined ? 0 : TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [value]);
+  return settled;
+}

@@ -1,0 +1,267 @@
+import type { Events } from '../audit/events.js';
+import type { ClientChain } from '../cluster/trust/client-chain.js';
+import type { Call } from '../core/call.js';
+import { monotonic } from '../core/clock.js';
+import { deadlineIn } from '../core/deadline.js';
+import { KeyspanError, isKeyspanError, type ErrorCode } from '../core/errors.js';
+import { newRequestId, type HsmId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import type { Principal } from '../auth/principal.js';
+import { validate } from '../protocol/schema.js';
+import {
+  HSM_SESSION_ACTIONS,
+  isClusterAction,
+  isKeyCreation,
+  type HsmSessionAction,
+  type HsmSessionParams,
+} from '../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
+import { LoginSessions, type LoginOwner } from './login-sessions.js';
+import { keyActions } from './key-actions.js';
+import { mtlsActions } from './mtls-actions.js';
+import { quorumActions } from './quorum-actions.js';
+import { userActions } from './user-actions.js';
+import type { HsmSessionHandlers, UserContext } from './user-context.js';
+
+export interface DataPlaneOptions extends Omit<UserContext, 'sessions' | 'events'> {
+  readonly events: Pick<Events, 'loginEvent' | 'operatorEvent' | 'requestEvent'>;
+  readonly sessions?: LoginSessions | undefined;
+}
+
+/** The caller of a request that arrived at an ENI. */
+export interface EniCaller {
+  readonly principal: Principal;
+  /** the ENI's cluster, which requests use by default */
+  readonly cluster: string;
+  /** the ENI's HSM, for the audit log */
+  readonly entry: HsmId;
+  readonly call: Call;
+  /** the certificates of the connection, if it has any */
+  readonly chain?: ClientChain | undefined;
+}
+
+/** The actions as the operator calls them, where the default cluster is the installation's own. */
+export type OperatorHandlers = {
+  readonly [A in HsmSessionAction]: (params: HsmSessionParams<A>) => Promise<HsmSessionResults[A]>;
+};
+
+/** What the ENIs use of the data plane, which may be another daemon's. */
+export type EniDataPlane = Pick<DataPlane, 'perform' | 'getUser'>;
+
+/** The fields by which a request uses logins. */
+interface LoginUse {
+  readonly session?: string;
+  readonly destination?: string;
+  readonly sessionKey?: boolean;
+}
+
+const OPERATOR: LoginOwner = {
+  name: 'operator',
+  quotaGroup: 'operator',
+  logins_max: LIMITS.cli_sessions_max,
+};
+
+/**
+ * Applies the defaults of `cloudhsm-cli`, which the operator uses: it checks the availability of
+ * new keys.
+ */
+function withCloudHsmDefaults<P>(action: HsmSessionAction, params: P): P {
+  if (!isKeyCreation(action)) return params;
+  const { availabilityCheck = true } = params as { availabilityCheck?: boolean };
+  return { ...params, availabilityCheck };
+}
+
+/** Key names in the audit log are truncated to the length of a key reference. */
+const REFERENCE_CHARS = 18;
+
+/**
+ * The actions of HSM users, shared by all endpoints. A login belongs to the principal that created
+ * it, or to the operator, and nobody else can use its token.
+ */
+export class DataPlane {
+  readonly #events: DataPlaneOptions['events'];
+  readonly #findCluster: DataPlaneOptions['findCluster'];
+  readonly #sessions: LoginSessions;
+  readonly #handlers: HsmSessionHandlers;
+
+  /** @param handlers replacements for the default handlers, for tests */
+  constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
+    this.#events = options.events;
+    this.#findCluster = options.findCluster;
+    this.#sessions = options.sessions ?? new LoginSessions();
+    const shared = { ...options, sessions: this.#sessions };
+    this.#handlers = handlers ?? {
+      ...userActions(shared),
+      ...quorumActions(shared),
+      ...mtlsActions(shared),
+      ...keyActions(shared),
+    };
+  }
+
+  /** Returns the actions for the admin server, which validates their params. */
+  operator(): OperatorHandlers {
+    const actions = Object.keys(HSM_SESSION_ACTIONS) as HsmSessionAction[];
+    const handlers = actions.map((action) => {
+      const handler = (params: HsmSessionParams<typeof action>): Promise<unknown> => {
+        const deadline = deadlineIn(LIMITS.request_timeout_ms);
+        const call = { requestId: newRequestId(), deadline };
+        return this.#perform(
+          { action, params: withCloudHsmDefaults(action, params), call },
+          OPERATOR,
+        );
+      };
+      return [action, handler] as const;
+    });
+    return Object.fromEntries(handlers) as unknown as OperatorHandlers;
+  }
+
+  /**
+   * Runs and audits an action that arrived at an ENI.
+   * @throws KeyspanError ValidationException for invalid params, or any error from the action
+   */
+  async perform<A extends HsmSessionAction>(
+    action: A,
+    params: Readonly<Record<string, unknown>>,
+    caller: EniCaller,
+  ): Promise<HsmSessionResults[A]> {
+    const { call } = caller;
+    const begin = monotonic();
+    try {
+      const isUnnamed = isClusterAction(action) && params['cluster'] === undefined;
+      const { cluster: own } = caller;
+      const read = readParams(action, isUnnamed ? { ...params, cluster: own } : params);
+      const { cluster = own } = read as { cluster?: string };
+      const owner = toLoginOwner(caller, cluster);
+      const result = await this.#perform({ action, params: read, call }, owner);
+      this.#audit({ action, params, caller, begin });
+      return result;
+    } catch (error) {
+      const answered = clientError(error);
+      const code = answered instanceof KeyspanError ? answered.code : 'InternalFailure';
+      this.#audit({ action, params, caller, begin }, code);
+      throw answered;
+    }
+  }
+
+  /** The HSM user of a login, as `cluster/user`; undefined for an unknown login. */
+  getUser(login: unknown): string | undefined {
+    return typeof login === 'string' ? this.#sessions.getUser(login) : undefined;
+  }
+
+  /**
+   * The cluster and session behind one of the operator's logins.
+   * @throws KeyspanError HsmNotLoggedIn
+   */
+  useOperatorLogin(login: string): ReturnType<LoginSessions['use']> {
+    this.#sessions.check(login, OPERATOR);
+    return this.#sessions.use(login);
+  }
+
+  /** Not async, because this runs thousands of times per second for signing. */
+  #perform<A extends HsmSessionAction>(
+    request: { readonly action: A; readonly params: HsmSessionParams<A>; readonly call: Call },
+    owner: LoginOwner,
+  ): Promise<HsmSessionResults[A]> {
+    const { action, params, call } = request;
+    const { session, destination, sessionKey } = params as LoginUse;
+    for (const token of [session, destination]) {
+      if (token === undefined) continue;
+      const resuming = this.#sessions.resume(token, owner, this.#findCluster);
+      if (resuming) return resuming.then(() => this.#perform(request, owner));
+      this.#sessions.check(token, owner);
+    }
+    this.#requireAdmitted(action, params, owner);
+    const work = (): Promise<HsmSessionResults[A]> =>
+      this.#handlers[action](params, call, owner.chain);
+    // session keys belong to this daemon's connection to an HSM
+    if (session && sessionKey) return this.#sessions.unshare(session).then(work);
+    if (action !== 'UserLogin') return work();
+    type Login = () => Promise<HsmSessionResults[A] & HsmSessionResults['UserLogin']>;
+    const { password, mfa } = params as HsmSessionParams<'UserLogin'>;
+    return this.#sessions.admit(owner, work as Login).then(async (login) => {
+      // a second factor is valid only once
+      if (!mfa) await this.#sessions.share(login.session, password);
+      return login;
+    });
+  }
+
+  /**
+   * Applies the mutual TLS of each cluster that a request uses. The ENI's own check is not enough,
+   * because a request can name another cluster, or come from the operator's socket.
+   * @throws KeyspanError HsmMtlsRequired
+   */
+  #requireAdmitted(action: HsmSessionAction, params: object, owner: LoginOwner): void {
+    const { cluster, session, destination } = params as Record<string, string | undefined>;
+    if (isClusterAction(action)) this.#findCluster(cluster).mtls.require(owner.chain);
+    else if (session && action !== 'UserLogout') this.#sessions.requireAdmitted(session, owner);
+    // the client logged in to the destination on another connection
+    if (destination !== undefined) this.#sessions.requireAdmitted(destination);
+  }
+
+  #audit(
+    line: {
+      readonly action: HsmSessionAction;
+      readonly params: Readonly<Record<string, unknown>>;
+      readonly caller: EniCaller;
+      readonly begin: number;
+    },
+    code?: ErrorCode,
+  ): void {
+    const { action, params, caller, begin } = line;
+    const { requestId, servedBy, hsmMs, attempts } = caller.call;
+    const { key } = params;
+    this.#events.requestEvent({
+      requestId,
+      door: 'websocket',
+      principal: caller.principal.arn,
+      action,
+      resource: typeof key === 'string' ? key.slice(0, REFERENCE_CHARS) : undefined,
+      code,
+      hsm: servedBy,
+      latencyMs: monotonic() - begin,
+      hsmMs,
+      attempts,
+      entry: caller.entry,
+    });
+  }
+}
+
+/**
+ * Converts errors meant for the CLI into errors for clients. A lost HSM connection means that no
+ * HSM is available.
+ */
+function clientError(error: unknown): unknown {
+  if (isKeyspanError(error, 'KeyspanConnection')) {
+    return new KeyspanError('VaultUnavailable', undefined, { cause: error });
+  }
+  // session keys are lost with their HSM
+  if (isKeyspanError(error, 'VaultKeyMissing')) {
+    return new KeyspanError('HsmKeyNotFound', error.message, { cause: error });
+  }
+  if (!isKeyspanError(error, 'KeyspanUsage')) return error;
+  return new KeyspanError('ValidationException', error.message, { cause: error });
+}
+
+const toLoginOwner = ({ principal, chain }: EniCaller, cluster: string): LoginOwner => ({
+  name: principal.arn,
+  chain,
+  quotaGroup: cluster,
+  logins_max: LIMITS.cluster_logins_max,
+});
+
+function readParams<A extends HsmSessionAction>(action: A, params: unknown): HsmSessionParams<A> {
+  const toError = (reason: string): Error =>
+    new KeyspanError('ValidationException', `${action}: ${reason}`);
+  return validate<unknown>(HSM_SESSION_ACTIONS[action], params, toError) as HsmSessionParams<A>;
+}
+
+const VAULT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'VaultBusy',
+  'VaultNotDurable',
+  'VaultTimeout',
+  'VaultUnavailable',
+]);
+
+/** Whether an error code is part of the data plane's public interface. */
+export const isPublicDataPlaneCode = (code: ErrorCode): boolean =>
+  code.startsWith('Hsm') || code === 'KeyspanRefused' || VAULT_CODES.has(code);

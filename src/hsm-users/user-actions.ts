@@ -1,0 +1,100 @@
+import { ClusterUsers } from '../cluster/users/cluster-users.js';
+import type { RunningCluster } from '../cluster/running-cluster.js';
+import { changePassword, createUser, deleteUser } from '../cluster/users/user-changes.js';
+import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { TaskQueue } from '../core/tasks/queue.js';
+import type { HsmSessionHandlers, UserContext } from './user-context.js';
+import { storeShownPassword, refuseKmsUser, userChange } from './user-change.js';
+
+type UserActions = Pick<
+  HsmSessionHandlers,
+  | 'HsmInfo'
+  | 'UserList'
+  | 'UserLogin'
+  | 'UserLogout'
+  | 'UserCreate'
+  | 'UserDelete'
+  | 'UserChangePassword'
+  | 'ClusterActivate'
+>;
+
+/** The actions on HSM users, including those that need no login. */
+export function userActions(options: UserContext): UserActions {
+  const { findCluster, secrets, activated, events, sessions } = options;
+  const getUsers = (cluster: RunningCluster): ClusterUsers =>
+    new ClusterUsers({ cluster, secrets, activated });
+  // concurrent activations with different passwords would make the HSMs inconsistent
+  const activations = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.cli_activations_waiting_max,
+    refusal: 'HsmBusy',
+  });
+  return {
+    HsmInfo: async ({ cluster, session }) => {
+      if (session !== undefined) sessions.use(session);
+      return { hsms: await getUsers(findCluster(cluster)).hsmInfo() };
+    },
+    UserList: async ({ cluster, session }) => {
+      if (session !== undefined) sessions.use(session);
+      return { users: await getUsers(findCluster(cluster)).userList() };
+    },
+    UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }) => {
+      const cluster = findCluster(id);
+      const user = username.toLowerCase();
+      const event = { cluster: cluster.id, user, role };
+      try {
+        await getUsers(cluster).expect(user, role);
+        const login = { cluster: cluster.id, username: user, password };
+        const isRepeated = !mfa && receipt !== undefined && secrets.isReceipt(receipt, login);
+        const session = await sessions.open(cluster, { ...login, mfa, isRepeated });
+        events.loginEvent(event);
+        return { session, username: user, role, receipt: secrets.issueReceipt(login) };
+      } catch (error) {
+        const code = error instanceof KeyspanError ? error.code : 'InternalFailure';
+        events.loginEvent({ ...event, code });
+        throw error;
+      }
+    },
+    UserLogout: async ({ session }) => {
+      await sessions.unshare(session);
+      sessions.close(session);
+      return {};
+    },
+    ...userChanges(options),
+    ClusterActivate: async ({ cluster: id, password }) => {
+      const cluster = findCluster(id);
+      await activations.run(() => getUsers(cluster).activate(password));
+      events.operatorEvent({ action: 'cluster activate', target: cluster.id });
+      return {};
+    },
+  };
+}
+
+/** The actions that change HSM users. */
+function userChanges(
+  context: UserContext,
+): Pick<UserActions, 'UserCreate' | 'UserDelete' | 'UserChangePassword'> {
+  const { secrets } = context;
+  const change = userChange(context);
+  return {
+    UserCreate: (user) =>
+      change('user create', user, async ({ session }) => {
+        const { username, role, password, approval } = user;
+        await createUser(session, { username, role, password, approval });
+      }),
+    UserDelete: (user) =>
+      change('user delete', user, async ({ cluster, session }) => {
+        const { username, role, approval } = user;
+        refuseKmsUser(cluster, username);
+        await deleteUser(session, { username, role, approval });
+      }),
+    UserChangePassword: (user) =>
+      change('user change-password', user, async ({ cluster, session }) => {
+        const { session: _, ...fields } = user;
+        refuseKmsUser(cluster, user.username);
+        await changePassword(session, fields);
+        await storeShownPassword({ cluster, secrets }, user.username, user.password);
+      }),
+  };
+}

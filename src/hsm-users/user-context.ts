@@ -1,0 +1,35 @@
+import type { Events } from '../audit/events.js';
+import type { ClusterUsersOptions } from '../cluster/users/cluster-users.js';
+import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { Secrets } from '../cluster/records/secrets.js';
+import type { ClientChain } from '../cluster/trust/client-chain.js';
+import type { Call } from '../core/call.js';
+import type { HsmSessionAction, HsmSessionParams } from '../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
+import type { LoginSessions } from './login-sessions.js';
+
+/** The actions of HSM users, independent of the endpoint. */
+export type HsmSessionHandlers = {
+  readonly [A in HsmSessionAction]: (
+    params: HsmSessionParams<A>,
+    /**
+     * has no preferred HSM: HSM users' requests go to the least busy HSM, as they do with
+     * CloudHSM's clients
+     */
+    call: Call,
+    /** the certificates of the caller's connection, if it has any */
+    chain?: ClientChain,
+  ) => Promise<HsmSessionResults[A]>;
+};
+
+/** The dependencies of these actions. */
+export interface UserContext extends Pick<ClusterUsersOptions, 'activated'> {
+  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword' | 'issueReceipt' | 'isReceipt'>;
+  /**
+   * Finds the cluster with this id or, without an id, the installation's own.
+   * @throws KeyspanError for an unknown cluster
+   */
+  readonly findCluster: (id: string | undefined) => RunningCluster;
+  readonly events: Pick<Events, 'loginEvent' | 'operatorEvent'>;
+  readonly sessions: LoginSessions;
+}

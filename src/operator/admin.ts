@@ -1,0 +1,87 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Metrics } from '../audit/metrics.js';
+import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../core/system/http-limits.js';
+import type { Logger } from '../core/system/log.js';
+import { closeHttp, listenPrivately } from '../core/system/server.js';
+import { ADMIN_ACTIONS, type AdminAction, type AdminResults } from '../protocol/keyspan/admin.js';
+import type { Infer } from '../protocol/schema.js';
+import { readParams, serveAction, toErrorBody } from './json-actions.js';
+import { isMetricsRequest, serveMetrics } from './metrics.js';
+
+type Params<A extends AdminAction> = Infer<(typeof ADMIN_ACTIONS)[A]>;
+
+/** The operator's actions. */
+export type AdminHandlers = {
+  readonly [A in AdminAction]: (params: Params<A>) => Promise<AdminResults[A]>;
+};
+
+const isAction = (name: string): name is AdminAction => Object.hasOwn(ADMIN_ACTIONS, name);
+
+/** The operator's API server: HTTP on a unix socket that only the daemon's user can open. */
+export class AdminServer {
+  readonly #handlers: Partial<AdminHandlers>;
+  readonly #log: Logger;
+  readonly #metrics: Metrics;
+  readonly #server: Server;
+
+  constructor(options: { handlers: Partial<AdminHandlers>; metrics: Metrics; log: Logger }) {
+    this.#handlers = { ...options.handlers };
+    this.#metrics = options.metrics;
+    this.#log = options.log;
+    const serve = limitPipelining(
+      (request, response) => void this.#serve(request, response),
+      toErrorBody(new KeyspanError('ThrottlingException')),
+    );
+    this.#server = createServer(HTTP_TIMEOUTS, serve);
+    this.#server.maxConnections = LIMITS.admin_connections_max;
+  }
+
+  /** Adds the actions of a service that has just started. Until then they are refused. */
+  add(handlers: Partial<AdminHandlers>): void {
+    Object.assign(this.#handlers, handlers);
+  }
+
+  /** Runs `around` in place of an action that has been added, and passes it the original. */
+  wrap<A extends AdminAction>(
+    name: A,
+    around: (
+      params: Params<A>,
+      perform: () => Promise<AdminResults[A]>,
+    ) => Promise<AdminResults[A]>,
+  ): void {
+    const handler = this.#handlers[name] as (params: Params<A>) => Promise<AdminResults[A]>;
+    this.add({ [name]: (params: Params<A>) => around(params, () => handler(params)) });
+  }
+
+  /**
+   * Validates and runs an action.
+   * @throws KeyspanError ValidationException, or the action's error
+   */
+  async perform(name: AdminAction, given: unknown): Promise<object> {
+    return await this.run(name, readParams(name, ADMIN_ACTIONS[name], given));
+  }
+
+  /** Runs an action whose parameters have been validated. */
+  async run(name: AdminAction, params: unknown): Promise<object> {
+    const handler = this.#handlers[name];
+    if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
+    return await (handler as (params: unknown) => Promise<object>)(params);
+  }
+
+  async listen(path: string): Promise<void> {
+    await listenPrivately(this.#server, path);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await closeHttp(this.#server);
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (isMetricsRequest(request)) return await serveMetrics(response, this.#metrics, this.#log);
+    const name = /^\/v1\/(\w+)$/.exec(request.url ?? '')?.[1] ?? '';
+    const perform = isAction(name) ? (params: unknown) => this.perform(name, params) : undefined;
+    await serveAction(response, perform, this.#log);
+  }
+}

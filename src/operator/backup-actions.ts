@@ -1,0 +1,55 @@
+import { isAbsolute } from 'node:path';
+import type { Events } from '../audit/events.js';
+import { shownBackupState, type BackupRecord } from '../cluster/backups/backup-record.js';
+import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
+import { KeyspanError } from '../core/errors.js';
+import type { BackupStatus } from '../protocol/keyspan/admin.js';
+import type { AdminHandlers } from './admin.js';
+
+export interface BackupActionsOptions {
+  readonly backups: BackupRequests;
+  readonly events: Events;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
+  /** the default account and region of an imported backup */
+  readonly account: string;
+  readonly region: string;
+}
+
+/** The operator's actions on backups. The daemon reads and writes the files itself. */
+export function backupHandlers(
+  options: BackupActionsOptions,
+): Pick<AdminHandlers, 'BackupList' | 'BackupExport' | 'BackupImport'> {
+  const { backups, events, simulated } = options;
+  const toBackupStatus = (record: BackupRecord): BackupStatus => ({
+    id: record.id,
+    cluster: record.cluster,
+    account: record.account,
+    region: record.region,
+    state: shownBackupState(record, simulated()),
+    created: new Date(record.createdMs).toISOString(),
+  });
+  return {
+    BackupList: async () => {
+      const records = backups.present().toSorted((a, b) => a.createdMs - b.createdMs);
+      return { backups: records.map(toBackupStatus) };
+    },
+    BackupExport: async ({ id, path, passphrase }) => {
+      const record = await backups.exportTo(id, absolute(path), passphrase);
+      events.operatorEvent({ action: 'backup export', target: id });
+      return toBackupStatus(record);
+    },
+    BackupImport: async ({ path, passphrase, region = options.region }) => {
+      const { account } = options;
+      const record = await backups.importFrom(absolute(path), passphrase, { account, region });
+      events.operatorEvent({ action: 'backup import', target: record.id });
+      return toBackupStatus(record);
+    },
+  };
+}
+
+/** Rejects relative paths, because the daemon has a different working directory. */
+function absolute(path: string): string {
+  if (isAbsolute(path)) return path;
+  throw new KeyspanError('KeyspanUsage', 'the file path must be absolute');
+}

@@ -1,0 +1,64 @@
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import type { Events } from '../audit/events.js';
+import type { Secrets } from '../cluster/records/secrets.js';
+import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
+import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificates.js';
+import { KeyspanError } from '../core/errors.js';
+import type { Home } from '../core/system/home.js';
+import { parsePrincipal } from '../auth/principal.js';
+import { basicConstraints, readSubject } from '../protocol/x509.js';
+import type { AdminHandlers } from './admin.js';
+
+/** Issues client certificates, for any valid principal. */
+export function certificateHandlers(
+  home: Home,
+  secrets: Secrets,
+  events: Events,
+): Pick<AdminHandlers, 'IssueCertificate'> {
+  return {
+    IssueCertificate: async (params) => {
+      const { arn } = parsePrincipal(params.principal);
+      const authority = await secrets.authority('clients');
+      const issued = certifyClient({ authority, principal: arn, days: params.days });
+      events.operatorEvent({ action: 'cert issue', target: arn });
+      return {
+        certificate: issued.certificate,
+        privateKey: privateKeyPem(issued.privateKey),
+        serverCa: readFileSync(home.customerCa, 'utf8'),
+      };
+    },
+  };
+}
+
+/** as in the CloudHSM User Guide */
+const CLUSTER_CERTIFICATE_DAYS = 3652;
+
+/** Signs a cluster's CSR with the installation's CA, as `openssl x509 -req` would. */
+export function csrHandlers(
+  control: Pick<ControlPlane, 'find'>,
+  secrets: Secrets,
+  events: Events,
+): Pick<AdminHandlers, 'SignClusterCsr'> {
+  return {
+    SignClusterCsr: async ({ cluster }) => {
+      const { ceremony } = control.find(cluster).record;
+      if (!ceremony) {
+        const message = `${cluster} has no CSR, because it is initialized or has no active HSM.`;
+        throw new KeyspanError('KeyspanRefused', message);
+      }
+      // this certificate has the subject and the key of the CSR
+      const hsm = new X509Certificate(ceremony.hsmCertificate);
+      const issuer = await secrets.authority('operator');
+      const signedCert = issue({
+        subject: readSubject(hsm),
+        spki: hsm.publicKey.export({ format: 'der', type: 'spki' }),
+        issuer,
+        days: CLUSTER_CERTIFICATE_DAYS,
+        extensions: [basicConstraints(false)],
+      });
+      events.operatorEvent({ action: 'cert sign', target: cluster });
+      return { signedCert, trustAnchor: issuer.certificate };
+    },
+  };
+}

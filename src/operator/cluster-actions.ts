@@ -1,0 +1,78 @@
+import type { Events } from '../audit/events.js';
+import type { Clusters } from '../cluster/clusters.js';
+import type { RunningCluster } from '../cluster/running-cluster.js';
+import { KeyspanError } from '../core/errors.js';
+import { isWildcardAddress } from '../core/system/server.js';
+import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { AdminHandlers } from './admin.js';
+
+/**
+ * The cluster that backs KMS.
+ * @throws KeyspanError KeyspanRefused if there is none
+ */
+export function requireOwnCluster({ own }: Clusters): RunningCluster {
+  if (own) return own;
+  throw new KeyspanError('KeyspanRefused', 'This installation has no cluster of its own.');
+}
+
+/**
+ * The cluster that `--cluster` names, or else the one that backs KMS.
+ * @throws KeyspanError KeyspanUsage for an unknown id, KeyspanRefused if there is no own cluster
+ */
+export function selectCluster(clusters: Clusters, id: string | undefined): RunningCluster {
+  const found = id === undefined ? requireOwnCluster(clusters) : clusters.get(id);
+  if (found) return found;
+  throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
+}
+
+/** Finds the host of an HSM's ENI, if there are several machines. */
+type Locate = (member: RunningCluster['members'][number]) => { readonly host: string };
+
+/** @throws KeyspanError KeyspanRefused if the cluster accepts no clients yet */
+function describeEndpoints(
+  { id, record, members }: RunningCluster,
+  locate: Locate | undefined,
+): ClusterEndpoints {
+  const { region, origin, trustAnchor } = record;
+  if (trustAnchor === null || members.length === 0) {
+    const why = trustAnchor === null ? 'is not initialized' : 'has no HSMs';
+    throw new KeyspanError('KeyspanRefused', `${id} ${why}, so it accepts no clients.`);
+  }
+  const websocket = members.map((member) => {
+    const address = locate?.(member).host ?? member.record.eniIp;
+    const host = isWildcardAddress(address) ? '127.0.0.1' : address;
+    return `wss://${host}:${member.record.eniPort}/v1/${region}`;
+  });
+  return { region, websocket, trustAnchor: origin === 'caller' ? trustAnchor : undefined };
+}
+
+type ClusterAction = 'ClusterCheck' | 'ClusterDiscardUnknown' | 'ClusterEndpoints' | 'StoreAdopt';
+
+/** The actions of `keyspan cluster` and `keyspan store`. */
+export function clusterHandlers(
+  clusters: Clusters,
+  events: Events,
+  status: () => Promise<InstallationStatus>,
+  locate?: Locate,
+): Pick<AdminHandlers, ClusterAction> {
+  return {
+    ClusterCheck: ({ cluster, repair }) => selectCluster(clusters, cluster).check(repair),
+    ClusterEndpoints: async ({ cluster }) =>
+      describeEndpoints(selectCluster(clusters, cluster), locate),
+    ClusterDiscardUnknown: async ({ cluster: id, keys }) => {
+      const cluster = selectCluster(clusters, id);
+      const outcome = await cluster.unknown.discard(keys);
+      for (const { hsm, key } of outcome.discarded) {
+        events.keyEvent({ cluster: cluster.id, key, hsm, step: 'discarded' });
+      }
+      const target = keys?.length === 1 ? keys[0] : undefined;
+      events.operatorEvent({ action: 'cluster discard-unknown', target });
+      return outcome;
+    },
+    StoreAdopt: async ({ cluster }) => {
+      await selectCluster(clusters, cluster).adoptStore();
+      events.operatorEvent({ action: 'store adopt', target: cluster });
+      return await status();
+    },
+  };
+}

@@ -1,0 +1,82 @@
+import type { Events } from '../audit/events.js';
+import type { Clusters } from '../cluster/clusters.js';
+import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
+import type { Member } from '../cluster/records/member.js';
+import type { RunningCluster } from '../cluster/running-cluster.js';
+import { KeyspanError } from '../core/errors.js';
+import type { HsmId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import type { HsmStatus } from '../protocol/keyspan/admin.js';
+import type { AdminHandlers } from './admin.js';
+import { selectCluster } from './cluster-actions.js';
+
+type ProcessVerb = 'Start' | 'Resume' | 'Stop' | 'Kill' | 'Pause' | 'Crash';
+type HsmAction = `Hsm${ProcessVerb | 'Add' | 'Remove' | 'Replace' | 'Wipe'}`;
+
+function unknownHsm(id: string): never {
+  throw new KeyspanError('KeyspanUsage', `unknown HSM ${id}`);
+}
+
+interface HsmParts {
+  readonly clusters: Clusters;
+  readonly control: Pick<ControlPlane, 'createHsm'>;
+  /** aborted when the daemon stops */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Adds an HSM and waits until it is active. In a cluster from CreateCluster, the rules of CreateHsm
+ * apply: the zone needs a subnet, and there is only one HSM until the activation.
+ */
+async function addHsm(
+  { control, signal }: HsmParts,
+  cluster: RunningCluster,
+  az: string | undefined,
+): Promise<Member> {
+  if (cluster.record.origin === 'installation') return await cluster.membership.add(az);
+  const count = (zone: string): number =>
+    cluster.members.filter(({ record }) => record.az === zone).length;
+  const zones = Object.keys(cluster.record.subnets).sort();
+  const [emptiest = ''] = zones.sort((a, b) => count(a) - count(b));
+  const member = await control.createHsm(cluster, az ?? emptiest);
+  const timeoutMs = LIMITS.join_timeout_ms;
+  await cluster.ready({ timeoutMs, settleMs: timeoutMs, signal });
+  return member;
+}
+
+/** The actions of `keyspan hsm`. */
+export function hsmHandlers(parts: HsmParts, events: Events): Pick<AdminHandlers, HsmAction> {
+  const { clusters } = parts;
+  const findCluster = (id: string): RunningCluster => clusters.withHsm(id) ?? unknownHsm(id);
+  const status = async (id: string): Promise<HsmStatus> =>
+    (await findCluster(id).status()).find((hsm) => hsm.id === id) ?? unknownHsm(id);
+  const report = (verb: string, { id }: { id: string }): Promise<HsmStatus> => {
+    events.operatorEvent({ action: `hsm ${verb}`, target: id });
+    return status(id);
+  };
+  const setIntent = (intent: 'run' | 'stop' | 'kill' | 'pause') => async (hsm: { id: string }) => {
+    await findCluster(hsm.id).setIntent(hsm.id, intent);
+    return await report(intent, hsm);
+  };
+  return {
+    HsmStart: setIntent('run'),
+    HsmResume: setIntent('run'),
+    HsmStop: setIntent('stop'),
+    HsmKill: setIntent('kill'),
+    HsmPause: setIntent('pause'),
+    HsmCrash: async ({ id }) => {
+      findCluster(id).crash(id);
+      return await status(id);
+    },
+    HsmAdd: async ({ cluster, az }) =>
+      report('add', await addHsm(parts, selectCluster(clusters, cluster), az)),
+    HsmRemove: async ({ id }) => {
+      await findCluster(id).membership.remove(id as HsmId);
+      events.operatorEvent({ action: 'hsm remove', target: id });
+      return { id };
+    },
+    HsmReplace: async ({ id }) =>
+      report('replace', await findCluster(id).membership.replace(id as HsmId)),
+    HsmWipe: async ({ id }) => report('wipe', await findCluster(id).membership.wipe(id as HsmId)),
+  };
+}

@@ -1,0 +1,55 @@
+import type { ServerResponse } from 'node:http';
+import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { Logger } from '../core/system/log.js';
+import { encodeMessage } from '../protocol/keyspan/client-frames.js';
+import { validate, type Schema } from '../protocol/schema.js';
+import { readBody } from '../aws/endpoint/request-body.js';
+
+/**
+ * Answers a POST request with a JSON body, in the format that the operator's socket and the console
+ * share.
+ * @param perform undefined if the request names no known action
+ */
+export async function serveAction(
+  response: ServerResponse,
+  perform: ((params: unknown) => Promise<object>) | undefined,
+  log: Logger,
+): Promise<void> {
+  try {
+    if (response.req.method !== 'POST' || !perform) {
+      return replyWithError(response, 404, new KeyspanError('UnknownOperationException'));
+    }
+    const body = await readBody(response.req, LIMITS.admin_body_max_bytes);
+    if (!body) throw new KeyspanError('SerializationException');
+    reply(response, 200, await perform(parseJson(Buffer.from(body).toString('utf8'))));
+  } catch (error) {
+    if (error instanceof KeyspanError) return replyWithError(response, 400, error);
+    log.error({ err: error }, 'an operator request failed');
+    replyWithError(response, 500, new KeyspanError('InternalFailure'));
+  }
+}
+
+/** @throws KeyspanError ValidationException */
+export const readParams = (action: string, schema: Schema<unknown>, value: unknown): unknown =>
+  validate(schema, value, (why) => new KeyspanError('ValidationException', `${action}: ${why}`));
+
+export const toErrorBody = ({ code, message }: KeyspanError): object => ({
+  error: { code, message },
+});
+
+export const replyWithError = (to: ServerResponse, status: number, error: KeyspanError): void =>
+  reply(to, status, toErrorBody(error));
+
+function reply(response: ServerResponse, status: number, body: object): void {
+  response.writeHead(status, { 'content-type': 'application/json' });
+  response.end(`${encodeMessage('keyspan.v1.json', body) as string}\n`);
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text === '' ? '{}' : text);
+  } catch {
+    throw new KeyspanError('SerializationException', 'the body is not JSON');
+  }
+}

@@ -1,0 +1,56 @@
+import { rootArn } from '../core/arn.js';
+import { deadlineIn } from '../core/deadline.js';
+import type { Clusters } from '../cluster/clusters.js';
+import { newRequestId, type HsmKeyId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import type { Kms } from '../aws/kms/kms.js';
+import { isSlow } from '../protocol/aws/slow-requests.js';
+import { toKeyReference, type KeyResults } from '../protocol/keyspan/key-actions.js';
+import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
+import type { AdminHandlers } from './admin.js';
+import { findCaller, type CallerParts } from './operator-caller.js';
+
+interface KeyParts extends CallerParts {
+  readonly kms: Kms;
+  readonly clusters: Pick<Clusters, 'get' | 'all'>;
+  /** the installation's region */
+  readonly region: string;
+}
+
+/** The `door` label of the operator's KMS requests in audit records and metrics. */
+const ENDPOINT_LABEL = 'operator';
+/** Nobody can listen in on the socket, so policies that require TLS accept it. */
+const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
+
+/** The actions of `keyspan key`. */
+export function keyHandlers(parts: KeyParts): Pick<AdminHandlers, keyof KeyResults> {
+  const { kms, clusters } = parts;
+  return {
+    KeyList: async (query) => kms.inventory.list(query),
+    KeyShow: async ({ key, ...place }) => {
+      const found = kms.inventory.find(toKeyReference(key), place, parts);
+      return kms.inventory.describe(found, (vault, id) =>
+        listHolders(clusters, vault, id as HsmKeyId),
+      );
+    },
+    KmsCall: async ({ action, params, as, accessKey, region = parts.region }) => {
+      const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
+      const { request_timeout_ms: usual, key_generation_timeout_ms: long } = LIMITS;
+      const deadline = deadlineIn(isSlow(action, params) ? long : usual);
+      const call = { requestId: newRequestId(), deadline };
+      const caller = { principal, region, origin: ORIGIN };
+      return await kms.perform(action, params, 'json', caller, call, ENDPOINT_LABEL);
+    },
+  };
+}
+
+/** @param vault the id of a cluster, or of an external key store, which has HSM keys in one */
+function listHolders(clusters: KeyParts['clusters'], vault: string, key: HsmKeyId): string[] {
+  const cluster = clusters.get(vault) ?? clusters.all.find(({ ledger }) => ledger.get(key));
+  if (cluster?.ledger.get(key)?.state !== 'live') return [];
+  // what an HSM holds is unknown while it is out of service
+  const without = cluster.missingCopies.hsmsWithout(key);
+  return cluster.members
+    .filter(({ id, channel }) => channel && !without?.has(id))
+    .map(({ id }) => id);
+}

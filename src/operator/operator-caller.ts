@@ -1,0 +1,72 @@
+import { lastPart } from '../core/arn.js';
+import { KeyspanError } from '../core/errors.js';
+import type { AccessKeys } from '../auth/callers/credentials.js';
+import type { Sessions } from '../auth/callers/sessions.js';
+import type { Directory } from '../auth/directory/directory.js';
+import { parsePrincipal, readPrincipal, type Principal } from '../auth/principal.js';
+import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
+
+export interface CallerParts {
+  readonly callers: {
+    readonly directory: Directory;
+    readonly sessions: Sessions;
+    readonly keys: AccessKeys;
+  };
+  /** the account in which user and role names are looked up */
+  readonly account: string;
+}
+
+/** The session name used when the operator assumes a role. */
+const SESSION_NAME = 'keyspan';
+
+/**
+ * Finds the principal that the operator names with `--as`. A role becomes a session of that role.
+ * @param given an ARN, a user name, `user/NAME` or `role/NAME`
+ * @returns the principal, and the id of its user, role or account
+ * @throws KeyspanError KeyspanUsage
+ */
+export function findNamedCaller(
+  { callers: { directory }, account }: CallerParts,
+  given: string,
+): { principal: Principal; id: string } {
+  const principal = findPrincipal(directory, account, given);
+  const id = principal && directory.findId(principal);
+  if (principal && id !== undefined) return { principal: actingAs(principal), id };
+  const message = `Unknown user or role ${given} (use role/NAME for a role).`;
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+/**
+ * Finds the owner of an access key, if there is one, or else the named principal.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function findCaller(
+  parts: CallerParts,
+  given: string,
+  accessKey: OperatorAccessKey | undefined,
+): Principal {
+  const { sessions, keys } = parts.callers;
+  if (!accessKey) return sessions.asCaller(findNamedCaller(parts, given).principal);
+  const found = keys.find(accessKey.accessKeyId, accessKey.sessionToken);
+  if (found) return found.principal;
+  throw new KeyspanError('KeyspanUsage', `Unknown access key ${accessKey.accessKeyId}.`);
+}
+
+function findPrincipal(
+  directory: Directory,
+  account: string,
+  given: string,
+): Principal | undefined {
+  if (given.startsWith('arn:')) return readPrincipal(given);
+  const [, kind, name = given] = /^(user|role)\/(.+)$/.exec(given) ?? [];
+  const record = kind === 'role' ? directory.role(account, name) : directory.user(account, name);
+  return record && readPrincipal(record.arn);
+}
+
+/** Converts a role to a session of that role, because a role can only be used through a session. */
+function actingAs(principal: Principal): Principal {
+  if (principal.type !== 'Role') return principal;
+  const { partition, account, arn } = principal;
+  const name = lastPart(arn);
+  return parsePrincipal(`arn:${partition}:sts::${account}:assumed-role/${name}/${SESSION_NAME}`);
+}

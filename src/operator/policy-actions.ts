@@ -1,0 +1,33 @@
+import { KeyspanError } from '../core/errors.js';
+import { parsePrincipal } from '../auth/principal.js';
+import type { Kms } from '../aws/kms/kms.js';
+import type { S3 } from '../aws/s3/s3.js';
+import type { AdminHandlers } from './admin.js';
+import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
+import { findCaller, type CallerParts } from './operator-caller.js';
+
+/**
+ * Explains how policies would decide a request that reached the AWS endpoint from this machine.
+ * @param region the region of keys that are not named by ARN
+ */
+export function policyHandlers(
+  { kms, s3 }: { readonly kms: Kms; readonly s3: { load(): Promise<S3> } },
+  parts: CallerParts,
+  region: string,
+): Pick<AdminHandlers, 'PolicyExplain'> {
+  return {
+    PolicyExplain: async (question) => {
+      const { principal: given, accessKey } = question;
+      // an ARN need not exist in IAM, because a client certificate can name any principal
+      const principal = given.startsWith('arn:')
+        ? parts.callers.sessions.asCaller(parsePrincipal(given))
+        : findCaller(parts, given, accessKey);
+      const isS3 = question.action.startsWith('s3:');
+      if (!isS3 && question.resource !== undefined) {
+        throw new KeyspanError('ValidationException', 'Only S3 actions take a resource.');
+      }
+      const service = isS3 ? await s3.load() : kms;
+      return service.explain(question, { principal, region, origin: LOCAL_ORIGIN });
+    },
+  };
+}

@@ -1,0 +1,79 @@
+import type { Events } from '../audit/events.js';
+import type { Partition } from '../cluster/partitions/partition.js';
+import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
+import type { RunningCluster } from '../cluster/running-cluster.js';
+import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { CKF } from '../core/pkcs11.js';
+import { TOKEN_LABEL_BYTES } from '../protocol/hsm/partition-frames.js';
+import type { TokenStatus } from '../protocol/keyspan/admin.js';
+import type { AdminHandlers } from './admin.js';
+
+interface TokenActionsOptions {
+  readonly clusters: () => readonly RunningCluster[];
+  readonly events: Pick<Events, 'operatorEvent'>;
+}
+
+type TokenAction = 'TokenCreate' | 'TokenList' | 'TokenDelete';
+
+/** The operator's actions on the tokens of the `softhsm` profile. */
+export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers, TokenAction> {
+  const { clusters, events } = options;
+  const listTokens = (): Partition[] => findTokenCluster(clusters())?.partitions.list() ?? [];
+  return {
+    TokenCreate: async ({ label, pin, soPin }) => {
+      const settings = {
+        label: checkLabel(label),
+        soPin: encodePin(soPin, 'SO PIN'),
+        pin: pin === undefined ? undefined : encodePin(pin, 'PIN'),
+      };
+      const cluster = findTokenCluster(clusters());
+      if (!cluster) throw new KeyspanError('KeyspanRefused', 'A token needs an active cluster.');
+      const partition = await cluster.partitions.create(settings);
+      events.operatorEvent({ action: 'token create', target: partition.serial });
+      return describeToken(partition);
+    },
+    TokenList: async () => ({ tokens: listTokens().map(describeToken) }),
+    TokenDelete: async ({ serial }) => {
+      const partition = listTokens().find((one) => one.serial === serial);
+      if (!partition) {
+        throw new KeyspanError('KeyspanUsage', `No token has the serial number ${serial}.`);
+      }
+      const status = describeToken(partition);
+      await partition.delete();
+      events.operatorEvent({ action: 'token delete', target: serial });
+      return status;
+    },
+  };
+}
+
+export const describeToken = ({
+  serial,
+  slot,
+  info,
+  objectCount,
+  host,
+}: Partition): TokenStatus => ({
+  label: info?.label ?? '',
+  serial,
+  slot,
+  hasPin: ((info?.flags ?? 0) & CKF.USER_PIN_INITIALIZED) !== 0,
+  objects: objectCount,
+  hsm: host ?? null,
+});
+
+/** Validates a label and removes its trailing spaces, which PKCS #11 treats as padding. */
+function checkLabel(label: string): string {
+  if (Buffer.byteLength(label) <= TOKEN_LABEL_BYTES && !label.includes('\0')) {
+    return label.replace(/ +$/, '');
+  }
+  const message = `A token's label must have at most ${TOKEN_LABEL_BYTES} bytes, and no NUL.`;
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+function encodePin(pin: string, name: string): Buffer {
+  const bytes = Buffer.from(pin);
+  const { partition_pin_min_bytes: min, partition_pin_max_bytes: max } = LIMITS;
+  if (bytes.length >= min && bytes.length <= max) return bytes;
+  throw new KeyspanError('KeyspanUsage', `A token's ${name} must have ${min} to ${max} bytes.`);
+}

@@ -1,0 +1,352 @@
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { RawData, WebSocket } from 'ws';
+import type { Events } from '../audit/events.js';
+import { wipe } from '../core/bytes.js';
+import type { Call } from '../core/call.js';
+import { deadlineIn, pause } from '../core/deadline.js';
+import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
+import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import type { Logger } from '../core/system/log.js';
+import type { Principal } from '../auth/principal.js';
+import type { KmsCaller } from '../aws/kms/requests/request.js';
+import { THROTTLED } from '../aws/kms/requests/vault-errors.js';
+import type { Kms } from '../aws/kms/kms.js';
+import {
+  clientRequest,
+  decodeMessage,
+  encodeMessage,
+  ENDPOINTS_EVENT,
+  type ClientRequest,
+  type ServerMessage,
+  type Subprotocol,
+} from '../protocol/keyspan/client-frames.js';
+import { accept, list, object, oneOf } from '../protocol/schema.js';
+import {
+  isApproved,
+  isChange,
+  isHsmSessionAction,
+  type HsmSessionAction,
+} from '../protocol/hsm/session.js';
+import { isKmsAction, isMutating } from '../protocol/aws/kms.js';
+import { isSlow } from '../protocol/aws/slow-requests.js';
+import { createMessageWriter } from '../protocol/keyspan/message-writer.js';
+import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
+import { isFaultAction, performFault, type FaultControl } from '../operator/fault-actions.js';
+import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
+import type { RemoteClient } from '../pkcs11/server/server.js';
+import { getChain } from './client-certificate.js';
+import type { StreamRelay } from './application-streams.js';
+import type { Idempotency } from './idempotency.js';
+import type { SignatureVerification } from './signed-upgrade.js';
+
+export interface WebSocketEndpointOptions {
+  readonly kms: Kms;
+  /**
+   * verifies signed upgrades from clients without a certificate; if absent, a certificate is
+   * required
+   */
+  readonly callers?: SignatureVerification | undefined;
+  readonly dataPlane: Pick<DataPlane, 'perform' | 'getUser'>;
+  /** the cluster that the ENIs belong to */
+  readonly cluster: ClusterId;
+  readonly events: Events;
+  readonly broadcast: Broadcast;
+  readonly idempotency: Idempotency;
+  /** only if the daemon runs with `--faults` */
+  readonly faults: FaultControl | undefined;
+  readonly log: Logger;
+  /** the region for the path `/` */
+  readonly region: string;
+  /** returns the URLs of the current ENIs, for a client that reached this machine at `host` */
+  readonly endpoints: (host: string | undefined) => readonly string[];
+  /** serves PKCS #11 applications on other machines */
+  readonly pkcs11?: ((stream: Duplex, client: Omit<RemoteClient, 'cluster'>) => void) | undefined;
+  /** only on several machines */
+  readonly streamRelay?: StreamRelay | undefined;
+}
+
+/** Requests in flight on all connections of the daemon. */
+export interface RequestLoad {
+  inflight: number;
+}
+
+export interface ConnectionOptions extends WebSocketEndpointOptions {
+  readonly webSocket: WebSocket;
+  readonly socket: Socket;
+  readonly principal: Principal;
+  /**
+   * Checks that the credentials that signed the upgrade are still valid. Absent if the client used
+   * a certificate.
+   * @throws KeyspanError
+   */
+  readonly check?: (() => void) | undefined;
+  readonly region: string;
+  /** the name or address of this machine that the client used */
+  readonly host: string | undefined;
+  /** the HSM whose ENI accepted the connection */
+  readonly hsm: HsmId;
+  readonly load: RequestLoad;
+  readonly subprotocol: Subprotocol;
+  /** whether the upgrade request subscribed to changes of the cluster's ENIs */
+  readonly isFollowing: boolean;
+}
+
+type Result = Readonly<Record<string, unknown>>;
+
+const subscribe = object({ Events: list(oneOf(...TOPICS), { min: 1, max: 8 }) });
+/** a WebSocket close code (IANA registry) */
+const SERVICE_RESTART = 1012;
+
+/** One WebSocket of one principal, with many requests in flight and responses in any order. */
+export class Connection {
+  readonly hsm: HsmId;
+  readonly #options: ConnectionOptions;
+  readonly #listener: Listener;
+  readonly #write: (message: Uint8Array | string) => void;
+  readonly #caller: KmsCaller;
+  #inflight = 0;
+  #alive = true;
+  #leaving = false;
+
+  constructor(options: ConnectionOptions) {
+    this.#options = options;
+    this.hsm = options.hsm;
+    const { webSocket, socket, principal, region } = options;
+    const origin = { sourceIp: socket.remoteAddress, isSecure: true };
+    this.#caller = { principal, region, origin };
+    this.#write = createMessageWriter(webSocket, socket);
+    this.#listener = (event) =>
+      event.event === ENDPOINTS_EVENT ? this.#sendEndpoints() : this.#send(event);
+    webSocket.on('message', (data) => this.#receive(data));
+    webSocket.on('pong', () => {
+      this.#alive = true;
+    });
+    // ws itself answers an oversized or malformed frame with a close code
+    webSocket.on('error', () => undefined);
+    webSocket.once('close', () => options.broadcast.unsubscribe(this.#listener));
+    if (options.isFollowing) this.#subscribeTo(ENDPOINTS_EVENT);
+  }
+
+  /** Closes the connection if the previous ping was not answered. */
+  ping(): void {
+    const { webSocket } = this.#options;
+    if (!this.#alive || !this.#isAuthorized()) return webSocket.terminate();
+    this.#alive = false;
+    webSocket.ping();
+  }
+
+  /**
+   * Checked on each ping, so that connections that only receive events also close when their
+   * credentials expire.
+   */
+  #isAuthorized(): boolean {
+    try {
+      this.#options.check?.();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Stops accepting requests, finishes those in flight, and closes the connection, so that the
+   * client reconnects to another ENI.
+   */
+  async leave(): Promise<void> {
+    this.#leaving = true;
+    const { webSocket } = this.#options;
+    const until = deadlineIn(LIMITS.close_grace_ms);
+    while (this.#inflight > 0 && until > deadlineIn(0)) await pause(5);
+    webSocket.close(SERVICE_RESTART, 'this HSM is stopping');
+    await pause(50);
+    if (webSocket.readyState !== webSocket.CLOSED) webSocket.terminate();
+  }
+
+  #receive(data: RawData): void {
+    if (this.#leaving) return;
+    const bytes = Buffer.isBuffer(data) ? data : Buffer.concat(data as Buffer[]);
+    let message: unknown;
+    try {
+      message = decodeMessage(this.#options.subprotocol, bytes);
+    } catch {
+      return this.#fail(null, new KeyspanError('SerializationException'));
+    }
+    const request = accept(clientRequest, message);
+    if (!request) {
+      const reason = 'A request must have the form {"id", "action", "params", "token"?}.';
+      return this.#fail(readRequestId(message), new KeyspanError('SerializationException', reason));
+    }
+    this.#admit(request);
+  }
+
+  #admit(request: ClientRequest): void {
+    const { load } = this.#options;
+    const full =
+      this.#inflight >= LIMITS.connection_inflight_max ||
+      load.inflight >= LIMITS.daemon_inflight_max;
+    if (full) return this.#fail(request.id, new KeyspanError('ThrottlingException', THROTTLED));
+    this.#inflight += 1;
+    load.inflight += 1;
+    void this.#answer(request);
+  }
+
+  async #answer(request: ClientRequest): Promise<void> {
+    const { request_timeout_ms: usual, key_generation_timeout_ms: long } = LIMITS;
+    const call: Call = {
+      requestId: newRequestId(),
+      deadline: deadlineIn(isSlow(request.action, request.params) ? long : usual),
+      entry: this.hsm,
+    };
+    try {
+      const result = await this.#perform(request, call);
+      const { servedBy } = call;
+      const { id } = request;
+      this.#send(servedBy === undefined ? { id, result } : { id, result, hsm: servedBy });
+      const { Plaintext } = result;
+      if (Plaintext instanceof Uint8Array) wipe(Plaintext);
+    } catch (error) {
+      this.#fail(request.id, error, { requestId: call.requestId, action: request.action });
+    } finally {
+      this.#inflight -= 1;
+      this.#options.load.inflight -= 1;
+    }
+  }
+
+  /** Not async: this runs up to 30,000 times a second, and each promise costs time. */
+  #perform(request: ClientRequest, call: Call): Result | Promise<Result> {
+    const { action, params } = request;
+    this.#options.check?.();
+    if (!isKmsAction(action)) {
+      if (action === 'Subscribe') return this.#subscribe(params);
+      if (isHsmSessionAction(action)) return this.#performForUser(action, request, call);
+      if (isFaultAction(action)) {
+        const { faults, principal } = this.#options;
+        return performFault(faults, principal, { action, params });
+      }
+    }
+    const { kms, subprotocol } = this.#options;
+    const encoding = subprotocol === 'keyspan.v1.cbor' ? 'cbor' : 'json';
+    const work = (): Promise<Record<string, unknown>> =>
+      kms.perform(action, params, encoding, this.#caller, call, 'websocket');
+    if (!isMutating(action)) return work();
+    const { region } = this.#options;
+    return this.#once(request, call, { content: [region, action, params] }, work);
+  }
+
+  /** Runs an action for an HSM user. Like `#perform`, it is not async, to save a promise. */
+  #performForUser(action: HsmSessionAction, request: ClientRequest, call: Call): Promise<Result> {
+    const { dataPlane, principal, cluster, socket } = this.#options;
+    const { params } = request;
+    const { requestId, deadline } = call;
+    const userCall: Call = { requestId, deadline };
+    const caller = { principal, cluster, entry: this.hsm, call: userCall, chain: getChain(socket) };
+    const work = (): Promise<Result> =>
+      dataPlane.perform(action, params, caller) as unknown as Promise<Result>;
+    const isMutation = isChange(action) || isApproved(params);
+    const answer = isMutation ? this.#onceForUser(request, userCall, work) : work();
+    return answer.then((result) => {
+      if (userCall.servedBy !== undefined) call.servedBy = userCall.servedBy;
+      return result;
+    });
+  }
+
+  /** Session tokens change when the daemon restarts, so requests are compared by user instead. */
+  #onceForUser(request: ClientRequest, call: Call, work: () => Promise<Result>): Promise<Result> {
+    const { dataPlane, cluster } = this.#options;
+    const { action, params } = request;
+    const { session: login, destination, ...rest } = params;
+    const [user, destinationUser] = [login, destination].map((one) => dataPlane.getUser(one));
+    const content = [cluster, action, rest, destinationUser];
+    const of = { content, user, login: user === undefined ? undefined : String(login) };
+    return this.#once(request, call, of, work);
+  }
+
+  /** Runs a mutating request once for each idempotency token. */
+  #once(
+    { token }: ClientRequest,
+    call: Call,
+    of: {
+      /** what must match in a retried request; excludes the request id, which may change */
+      readonly content: readonly unknown[];
+      readonly user?: string | undefined;
+      readonly login?: string | undefined;
+    },
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    if (token === undefined) return work();
+    const { idempotency, principal } = this.#options;
+    const { content, user, login } = of;
+    const caller = user === undefined ? principal.arn : `${principal.arn} ${user}`;
+    const named = { principal: caller, login, token, request: canonicalJson(content) };
+    return idempotency.run(named, (completion) => {
+      call.completion = completion;
+      return work();
+    });
+  }
+
+  #subscribe(params: unknown): Record<string, unknown> {
+    const wanted = accept(subscribe, params);
+    if (!wanted) {
+      throw new KeyspanError(
+        'ValidationException',
+        `Events must be a list of: ${TOPICS.join(', ')}.`,
+      );
+    }
+    for (const topic of wanted.Events) this.#subscribeTo(topic);
+    return { Events: wanted.Events };
+  }
+
+  /**
+   * A subscriber to ENI changes gets the current ENIs immediately, because they may have changed
+   * before it subscribed.
+   */
+  #subscribeTo(topic: Topic): void {
+    this.#options.broadcast.subscribe(topic, this.#listener);
+    if (topic === ENDPOINTS_EVENT) this.#sendEndpoints();
+  }
+
+  #sendEndpoints(): void {
+    const { endpoints, host } = this.#options;
+    this.#send({ event: ENDPOINTS_EVENT, data: { Endpoints: endpoints(host) } });
+  }
+
+  #fail(
+    id: number | string | null,
+    error: unknown,
+    { requestId, action = '' }: { requestId?: string; action?: string } = {},
+  ): void {
+    const known = error instanceof KeyspanError && isPublic(error.code, action);
+    if (!known) this.#options.log.error({ err: error, requestId }, 'a request failed');
+    const code = known ? error.code : 'InternalFailure';
+    const message = known ? error.message : 'The request could not be processed.';
+    this.#send({ id, error: { code, message } });
+  }
+
+  #send(message: ServerMessage): void {
+    const { webSocket, subprotocol } = this.#options;
+    if (webSocket.readyState !== webSocket.OPEN) return;
+    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) return webSocket.terminate();
+    this.#write(encodeMessage(subprotocol, message));
+  }
+}
+
+/** @throws SerializationException for values that CBOR has and JSON lacks: cycles, huge integers */
+function canonicalJson(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch (cause) {
+    throw new KeyspanError('SerializationException', undefined, { cause });
+  }
+}
+
+const isPublic = (code: ErrorCode, action: string): boolean =>
+  !isInternal(code) || (isHsmSessionAction(action) && isPublicDataPlaneCode(code));
+
+function readRequestId(message: unknown): number | string | null {
+  if (typeof message !== 'object' || message === null) return null;
+  const { id } = message as { id?: unknown };
+  if (typeof id === 'number' && Number.isInteger(id) && id >= 0) return id;
+  return typeof id === 'string' && id.length <= 64 ? id : null;
+}

@@ -1,0 +1,128 @@
+import { X509Certificate } from 'node:crypto';
+import { createServer, type Server } from 'node:https';
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import type { Mtls } from '../cluster/trust/mtls.js';
+import { LIMITS } from '../core/limits.js';
+import { HTTP_TIMEOUTS } from '../core/system/http-limits.js';
+import type { Logger } from '../core/system/log.js';
+import { listen } from '../core/system/server.js';
+import { getChain, isValidClientCertificate, rememberChain } from './client-certificate.js';
+
+/** The cluster's key and certificate, and the client CA, all in PEM format. */
+export interface TlsIdentity {
+  readonly key: string;
+  readonly cert: string;
+  readonly clientCa: string;
+}
+
+export interface EniListenerOptions {
+  readonly ip: string;
+  readonly port: number;
+  readonly tls: TlsIdentity;
+  readonly mtls: Pick<Mtls, 'trusts' | 'isEnforced'>;
+  readonly log: Logger;
+  /** the number of connections to all ENIs */
+  readonly connections: { count: number };
+  /** handles a WebSocket handshake */
+  upgrade(request: import('node:http').IncomingMessage, socket: Socket, head: Buffer): void;
+}
+
+/** The HTTPS server of one HSM's ENI. It listens while the HSM is in service. */
+export class EniListener {
+  readonly #options: EniListenerOptions;
+  readonly #server: Server;
+  readonly #clientCa: X509Certificate;
+  /** TCP connections, including those that have not finished the TLS handshake */
+  readonly #sockets = new Set<Socket>();
+  readonly #secured = new Set<TLSSocket>();
+
+  constructor(options: EniListenerOptions) {
+    this.#options = options;
+    const { key, cert, clientCa } = options.tls;
+    this.#clientCa = new X509Certificate(clientCa);
+    this.#server = createServer({
+      key,
+      cert,
+      // empty, because `isValidClientCertificate` verifies client certificates instead
+      ca: [],
+      minVersion: 'TLSv1.2',
+      requestCert: true,
+      // a client without a certificate may sign its upgrade instead; #accept rejects untrusted
+      // certificates
+      rejectUnauthorized: false,
+      handshakeTimeout: LIMITS.handshake_timeout_ms,
+      ...HTTP_TIMEOUTS,
+    });
+    this.#server.on('connection', (socket: Socket) => this.#count(socket));
+    this.#server.on('secureConnection', (socket) => this.#accept(socket));
+    this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#server.on('clientError', (_error, socket) => socket.destroy());
+    this.#server.on('upgrade', (request, socket, head) =>
+      options.upgrade(request, socket as Socket, head),
+    );
+    this.#server.on('request', (_request, response) => {
+      response.writeHead(426, { upgrade: 'websocket', connection: 'close' });
+      response.end('Upgrade to WebSocket required.\n');
+    });
+  }
+
+  async listen(): Promise<void> {
+    await listen(this.#server, { port: this.#options.port, host: this.#options.ip });
+  }
+
+  /** Stops listening. Open connections stay until their owners close them. */
+  close(): void {
+    this.#server.close();
+    this.#server.closeIdleConnections();
+  }
+
+  /** Closes all connections. */
+  destroy(): void {
+    this.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #count(socket: Socket): void {
+    const { connections } = this.#options;
+    if (connections.count >= LIMITS.connections_max) {
+      socket.destroy();
+      return;
+    }
+    connections.count += 1;
+    this.#sockets.add(socket);
+    socket.once('close', () => {
+      connections.count -= 1;
+      this.#sockets.delete(socket);
+    });
+  }
+
+  #accept(socket: TLSSocket): void {
+    socket.on('error', () => socket.destroy());
+    const [certificate] = rememberChain(socket) ?? [];
+    socket.authorized =
+      certificate !== undefined &&
+      isValidClientCertificate(this.#clientCa, certificate, Date.now());
+    this.#secured.add(socket);
+    socket.once('close', () => this.#secured.delete(socket));
+    this.#closeUnlessAdmitted(socket);
+  }
+
+  /** Closes the connections that the cluster's policy for mutual TLS no longer admits. */
+  applyMtls(): void {
+    for (const socket of this.#secured) this.#closeUnlessAdmitted(socket);
+  }
+
+  /** A certificate from the client CA, or none, is enough only while mutual TLS is not enforced. */
+  #closeUnlessAdmitted(socket: TLSSocket): void {
+    const { mtls, log } = this.#options;
+    const chain = getChain(socket);
+    if (mtls.trusts(chain) || (!mtls.isEnforced && (!chain || socket.authorized))) return;
+    const { subject, issuer, validTo } = chain?.[0] ?? {};
+    const message = chain
+      ? 'refused a client certificate'
+      : 'refused a client without a certificate';
+    log.info({ subject, issuer, validTo }, message);
+    socket.destroy();
+  }
+}

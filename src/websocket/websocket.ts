@@ -1,0 +1,262 @@
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
+import { createWebSocketStream, WebSocketServer, type WebSocket } from 'ws';
+import { isRegion } from '../core/arn.js';
+import { monotonic } from '../core/clock.js';
+import { isKeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
+import type { HsmId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import type { Principal } from '../auth/principal.js';
+import {
+  cloudHsmSettings,
+  ENDPOINTS_EVENT,
+  FOLLOW_HEADER,
+  P11_CLOUDHSM_HEADER,
+  P11_RESUMABLE_SUBPROTOCOL,
+  P11_SUBPROTOCOL,
+  SUBPROTOCOLS,
+  type CloudHsmSettings,
+  type Subprotocol,
+} from '../protocol/keyspan/client-frames.js';
+import { ApplicationStreams, pickRelayedHeaders, type FindStream } from './application-streams.js';
+import { getChain } from './client-certificate.js';
+import { readClientPrincipal } from './client-principal.js';
+import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
+import { isSigned, signedCaller } from './signed-upgrade.js';
+
+const P11_PATH = /^\/p11\/([a-z0-9-]+)\/?$/;
+const PATH = /^\/(?:v1\/([a-z0-9-]+)\/?)?(?:\?.*)?$/;
+
+/** The WebSocket endpoint: authenticates upgrade requests and creates connections. */
+export class WebSocketEndpoint {
+  readonly #options: WebSocketEndpointOptions;
+  readonly #server: WebSocketServer;
+  readonly #connections = new Set<Connection>();
+  readonly #applications = new Set<WebSocket>();
+  /** applications that have not answered the last ping */
+  readonly #silent = new WeakSet<WebSocket>();
+  readonly #streams = new ApplicationStreams();
+  readonly #load: RequestLoad = { inflight: 0 };
+  readonly #ping: NodeJS.Timeout;
+  readonly #offer: Disposable | undefined;
+  #pingedAt = monotonic();
+
+  constructor(options: WebSocketEndpointOptions) {
+    this.#options = options;
+    this.#server = new WebSocketServer({
+      noServer: true,
+      clientTracking: false,
+      perMessageDeflate: false,
+      maxPayload: LIMITS.request_size_max_bytes,
+      // JSON.parse and the CBOR decoder look at each byte anyway
+      skipUTF8Validation: true,
+      handleProtocols: (offered, request) => {
+        if (P11_PATH.test(request.url ?? '')) {
+          return offered.has(P11_RESUMABLE_SUBPROTOCOL)
+            ? P11_RESUMABLE_SUBPROTOCOL
+            : P11_SUBPROTOCOL;
+        }
+        return SUBPROTOCOLS.find((name) => offered.has(name)) ?? false;
+      },
+    });
+    this.#ping = setInterval(() => this.#pingAll(), LIMITS.ping_interval_ms);
+    this.#offer = options.streamRelay?.offer(this.#findRelayed);
+  }
+
+  /** requests in flight on all connections */
+  get inflight(): number {
+    return this.#load.inflight;
+  }
+
+  /** @param hsm the HSM whose ENI received the handshake */
+  upgrade(hsm: HsmId, request: IncomingMessage, socket: Socket, head: Buffer): void {
+    socket.on('error', () => socket.destroy());
+    if (P11_PATH.test(request.url ?? '')) return this.#pkcs11(request, socket, head);
+    const region = this.#parseRegion(request.url ?? '/');
+    if (region === undefined) return refuse(socket, 404, 'Not Found');
+    const caller = this.#authenticate(request, socket, region);
+    if (!caller) return refuse(socket, 401, 'Unauthorized');
+    if ('error' in caller) return refuse(socket, 401, 'Unauthorized', caller.error);
+    const offered = request.headers['sec-websocket-protocol'] ?? '';
+    if (!offered.split(/ *, */).some(isSubprotocol)) return refuse(socket, 400, 'Bad Request');
+    this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
+      limitPongs(webSocket);
+      const connection = new Connection({
+        ...this.#options,
+        webSocket,
+        socket,
+        ...caller,
+        region,
+        host: readHost(request),
+        hsm,
+        load: this.#load,
+        subprotocol: webSocket.protocol as Subprotocol,
+        isFollowing: request.headers[FOLLOW_HEADER] === ENDPOINTS_EVENT,
+      });
+      this.#connections.add(connection);
+      webSocket.once('close', () => this.#connections.delete(connection));
+    });
+  }
+
+  /**
+   * Authenticates the caller by client certificate, or else by signature. `error` says why a
+   * signature was rejected.
+   */
+  #authenticate(
+    request: IncomingMessage,
+    socket: Socket,
+    region: string,
+  ): { principal: Principal; check?: () => void } | { error: unknown } | undefined {
+    const principal = socket instanceof TLSSocket ? readClientPrincipal(socket) : undefined;
+    if (principal) return { principal };
+    const { callers, events } = this.#options;
+    if (!callers || !isSigned(request)) return undefined;
+    try {
+      return signedCaller(request, region, callers);
+    } catch (error) {
+      const code = isKeyspanError(error) ? error.code : 'InternalFailure';
+      events.refusalEvent({ door: 'websocket', peer: socket.remoteAddress, code });
+      return { error };
+    }
+  }
+
+  /** Handles a remote PKCS #11 application, using the same protocol as the local socket. */
+  #pkcs11(request: IncomingMessage, socket: Socket, head: Buffer): void {
+    const { pkcs11 } = this.#options;
+    const region = P11_PATH.exec(request.url ?? '')?.[1] ?? '';
+    if (!pkcs11 || !isRegion(region)) return refuse(socket, 404, 'Not Found');
+    const header = request.headers[P11_CLOUDHSM_HEADER];
+    const isCertified = socket instanceof TLSSocket && socket.authorized;
+    const caller = (isCertified || header) && this.#authenticate(request, socket, region);
+    if (!caller || 'error' in caller) return refuse(socket, 401, 'Unauthorized');
+    const cloudHsm = header === undefined ? undefined : readCloudHsmSettings(String(header));
+    if (header !== undefined && !cloudHsm) return refuse(socket, 400, 'Bad Request');
+    const serve = (stream: Duplex): void => pkcs11(stream, { chain: getChain(socket), cloudHsm });
+    const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
+    const isResumable = offered.includes(P11_RESUMABLE_SUBPROTOCOL);
+    if (!isResumable && !offered.includes(P11_SUBPROTOCOL)) {
+      return refuse(socket, 400, 'Bad Request');
+    }
+    const carry = isResumable
+      ? this.#streams.find(request.headers, caller.principal, serve)
+      : undefined;
+    if (isResumable && !carry) return void this.#relay(request, socket, caller.principal);
+    const take = carry ?? ((webSocket: WebSocket) => serve(createWebSocketStream(webSocket)));
+    this.#upgradeApplication(request, socket, head, take);
+  }
+
+  /** Handles a stream that this daemon does not have. */
+  async #relay(request: IncomingMessage, socket: Socket, { arn }: Principal): Promise<void> {
+    const { streamRelay, cluster } = this.#options;
+    const headers = pickRelayedHeaders(request.headers);
+    const resumption = { cluster, principal: { arn }, url: request.url, headers };
+    const outcome = streamRelay ? await streamRelay.resume(resumption, socket) : 'gone';
+    if (outcome === 'gone') refuse(socket, 410, 'Gone');
+    if (outcome === 'unreachable') refuse(socket, 503, 'Service Unavailable');
+  }
+
+  readonly #findRelayed: FindStream = ({ cluster, principal, url, headers }) => {
+    if (cluster !== this.#options.cluster) return undefined;
+    const carry = this.#streams.find(headers, principal);
+    const request = { method: 'GET', url, headers } as IncomingMessage;
+    return carry && ((tunnel) => this.#upgradeApplication(request, tunnel, Buffer.alloc(0), carry));
+  };
+
+  #upgradeApplication(
+    request: IncomingMessage,
+    socket: Duplex,
+    head: Buffer,
+    take: (webSocket: WebSocket) => void,
+  ): void {
+    this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
+      limitPongs(webSocket);
+      webSocket.on('pong', () => this.#silent.delete(webSocket));
+      this.#applications.add(webSocket);
+      webSocket.once('close', () => this.#applications.delete(webSocket));
+      take(webSocket);
+    });
+  }
+
+  /** Closes the connections of one ENI, or of all ENIs, once their in-flight requests finish. */
+  async leave(hsm?: HsmId): Promise<void> {
+    const connections = [...this.#connections].filter(
+      (one) => hsm === undefined || one.hsm === hsm,
+    );
+    await Promise.all(connections.map((connection) => connection.leave()));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#ping);
+    this.#offer?.[Symbol.dispose]();
+    this.#streams[Symbol.dispose]();
+    await Promise.all([this.leave(), ...[...this.#applications].map(closeApplication)]);
+  }
+
+  #parseRegion(url: string): string | undefined {
+    const match = PATH.exec(url);
+    if (!match) return undefined;
+    const region = match[1] ?? this.#options.region;
+    return isRegion(region) ? region : undefined;
+  }
+
+  /**
+   * Pings all connections. Skips the round if the daemon was paused, because pongs may still be
+   * waiting to be read.
+   */
+  #pingAll(): void {
+    const sinceMs = monotonic() - this.#pingedAt;
+    this.#pingedAt += sinceMs;
+    if (sinceMs > 1.5 * LIMITS.ping_interval_ms) return;
+    for (const connection of this.#connections) connection.ping();
+    for (const webSocket of this.#applications) this.#pingApplication(webSocket);
+  }
+
+  /** A client that stops in the middle of a frame cannot answer, and is cut off. */
+  #pingApplication(webSocket: WebSocket): void {
+    // while the daemon does not read from it, its answer cannot arrive
+    if (webSocket.isPaused) this.#silent.delete(webSocket);
+    else if (this.#silent.has(webSocket)) return webSocket.terminate();
+    else this.#silent.add(webSocket);
+    webSocket.ping();
+  }
+}
+
+const readCloudHsmSettings = (header: string): CloudHsmSettings | undefined =>
+  tryOr(() => cloudHsmSettings(JSON.parse(header)), undefined);
+
+/** ws answers each ping, even if the client reads none of the answers. */
+function limitPongs(webSocket: WebSocket): void {
+  webSocket.on('ping', () => {
+    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) webSocket.terminate();
+  });
+}
+
+/** Returns the host name or address that the client used to reach this machine. */
+function readHost({ headers }: IncomingMessage): string | undefined {
+  const url = `wss://${headers.host ?? ''}`;
+  return URL.canParse(url) ? new URL(url).hostname : undefined;
+}
+
+const isSubprotocol = (name: string): boolean => (SUBPROTOCOLS as readonly string[]).includes(name);
+
+/** Closes an application's connection, and terminates it if the client does not respond. */
+async function closeApplication(webSocket: WebSocket): Promise<void> {
+  const timer = setTimeout(() => webSocket.terminate(), LIMITS.close_grace_ms);
+  const closed = new Promise((resolve) => webSocket.once('close', resolve));
+  webSocket.close();
+  await closed;
+  clearTimeout(timer);
+}
+
+/** @param error included in the response if it is an AWS error, as the AWS endpoint does */
+function refuse(socket: Socket, status: number, reason: string, error?: unknown): void {
+  const isAwsError = isKeyspanError(error) && error.code.endsWith('Exception');
+  const { code, message } = isAwsError ? error : {};
+  const body = isAwsError ? JSON.stringify({ error: { code, message } }) : '';
+  const length = `Content-Length: ${Buffer.byteLength(body)}`;
+  socket.end(`HTTP/1.1 ${status} ${reason}\r\nConnection: close\r\n${length}\r\n\r\n${body}`);
+  setTimeout(() => socket.destroy(), LIMITS.close_grace_ms).unref();
+}
