@@ -1,8 +1,8 @@
 import type { Call } from './call.js';
 import type { CommitPart } from './commit.js';
-import type { HashName } from './hashes.js';
+import type { HashName } from './cryptography/hashes.js';
 import type { HsmKeyId } from './ids.js';
-import type { ParameterSet } from './post-quantum.js';
+import type { ParameterSet } from './cryptography/post-quantum.js';
 
 /** RSA keys, by the length of their modulus in bits. */
 export type RsaSpec = 'RSA_2048' | 'RSA_3072' | 'RSA_4096';

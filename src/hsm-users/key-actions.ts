@@ -1,7 +1,7 @@
 import { parseHex } from '../core/bytes.js';
 import { copyOutcome, type Call } from '../core/call.js';
 import { deadlineIn } from '../core/deadline.js';
-import { encodePem } from '../core/der.js';
+import { encodePem } from '../core/cryptography/der.js';
 import { readPublicKey } from '../core/text/input-keys.js';
 import { explainInput } from '../core/text/input-text.js';
 import { KeyspanError } from '../core/errors.js';

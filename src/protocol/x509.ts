@@ -8,8 +8,8 @@ import {
   octetString,
   sequence,
   encodePem,
-} from '../core/der.js';
-import { computeKeyIdentifier } from '../core/spki.js';
+} from '../core/cryptography/der.js';
+import { computeKeyIdentifier } from '../core/cryptography/spki.js';
 import { parseIpAddress } from '../core/text/ip-address.js';
 
 /**

@@ -4,7 +4,7 @@ import { describeStoreUrl, parseStoreUrl } from '../core/text/store-url.js';
 import { Transfer, type StoreContents } from './etcd/transfer.js';
 import { KEYSPACE } from './keyspace.js';
 import { decodeLocation, encodeLocation, LOCATION_KEY, type StoreLocation } from './location.js';
-import { SqliteDatabase } from './sqlite-database.js';
+import { SqliteDatabase } from './sqlite/sqlite-database.js';
 import type { Entry } from './store.js';
 
 type Entries = StoreContents['entries'];

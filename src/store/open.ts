@@ -1,6 +1,6 @@
 import type { EtcdOptions } from './etcd/etcd-store.js';
 import { MemoryStore } from './memory.js';
-import { SqliteStore } from './sqlite.js';
+import { SqliteStore } from './sqlite/sqlite.js';
 import type { Store } from './store.js';
 
 export type StoreOptions =

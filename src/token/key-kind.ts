@@ -1,4 +1,4 @@
-import type { EcCurve } from '../core/curves.js';
+import type { EcCurve } from '../core/cryptography/curves.js';
 
 /**
  * The kinds of keys that are stored as key objects on the token. Others are stored as data objects.

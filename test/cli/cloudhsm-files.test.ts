@@ -13,16 +13,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readHistory, writeHistory } from '../../src/cli/cloudhsm/history.js';
-import { readAttributes, readFilter } from '../../src/cli/cloudhsm/key-filter.js';
-import { referencePem } from '../../src/cli/cloudhsm/reference-pem.js';
-import { signedData } from '../../src/cli/cloudhsm/signed-data.js';
+import { readAttributes, readFilter } from '../../src/cli/cloudhsm/commands/key-filter.js';
+import { referencePem } from '../../src/cli/cloudhsm/files/reference-pem.js';
+import { signedData } from '../../src/cli/cloudhsm/files/signed-data.js';
 import {
   readApproval,
   readSigned,
   writeApproval,
   writeUnsigned,
-} from '../../src/cli/cloudhsm/token-files.js';
-import { readData, writePrivateFile } from '../../src/cli/cloudhsm/user-files.js';
+} from '../../src/cli/cloudhsm/files/token-files.js';
+import { readData, writePrivateFile } from '../../src/cli/cloudhsm/files/user-files.js';
 import { referenceIn } from '../support/reference-file.js';
 import { readInputFile } from '../../src/core/text/input-file.js';
 import { rsaPair } from '../support/rsa-pair.js';

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import type { CommitPart } from '../../src/core/commit.js';
 import { isKeyspanError } from '../../src/core/errors.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { SqliteStore } from '../../src/store/sqlite.js';
+import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type { Entry, Store, WatchBatch } from '../../src/store/store.js';
 import { readThrough } from '../support/store-calls.js';
 

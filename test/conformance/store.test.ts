@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { Compare } from '../../src/core/commit.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { SqliteStore } from '../../src/store/sqlite.js';
+import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type { Range, Store, Watch } from '../../src/store/store.js';
 import {
   brief,

@@ -10,7 +10,7 @@ test('each test that is listed as needing a disk exists', () => {
   const isThere = (start: string): boolean =>
     names.some((name) => `test/${name}`.startsWith(start));
   expect(DISK_TESTS.filter((start) => !isThere(start))).toEqual([]);
-  expect(needsDisk(packageFile('test/store/sqlite.test.ts'))).toBe(true);
+  expect(needsDisk(packageFile('test/store/sqlite/sqlite.test.ts'))).toBe(true);
   expect(needsDisk(packageFile('test/faults/daemon.test.ts'))).toBe(false);
 });
 

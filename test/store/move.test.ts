@@ -6,7 +6,7 @@ import { openHomeStore } from '../../src/daemon/home/home-store.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { LOCATION_KEY } from '../../src/store/location.js';
 import { moveStore } from '../../src/store/move.js';
-import { SqliteStore } from '../../src/store/sqlite.js';
+import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type { Store } from '../../src/store/store.js';
 import { encodeValue } from '../../src/store/value.js';
 import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { WatchCache, type WatchCacheOptions } from '../../src/store/watch-cache.js';
-import { SqliteStore } from '../../src/store/sqlite.js';
+import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type {
   Entry,
   Range,

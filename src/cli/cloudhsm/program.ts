@@ -1,13 +1,17 @@
 import { Command, CommanderError } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterOptions, Context } from './context.js';
-import { addCrypto } from './crypto-tree.js';
-import { addKeys } from './key-tree.js';
-import { hasDefaultLogin, loginByEnvironment, explainMissingRole } from './login-commands.js';
-import { addQuorum } from './quorum-tree.js';
+import { addCrypto } from './commands/crypto-tree.js';
+import { addKeys } from './commands/key-tree.js';
+import {
+  hasDefaultLogin,
+  loginByEnvironment,
+  explainMissingRole,
+} from './commands/login-commands.js';
+import { addQuorum } from './commands/quorum-tree.js';
 import { OperatorTransport } from './transport.js';
 import { addVersion, clusterCommand, type Outcome, type Tree } from './tree.js';
-import { addCluster, addLogin, addUsers } from './user-tree.js';
+import { addCluster, addLogin, addUsers } from './commands/user-tree.js';
 
 export interface ProgramOptions {
   readonly context: Context;

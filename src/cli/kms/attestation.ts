@@ -1,6 +1,6 @@
 import { generateKeyPair, sign, type KeyObject } from 'node:crypto';
 import { promisify } from 'node:util';
-import { contentOfPem } from '../../core/der.js';
+import { contentOfPem } from '../../core/cryptography/der.js';
 import { KeyspanError } from '../../core/errors.js';
 import {
   describeKey,

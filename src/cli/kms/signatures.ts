@@ -1,5 +1,5 @@
 import { ServiceError } from '../../client/client.js';
-import { ecdsaFromDer, ecdsaToDer } from '../../core/der.js';
+import { ecdsaFromDer, ecdsaToDer } from '../../core/cryptography/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readSignature } from '../../core/text/input-pem.js';

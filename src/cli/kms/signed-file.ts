@@ -2,8 +2,8 @@ import { createHash, type Hash } from 'node:crypto';
 import type { KmsActions, KmsRequest } from '../../client/client.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { muHash } from '../../core/post-quantum.js';
-import { extractPublicKeyBits } from '../../core/spki.js';
+import { muHash } from '../../core/cryptography/post-quantum.js';
+import { extractPublicKeyBits } from '../../core/cryptography/spki.js';
 import type { CallerOptions } from '../caller.js';
 
 type SignRequest = KmsRequest<'Sign'>;

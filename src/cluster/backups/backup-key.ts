@@ -8,10 +8,10 @@ import {
   publicEncrypt,
   type KeyObject,
 } from 'node:crypto';
-import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
+import { unwrapPadded, wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import { importPublicKey, deriveSpki } from '../../core/spki.js';
+import { importPublicKey, deriveSpki } from '../../core/cryptography/spki.js';
 import type { WrappedMaskingKeys } from '../../protocol/hsm/member-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';

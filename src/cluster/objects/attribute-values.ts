@@ -1,9 +1,13 @@
 import { asBuffer } from '../../core/bytes.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
-import { octetString } from '../../core/der.js';
-import { extractPublicKeyBits, importPublicKey, extractRsaParts } from '../../core/spki.js';
-import { CURVES } from '../../core/curves.js';
-import { getCkp } from '../../core/post-quantum.js';
+import { octetString } from '../../core/cryptography/der.js';
+import {
+  extractPublicKeyBits,
+  importPublicKey,
+  extractRsaParts,
+} from '../../core/cryptography/spki.js';
+import { CURVES } from '../../core/cryptography/curves.js';
+import { getCkp } from '../../core/cryptography/post-quantum.js';
 import { attributeKind, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
 import type { KeyObject } from '../../protocol/hsm/key-frames.js';
 import { FLAGS, hasFlag, type FlagName } from '../../protocol/hsm/objects.js';

@@ -1,7 +1,7 @@
 import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
 import { ERRORS, KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.js';
-import { digestInfo, HASHES } from '../../core/hashes.js';
+import { digestInfo, HASHES } from '../../core/cryptography/hashes.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type {
   AnyOpenStep,
@@ -34,7 +34,7 @@ import type {
   WrappedKey,
 } from '../../core/vault.js';
 import { CKM } from '../../core/pkcs11.js';
-import { detectPairSpec } from '../../core/spki.js';
+import { detectPairSpec } from '../../core/cryptography/spki.js';
 import type { HsmFields, HsmOperation, HsmResults, SealedData } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import type { Member } from '../records/member.js';

@@ -1,6 +1,10 @@
 import type { HsmKeyId } from '../../core/ids.js';
-import { PARAMETER_SETS, typeOfSet, type ParameterSet } from '../../core/post-quantum.js';
-import { EC_CURVES } from '../../core/spki.js';
+import {
+  PARAMETER_SETS,
+  typeOfSet,
+  type ParameterSet,
+} from '../../core/cryptography/post-quantum.js';
+import { EC_CURVES } from '../../core/cryptography/spki.js';
 import { LIMITS } from '../../core/limits.js';
 import type { EcSpec, HmacSpec, KeyPurpose, PairSpec, VaultKeySpec } from '../../core/vault.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';

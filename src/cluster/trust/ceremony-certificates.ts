@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { assert } from '../../core/assert.js';
-import { deriveSpki } from '../../core/spki.js';
+import { deriveSpki } from '../../core/cryptography/spki.js';
 import {
   authorityExtensions,
   authorityNames,

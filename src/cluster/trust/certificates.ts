@@ -5,7 +5,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { Memo } from '../../core/memo.js';
-import { deriveSpki } from '../../core/spki.js';
+import { deriveSpki } from '../../core/cryptography/spki.js';
 import { BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
 import {
   alternativeNames,

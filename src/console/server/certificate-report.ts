@@ -1,7 +1,7 @@
 import { createHash, createPublicKey, verify, X509Certificate, type KeyObject } from 'node:crypto';
 import type { Attestation } from '../../cluster/trust/ceremony-certificates.js';
 import { checkClaim } from '../../cluster/trust/trust-anchor.js';
-import { contentOfPem, splitElements, valueStart } from '../../core/der.js';
+import { contentOfPem, splitElements, valueStart } from '../../core/cryptography/der.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { describeKey, readCertificates } from '../../core/text/input-keys.js';

@@ -6,8 +6,8 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { asBuffer } from '../bytes.js';
-import { CURVES, ecCurveNamed } from '../curves.js';
-import { bitString, der, splitElements, sequence, valueStart } from '../der.js';
+import { CURVES, ecCurveNamed } from '../cryptography/curves.js';
+import { bitString, der, splitElements, sequence, valueStart } from '../cryptography/der.js';
 import { tryOr } from '../fallback.js';
 import { decodeLeniently, parseEncodedBytes, parsePem, type PemBlock } from './input-pem.js';
 import { InputError } from './input-text.js';

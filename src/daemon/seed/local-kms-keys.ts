@@ -1,6 +1,6 @@
 import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { deriveSpki, detectPairSpec } from '../../core/spki.js';
+import { deriveSpki, detectPairSpec } from '../../core/cryptography/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import type { PairSpec } from '../../core/vault.js';

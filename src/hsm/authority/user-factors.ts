@@ -1,6 +1,6 @@
 import { constants, createHash, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
-import { parsePublicKey, importPublicKey } from '../../core/spki.js';
+import { parsePublicKey, importPublicKey } from '../../core/cryptography/spki.js';
 import { describeKey } from '../../core/text/input-keys.js';
 import type { Session } from './authority.js';
 import type { IssuedToken, QuorumTokens } from './quorum-tokens.js';

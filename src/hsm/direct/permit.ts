@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
-import { authorizeKey } from '../operations/p11-operations.js';
+import { authorizeKey } from '../operations/cryptography/p11-operations.js';
 
 /**
  * Allows the user's application to use a key directly, bypassing the daemon.

@@ -13,7 +13,11 @@ import { hsmMechanism, findMechanismInfo } from '../../protocol/p11/hsm-mechanis
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Session } from '../authority/authority.js';
-import { cipherData, signSinglePart, verifySinglePart } from '../operations/p11-operations.js';
+import {
+  cipherData,
+  signSinglePart,
+  verifySinglePart,
+} from '../operations/cryptography/p11-operations.js';
 import type { DirectPerformer, DirectStep } from '../state/direct-uses.js';
 import type { Machine } from '../state/machine.js';
 import { PermitFile } from '../supervision/permit-file.js';

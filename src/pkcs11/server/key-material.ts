@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { asBuffer, wipe } from '../../core/bytes.js';
-import { bitString, octetString, sequence } from '../../core/der.js';
+import { bitString, octetString, sequence } from '../../core/cryptography/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK } from '../../core/pkcs11.js';
 import {
@@ -10,8 +10,8 @@ import {
   seedPkcs8,
   setOfSpki,
   setSpki,
-} from '../../core/post-quantum.js';
-import { CURVES, type Curve } from '../../core/curves.js';
+} from '../../core/cryptography/post-quantum.js';
+import { CURVES, type Curve } from '../../core/cryptography/curves.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';

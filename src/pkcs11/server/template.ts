@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
-import { CURVES, CURVE_NAMES, type Curve } from '../../core/curves.js';
-import { mlDsaOfCkp, type MlDsaSet } from '../../core/post-quantum.js';
+import { CURVES, CURVE_NAMES, type Curve } from '../../core/cryptography/curves.js';
+import { mlDsaOfCkp, type MlDsaSet } from '../../core/cryptography/post-quantum.js';
 import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
 import type { FlagTemplate, KeyObject } from '../../protocol/hsm/key-frames.js';
 import { splitLabel } from '../../protocol/hsm/labels.js';

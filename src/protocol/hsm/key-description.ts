@@ -1,6 +1,6 @@
 import { formatHex } from '../../core/bytes.js';
-import { expandedKeyBytes, isMlDsa, mlDsaName } from '../../core/post-quantum.js';
-import { extractPublicKeyBits, extractRsaParts } from '../../core/spki.js';
+import { expandedKeyBytes, isMlDsa, mlDsaName } from '../../core/cryptography/post-quantum.js';
+import { extractPublicKeyBits, extractRsaParts } from '../../core/cryptography/spki.js';
 import type { FlagTemplate, KeyObject } from './key-frames.js';
 import type { AttributeValue } from './session-results.js';
 import { FLAG_NAMES, hasFlag, type FlagName } from './objects.js';

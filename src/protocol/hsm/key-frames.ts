@@ -1,7 +1,7 @@
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { CURVE_NAMES } from '../../core/curves.js';
-import { PARAMETER_SETS } from '../../core/post-quantum.js';
+import { CURVE_NAMES } from '../../core/cryptography/curves.js';
+import { PARAMETER_SETS } from '../../core/cryptography/post-quantum.js';
 import {
   SchemaError,
   anything,

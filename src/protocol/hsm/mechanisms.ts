@@ -1,7 +1,7 @@
-import { CURVE_NAMES } from '../../core/curves.js';
-import { HASH_NAMES } from '../../core/hashes.js';
+import { CURVE_NAMES } from '../../core/cryptography/curves.js';
+import { HASH_NAMES } from '../../core/cryptography/hashes.js';
 import { LIMITS } from '../../core/limits.js';
-import { ML_DSA_SETS, PARAMETER_SETS } from '../../core/post-quantum.js';
+import { ML_DSA_SETS, PARAMETER_SETS } from '../../core/cryptography/post-quantum.js';
 import { bytes, int, object, oneOf, optional, type Schema, type Infer } from '../schema.js';
 import { RSA_BITS, SECRET_LENGTH_MAX } from './objects.js';
 import type { BytesSchema } from './user-schemas.js';

@@ -1,5 +1,5 @@
 import { CKM } from '../../core/pkcs11.js';
-import { HASHES, HASH_NAMES, type HashName } from '../../core/hashes.js';
+import { HASHES, HASH_NAMES, type HashName } from '../../core/cryptography/hashes.js';
 import type { HsmFields } from '../hsm/frames.js';
 import type { P11Parameter } from './mechanism.js';
 

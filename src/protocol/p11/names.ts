@@ -1,4 +1,4 @@
-import { CURVES, CURVE_NAMES } from '../../core/curves.js';
+import { CURVES, CURVE_NAMES } from '../../core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../core/pkcs11.js';
 
 /** The names of PKCS #11 constants, for messages. */

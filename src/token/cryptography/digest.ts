@@ -1,6 +1,6 @@
 import { createHash, hash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
-import { hashNamed, type HashName } from '../../core/hashes.js';
+import { hashNamed, type HashName } from '../../core/cryptography/hashes.js';
 
 /**
  * Computes a single-part digest (FIPS 180-4).

@@ -1,7 +1,7 @@
 import { createHash, createHmac } from 'node:crypto';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { HASHES, type HashName } from '../../core/hashes.js';
+import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
 
 /** Key derivation functions, none of which the token provides. Callers wipe the results. */
 

@@ -1,6 +1,6 @@
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { muHash, type MlDsaSet } from '../../core/post-quantum.js';
+import { muHash, type MlDsaSet } from '../../core/cryptography/post-quantum.js';
 import { mlDsaModule } from './noble-post-quantum.js';
 
 const MU_BYTES = 64;

@@ -1,6 +1,6 @@
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { MlKemSet } from '../../core/post-quantum.js';
+import type { MlKemSet } from '../../core/cryptography/post-quantum.js';
 import { mlKemModule } from './noble-post-quantum.js';
 
 /**

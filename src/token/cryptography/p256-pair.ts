@@ -1,5 +1,5 @@
 import { assert } from '../../core/assert.js';
-import { CURVES } from '../../core/curves.js';
+import { CURVES } from '../../core/cryptography/curves.js';
 import { CKA } from '../../core/pkcs11.js';
 import { attempt } from '../ckr.js';
 import type { Template } from '../cryptoki.js';

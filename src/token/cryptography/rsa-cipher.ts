@@ -1,7 +1,7 @@
 import { constants, publicEncrypt } from 'node:crypto';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { importPublicKey, extractRsaParts } from '../../core/spki.js';
+import { importPublicKey, extractRsaParts } from '../../core/cryptography/spki.js';
 import { RSA_RAW } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import { decryptWith } from './cipher.js';

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { equalConstantTime, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { HASHES, type HashName } from '../../core/hashes.js';
+import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
 
 /**
  * The RSA encryption paddings that the token lacks (RFC 8017, 7). They are removed in constant

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { HASHES, HASH_NAMES, hashNamed, type HashName } from '../../core/hashes.js';
+import { HASHES, HASH_NAMES, hashNamed, type HashName } from '../../core/cryptography/hashes.js';
 import { CKM } from '../../core/pkcs11.js';
-import { extractRsaParts } from '../../core/spki.js';
+import { extractRsaParts } from '../../core/cryptography/spki.js';
 import { PARAMS, type Mechanism } from '../cryptoki.js';
 import { rawBlock } from './rsa-cipher.js';
 

@@ -1,8 +1,12 @@
-import { CURVES, curveNamed } from '../../core/curves.js';
+import { CURVES, curveNamed } from '../../core/cryptography/curves.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO, CKR } from '../../core/pkcs11.js';
-import { octetString } from '../../core/der.js';
-import { extractPublicKeyBits, importPublicKey, extractRsaParts } from '../../core/spki.js';
+import { octetString } from '../../core/cryptography/der.js';
+import {
+  extractPublicKeyBits,
+  importPublicKey,
+  extractRsaParts,
+} from '../../core/cryptography/spki.js';
 import { extractCkr } from '../ckr.js';
 import type { Template } from '../cryptoki.js';
 import { nonNullBuffer } from '../mechanism.js';

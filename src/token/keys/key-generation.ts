@@ -1,8 +1,8 @@
 import { createPublicKey } from 'node:crypto';
-import { bitString, sequence } from '../../core/der.js';
+import { bitString, sequence } from '../../core/cryptography/der.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA } from '../../core/pkcs11.js';
-import { CURVES, type EcCurve } from '../../core/curves.js';
+import { CURVES, type EcCurve } from '../../core/cryptography/curves.js';
 import { attempt } from '../ckr.js';
 import type { Mechanism, Template } from '../cryptoki.js';
 import type { KeyKind } from '../key-kind.js';

@@ -2,15 +2,15 @@ import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
-import { CURVES, ecCurveNamed } from '../../core/curves.js';
+import { CURVES, ecCurveNamed } from '../../core/cryptography/curves.js';
 import {
   isMlDsa,
   pkcs8OfKeys,
   seedPkcs8,
   setSpki,
   type ParameterSet,
-} from '../../core/post-quantum.js';
-import { deriveSpki } from '../../core/spki.js';
+} from '../../core/cryptography/post-quantum.js';
+import { deriveSpki } from '../../core/cryptography/spki.js';
 import { mlDsaExpandedKey, mlDsaPublicKey } from '../cryptography/ml-dsa.js';
 import { mlKemPublicKey } from '../cryptography/ml-kem.js';
 import type { KeyKind } from '../key-kind.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { CKM } from '../../core/pkcs11.js';
-import { HASHES } from '../../core/hashes.js';
+import { HASHES } from '../../core/cryptography/hashes.js';
 import type { Mechanism } from '../cryptoki.js';
 import type { KeyKind } from '../key-kind.js';
 import { proveKey } from '../cryptography/mac.js';

@@ -1,4 +1,4 @@
-import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
+import { unwrapPadded, wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import type { KeyKind } from '../key-kind.js';

@@ -5,10 +5,10 @@ import {
   publicEncrypt,
   randomBytes,
 } from 'node:crypto';
-import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
+import { unwrapPadded, wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { importPublicKey } from '../../core/spki.js';
+import { importPublicKey } from '../../core/cryptography/spki.js';
 import { gcmDecrypt, gcmEncrypt } from '../cryptography/cipher.js';
 import { GCM_IV_BYTES, RSA_RAW } from '../mechanism.js';
 import {

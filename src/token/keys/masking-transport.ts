@@ -2,8 +2,8 @@ import { type KeyObject } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKM, CKO } from '../../core/pkcs11.js';
-import { octetString } from '../../core/der.js';
-import { extractPublicKeyBits, importPublicKey } from '../../core/spki.js';
+import { octetString } from '../../core/cryptography/der.js';
+import { extractPublicKeyBits, importPublicKey } from '../../core/cryptography/spki.js';
 import { attempt } from '../ckr.js';
 import {
   destroyPair,

@@ -12,7 +12,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { extractPublicKeyBits } from '../../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
 import type { VaultDirectory } from '../../../src/core/vault.js';
 import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../../src/protocol/aws/kms-fields.js';
 import type { KmsFixture } from '../../support/kms-fixture.js';

@@ -4,8 +4,13 @@ import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import { CKA, CKK } from '../../../src/core/pkcs11.js';
-import { seedBytes, seedOfPkcs8, seedPkcs8, setOfSpki } from '../../../src/core/post-quantum.js';
-import { extractPublicKeyBits } from '../../../src/core/spki.js';
+import {
+  seedBytes,
+  seedOfPkcs8,
+  seedPkcs8,
+  setOfSpki,
+} from '../../../src/core/cryptography/post-quantum.js';
+import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
 import type { VaultDirectory } from '../../../src/core/vault.js';
 import { getAttribute } from '../../../src/cluster/objects/attribute-values.js';
 import { KnownObject } from '../../../src/cluster/objects/known-object.js';

@@ -8,7 +8,7 @@ import {
   randomBytes,
 } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { unwrapPadded } from '../../../src/core/aes-key-wrap.js';
+import { unwrapPadded } from '../../../src/core/cryptography/aes-key-wrap.js';
 import { BackupKey } from '../../../src/cluster/backups/backup-key.js';
 import { certifyBackupKey } from '../../../src/cluster/trust/certificates.js';
 import { newBackupsFixture } from '../../support/backups-fixture.js';

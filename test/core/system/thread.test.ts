@@ -5,7 +5,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('a bundle of the package runs in a thread, with its data', async () => {
   const workerData = { directory: temporaryDirectory() };
-  const thread = startThread('dist/store/sqlite-worker.cjs', { workerData });
+  const thread = startThread('dist/store/sqlite/sqlite-worker.cjs', { workerData });
   const [message] = (await once(thread, 'message')) as [unknown];
   thread.postMessage('close');
   await once(thread, 'exit');

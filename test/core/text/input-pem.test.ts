@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { encodePem } from '../../../src/core/der.js';
+import { encodePem } from '../../../src/core/cryptography/der.js';
 import { parsePem, readSignature } from '../../../src/core/text/input-pem.js';
 
 const signature = createHash('sha512').update('a signature').digest();

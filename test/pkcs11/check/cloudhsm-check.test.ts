@@ -2,7 +2,7 @@ import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { CURVES } from '../../../src/core/curves.js';
+import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';

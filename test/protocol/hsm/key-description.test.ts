@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { setSpki } from '../../../src/core/post-quantum.js';
+import { setSpki } from '../../../src/core/cryptography/post-quantum.js';
 import { keyObject, type KeyObject } from '../../../src/protocol/hsm/key-frames.js';
 import { describeAttributes, writeTemplate } from '../../../src/protocol/hsm/key-description.js';
 import { defaultFlags, combineFlags } from '../../../src/protocol/hsm/objects.js';

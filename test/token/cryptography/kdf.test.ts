@@ -1,6 +1,6 @@
 import { createHmac, hkdfSync, randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { HASHES, HASH_NAMES, type HashName } from '../../../src/core/hashes.js';
+import { HASHES, HASH_NAMES, type HashName } from '../../../src/core/cryptography/hashes.js';
 import { counterKdf, hkdf, type Prf } from '../../../src/token/cryptography/kdf.js';
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { MlDsaSet } from '../../../src/core/post-quantum.js';
+import type { MlDsaSet } from '../../../src/core/cryptography/post-quantum.js';
 import { mlDsaPublicKey, signMlDsa, verifyMlDsa } from '../../../src/token/cryptography/ml-dsa.js';
 
 /** Deterministic signatures created by OpenSSL 4. */

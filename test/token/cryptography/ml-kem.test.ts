@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { MlKemSet } from '../../../src/core/post-quantum.js';
+import type { MlKemSet } from '../../../src/core/cryptography/post-quantum.js';
 import {
   decapsulate,
   encapsulate,

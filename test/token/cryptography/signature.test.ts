@@ -11,8 +11,8 @@ import {
 } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
-import type { EcCurve } from '../../../src/core/curves.js';
-import { hashNamed } from '../../../src/core/hashes.js';
+import type { EcCurve } from '../../../src/core/cryptography/curves.js';
+import { hashNamed } from '../../../src/core/cryptography/hashes.js';
 import { CkrFailure } from '../../../src/token/ckr.js';
 import { importSecret, importSeed } from '../../../src/token/keys/key-import.js';
 import type { KeyKind } from '../../../src/token/key-kind.js';

@@ -1,8 +1,8 @@
 import { ECDH, createECDH, createHash, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { octetString } from '../../../src/core/der.js';
-import { extractPublicKeyBits } from '../../../src/core/spki.js';
-import type { EcCurve } from '../../../src/core/curves.js';
+import { octetString } from '../../../src/core/cryptography/der.js';
+import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
+import type { EcCurve } from '../../../src/core/cryptography/curves.js';
 import { deriveEcdh, type EcdhParameters } from '../../../src/token/keys/derivation.js';
 import { importKey } from '../../../src/token/keys/key-transport.js';
 import type { Handle } from '../../../src/token/token.js';

@@ -1,8 +1,8 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
-import { CURVE_NAMES } from '../../../src/core/curves.js';
-import { deriveSpki } from '../../../src/core/spki.js';
+import { CURVE_NAMES } from '../../../src/core/cryptography/curves.js';
+import { deriveSpki } from '../../../src/core/cryptography/spki.js';
 import { importSecret, privateKeyKind } from '../../../src/token/keys/key-import.js';
 import type { KeyKind } from '../../../src/token/key-kind.js';
 import {

@@ -9,7 +9,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { unwrapPadded, wrapPadded } from '../../../src/core/aes-key-wrap.js';
+import { unwrapPadded, wrapPadded } from '../../../src/core/cryptography/aes-key-wrap.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.js';

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
-import type { HashName } from '../../../core/hashes.js';
+import type { HashName } from '../../../core/cryptography/hashes.js';
 import { canMac, type MacInput, type MacVault } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
-import { detectPairSpec, extractPublicKeyBits } from '../../../core/spki.js';
+import { detectPairSpec, extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import { authorizeKey } from '../access/authorize.js';
 import { ExplainedError } from '../explained-error.js';
 import { algorithmFields } from '../formats/key-spec.js';

@@ -1,7 +1,7 @@
-import { CURVES } from '../../../core/curves.js';
-import { ecdsaFromDer, ecdsaToDer } from '../../../core/der.js';
+import { CURVES } from '../../../core/cryptography/curves.js';
+import { ecdsaFromDer, ecdsaToDer } from '../../../core/cryptography/der.js';
 import { KeyspanError } from '../../../core/errors.js';
-import { EC_CURVES } from '../../../core/spki.js';
+import { EC_CURVES } from '../../../core/cryptography/spki.js';
 import type { EcSpec, SignInput } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';

@@ -3,7 +3,7 @@ import { parseBase64 } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import { deriveSpki, detectPairSpec } from '../../../core/spki.js';
+import { deriveSpki, detectPairSpec } from '../../../core/cryptography/spki.js';
 import { describeKey, readPrivateKey } from '../../../core/text/input-keys.js';
 import { explainInput, InputError } from '../../../core/text/input-text.js';
 import {

@@ -1,7 +1,7 @@
 import { wipe } from '../../../core/bytes.js';
 import type { Call } from '../../../core/call.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
-import { HASHES, type HashName } from '../../../core/hashes.js';
+import { HASHES, type HashName } from '../../../core/cryptography/hashes.js';
 import {
   canUsePairs,
   MODULUS_BYTES,

@@ -11,7 +11,7 @@ import {
   type KmsKeyId,
   type MaterialId,
 } from '../../../core/ids.js';
-import { deriveSpki } from '../../../core/spki.js';
+import { deriveSpki } from '../../../core/cryptography/spki.js';
 import {
   canImport,
   isPairSpec,

@@ -1,5 +1,5 @@
 import type { KeyspanError } from '../../../core/errors.js';
-import { HASHES, type HashName } from '../../../core/hashes.js';
+import { HASHES, type HashName } from '../../../core/cryptography/hashes.js';
 import type { SignatureScheme, SignInput } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { invalid, unsupported } from '../formats/key-spec.js';

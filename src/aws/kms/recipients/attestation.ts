@@ -1,6 +1,6 @@
 import { verify, X509Certificate, type KeyObject } from 'node:crypto';
 import { asBuffer } from '../../../core/bytes.js';
-import { parsePublicKey } from '../../../core/spki.js';
+import { parsePublicKey } from '../../../core/cryptography/spki.js';
 import {
   decodeAttestation,
   type AttestationDocument,

@@ -1,7 +1,7 @@
 import { constants, createCipheriv, publicEncrypt, randomBytes, type KeyObject } from 'node:crypto';
 import { wipe } from '../../../core/bytes.js';
-import { der, objectId, octetString, sequence } from '../../../core/der.js';
-import { computeKeyIdentifier } from '../../../core/spki.js';
+import { der, objectId, octetString, sequence } from '../../../core/cryptography/der.js';
+import { computeKeyIdentifier } from '../../../core/cryptography/spki.js';
 
 const ENVELOPED_DATA = objectId('2a864886f70d010703');
 const DATA = objectId('2a864886f70d010701');

@@ -2,8 +2,8 @@ import { OBJECT_PURPOSE } from '../../../cluster/keys/key-ledger.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { HsmKeyId } from '../../../core/ids.js';
 import { CKA, CKK, CKM } from '../../../core/pkcs11.js';
-import { hashOfMgf, hashNamed } from '../../../core/hashes.js';
-import { getCkp } from '../../../core/post-quantum.js';
+import { hashOfMgf, hashNamed } from '../../../core/cryptography/hashes.js';
+import { getCkp } from '../../../core/cryptography/post-quantum.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import { updatedParameter, type P11Mechanism } from '../../../protocol/p11/mechanism.js';
 import {

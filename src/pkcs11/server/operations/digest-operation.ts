@@ -1,9 +1,9 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { Call } from '../../../core/call.js';
 import { LIMITS } from '../../../core/limits.js';
-import { HASHES, hashNamed } from '../../../core/hashes.js';
-import { muHash } from '../../../core/post-quantum.js';
-import { extractPublicKeyBits } from '../../../core/spki.js';
+import { HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
+import { muHash } from '../../../core/cryptography/post-quantum.js';
+import { extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import { fail } from '../failure.js';
 import { HsmStream, inChunks, type InputBudget } from './hsm-stream.js';
 import type { KnownObject } from '../../../cluster/objects/known-object.js';

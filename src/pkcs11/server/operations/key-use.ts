@@ -1,5 +1,5 @@
 import { CKA } from '../../../core/pkcs11.js';
-import { CURVES } from '../../../core/curves.js';
+import { CURVES } from '../../../core/cryptography/curves.js';
 import type { FlagName } from '../../../protocol/hsm/objects.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { getAttribute } from '../../../cluster/objects/attribute-values.js';

@@ -1,4 +1,4 @@
-import { HASHES, hashNamed } from '../../../core/hashes.js';
+import { HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKM } from '../../../core/pkcs11.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';

@@ -1,8 +1,8 @@
 import type { Call } from '../../../core/call.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKM } from '../../../core/pkcs11.js';
-import { digestInfo, HASHES, hashNamed } from '../../../core/hashes.js';
-import { isMlDsa, signatureBytes } from '../../../core/post-quantum.js';
+import { digestInfo, HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
+import { isMlDsa, signatureBytes } from '../../../core/cryptography/post-quantum.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { DigestOperation, MessageRepresentative } from './digest-operation.js';
 import { fail } from '../failure.js';

@@ -1,0 +1,86 @@
+import { parseHex } from '../../../core/bytes.js';
+import {
+  bitString,
+  contentOfPem,
+  der,
+  octetString,
+  encodePem,
+  sequence,
+} from '../../../core/cryptography/der.js';
+import { extractPublicKeyBits, extractRsaParts } from '../../../core/cryptography/spki.js';
+import { CURVES, isCurve } from '../../../core/cryptography/curves.js';
+
+/**
+ * A private key never leaves its HSM, but some programs need a key file. CloudHSM gives them one
+ * that looks like a private key but contains only a reference (CloudHSM CLI, "key generate-file").
+ * A web server loads the file, sees that it matches the certificate, and leaves signing to
+ * CloudHSM's engine.
+ *
+ * The file has the real public key. In place of the private number it has seven marker bytes
+ * (`KSREF1` and a zero byte) followed by the eight-byte big-endian key reference:
+ *
+ * - RSA (PKCS #1, RFC 8017): this number is the private exponent. The primes and the values derived
+ *   from them are 0, so OpenSSL loads the file but cannot sign with it.
+ * - EC (SEC 1, RFC 5915): this number is zero-padded to the size of the curve's field. Signatures
+ *   that OpenSSL creates with it are invalid.
+ * - Ed25519 and ML-DSA key files hold only a seed, so they use a separate format: `CLOUDHSM KEY
+ *   REFERENCE` is a SEQUENCE of the number (an OCTET STRING) and the SubjectPublicKeyInfo. Only
+ *   CloudHSM's programs can read it.
+ */
+const MAGIC = Buffer.from('KSREF1\0', 'latin1');
+
+/** Encodes an unsigned big-endian number as a DER INTEGER. */
+function integer(bytes: Buffer): Buffer {
+  const isHigh = ((bytes[0] ?? 0) & 0x80) !== 0;
+  return der(0x02, isHigh ? Buffer.concat([Buffer.of(0), bytes]) : bytes);
+}
+
+/** The formats of reference files. */
+export type ReferenceEncoding = 'reference-pem' | 'cloudhsm-reference-pem';
+
+/**
+ * @param key the key's reference (`0x` and 16 hex digits), type or curve, and public key in PEM
+ * @returns undefined if the encoding does not support the key type
+ */
+export function referencePem(
+  key: { readonly reference: string; readonly kind: string; readonly publicPem: string },
+  encoding: ReferenceEncoding,
+): string | undefined {
+  const number = Buffer.concat([MAGIC, parseHex(key.reference.slice(2))]);
+  const spki = contentOfPem(key.publicPem);
+  if (encoding === 'cloudhsm-reference-pem') {
+    return encodePem('CLOUDHSM KEY REFERENCE', sequence(octetString(number), spki));
+  }
+  if (key.kind === 'rsa') return encodePem('RSA PRIVATE KEY', rsaPrivateKey(number, spki));
+  if (!isCurve(key.kind) || key.kind === 'ed25519') return undefined;
+  const { bytes } = CURVES[key.kind];
+  return encodePem('EC PRIVATE KEY', ecPrivateKey(number, { spki, bytes }));
+}
+
+function rsaPrivateKey(number: Buffer, spki: Buffer): Buffer {
+  const { n, e } = extractRsaParts(spki);
+  const nothing = integer(Buffer.of(0));
+  const version = nothing;
+  // the primes, their exponents, and the coefficient
+  const ofPrimes = Array.from({ length: 5 }, () => nothing);
+  return sequence(version, integer(n), integer(e), integer(number), ...ofPrimes);
+}
+
+function ecPrivateKey(number: Buffer, key: { spki: Buffer; bytes: number }): Buffer {
+  const { spki, bytes } = key;
+  const filled = Buffer.concat([Buffer.alloc(bytes - number.length), number]);
+  return sequence(
+    integer(Buffer.of(1)),
+    octetString(filled),
+    der(0xa0, curveIn(spki)),
+    der(0xa1, bitString(extractPublicKeyBits(spki))),
+  );
+}
+
+/** Extracts the curve's OID, which follows the ecPublicKey OID in the AlgorithmIdentifier. */
+function curveIn(spki: Buffer): Buffer {
+  const isLong = ((spki[1] ?? 0) & 0x80) !== 0;
+  const ecPublicKey = isLong ? 5 : 4;
+  const at = ecPublicKey + 2 + (spki[ecPublicKey + 1] ?? 0);
+  return spki.subarray(at, at + 2 + (spki[at + 1] ?? 0));
+}

@@ -1,0 +1,131 @@
+import { wipe } from '../../../core/bytes.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { hashNamed } from '../../../core/cryptography/hashes.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { counterKdf, hkdf, type Prf } from '../../../token/cryptography/kdf.js';
+import { sign } from '../../../token/cryptography/signature.js';
+import {
+  isCmac,
+  signatureInput,
+  signatureKind,
+} from '../../../token/cryptography/signature-mechanism.js';
+import { deriveEcdh } from '../../../token/keys/derivation.js';
+import { importSecret } from '../../../token/keys/key-import.js';
+import { destroyObject } from '../../../token/objects.js';
+import type { Handle } from '../../../token/token.js';
+import type { Session } from '../../authority/authority.js';
+import { checkOwner } from '../../authority/key-authority.js';
+import { enforce } from '../../authority/refusal.js';
+import { workingHandle } from '../../state/held-keys.js';
+import type { Machine } from '../../state/machine.js';
+import { readContent, keyFromBytes, objectFromContent } from '../objects/object-content.js';
+import { finishObject, planObject } from '../objects/object-creation.js';
+import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operations.js';
+
+type Fields = HsmFields<'p11-derive'>;
+
+/** Finds the base key of a derivation. Only its owner may derive from it. */
+export function baseKey(
+  machine: Machine,
+  session: Session,
+  keyId: Fields['baseId'],
+): AuthorizedKey {
+  const base = authorizeKey(machine, session, keyId, 'derive');
+  enforce(checkOwner(session, base.held.record, 'derive from'));
+  return base;
+}
+
+/** Derives a key from another one. */
+export function deriveKey(
+  machine: Machine,
+  session: Session,
+  fields: Fields,
+): HsmResults['p11-derive'] {
+  const { baseId, key, type } = fields;
+  const base = baseKey(machine, session, baseId);
+  const derive = selectDerivation(machine, session, base, fields);
+  const common = fields;
+  const of = type === 'data' ? 'data' : 'secret-key';
+  const plan = planObject(machine, session, key, { class: of, local: false, common });
+  const secret = derive();
+  try {
+    const derived =
+      type === 'data'
+        ? objectFromContent(machine, { kind: type, value: secret }, key.keyId)
+        : keyFromBytes(machine, type, secret, key.keyId);
+    return finishObject(machine, session, key, derived, { plan, common });
+  } finally {
+    wipe(secret);
+  }
+}
+
+/** @throws KeyspanError HsmMechanismInvalid if the derivation function does not support the key */
+function selectDerivation(
+  machine: Machine,
+  session: Session,
+  base: AuthorizedKey,
+  fields: Fields,
+): () => Buffer {
+  const { class: of, type, curve } = base.object;
+  const isEcdh = !fields.counterKdf && !fields.hkdf;
+  if (!isEcdh) {
+    if (of !== 'secret-key') throw mechanismInvalid();
+    return () => (fields.hkdf ? byHkdf : byCounterKdf)(machine, session, base, fields);
+  }
+  const { kdf, sharedData, publicData, length } = fields;
+  if (of !== 'private-key' || type !== 'ec' || !curve || curve === 'ed25519') {
+    throw mechanismInvalid();
+  }
+  if (!publicData) throw new KeyspanError('HsmMechanismParamInvalid');
+  const agreement = { curve, kdf, sharedData, publicData, length };
+  return () => deriveEcdh(machine.token, workingHandle(machine, base.held), agreement);
+}
+
+function byHkdf(
+  machine: Machine,
+  session: Session,
+  { held }: AuthorizedKey,
+  fields: Fields,
+): Buffer {
+  const { hash: type, steps, salt, saltId, info } = fields.hkdf as NonNullable<Fields['hkdf']>;
+  const hash = hashNamed(type);
+  if (!hash) throw new KeyspanError('HsmMechanismParamInvalid');
+  const saltKey = saltId && baseKey(machine, session, saltId);
+  const saltBytes = saltKey && readContent(machine, saltKey.held);
+  const bytes = readContent(machine, held);
+  try {
+    return hkdf(bytes, { hash, steps, info, salt: saltBytes ?? salt }, fields.length);
+  } finally {
+    wipe(bytes, saltBytes);
+  }
+}
+
+function byCounterKdf(
+  machine: Machine,
+  _session: Session,
+  base: AuthorizedKey,
+  { counterKdf: input, length }: Fields,
+): Buffer {
+  const { prf: type, ...data } = input as NonNullable<Fields['counterKdf']>;
+  if (!length)
+    throw new KeyspanError('HsmMechanismParamInvalid', 'the length of the derived key is required');
+  const isAes = base.object.type === 'aes';
+  if (signatureKind(type) !== 'mac' || (isCmac(type) && !isAes)) throw mechanismInvalid();
+  const { token } = machine;
+  const run = (handle: Handle): Buffer => {
+    const prf: Prf = (round) => sign(token, handle, signatureInput({ type }, round, {}));
+    return counterKdf(prf, data, length);
+  };
+  if (base.object.type === 'generic-secret' || isCmac(type))
+    return run(workingHandle(machine, base.held));
+  // the token computes HMACs only with generic secrets
+  const bytes = readContent(machine, base.held);
+  let handle: Handle | undefined;
+  try {
+    handle = importSecret(token, bytes);
+    return run(handle);
+  } finally {
+    wipe(bytes);
+    if (handle) destroyObject(token, handle);
+  }
+}

@@ -1,0 +1,236 @@
+import { equalConstantTime } from '../../../core/bytes.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { CKM } from '../../../core/pkcs11.js';
+import { hashOfMgf, hashNamed } from '../../../core/cryptography/hashes.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { aesDecrypt, aesEncrypt } from '../../../token/cryptography/aes-cipher.js';
+import { des3Decrypt, des3Encrypt } from '../../../token/cryptography/des3-cipher.js';
+import {
+  rsaDecryptData,
+  rsaEncryptData,
+  type RsaPadding,
+} from '../../../token/cryptography/rsa-cipher.js';
+import { beginDigest, computeDigest } from '../../../token/cryptography/digest.js';
+import { beginMac } from '../../../token/cryptography/mac.js';
+import { sign, verify } from '../../../token/cryptography/signature.js';
+import { signatureKind } from '../../../token/cryptography/signature-mechanism.js';
+import type { Session } from '../../authority/authority.js';
+import {
+  checkFips,
+  checkPublicHalf,
+  checkUse,
+  getKeyObject,
+  type KeyUse,
+} from '../../authority/key-authority.js';
+import { enforce } from '../../authority/refusal.js';
+import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
+import { requireKeyApproval } from '../quorum/key-approval.js';
+import type { Machine } from '../../state/machine.js';
+import { signWithSeed, verifySeedSignature, type SeedSignatureInput } from './seed-signature.js';
+import { inputFor, isMechanismFor } from './sign-mechanism.js';
+import type { KeyObject } from '../../authority/records.js';
+
+/** PKCS #11 cryptography with users' keys. */
+
+type Mechanism = HsmFields<'p11-sign'>['mechanism'];
+
+export interface AuthorizedKey {
+  readonly held: HeldKey;
+  readonly object: KeyObject;
+}
+
+/** Checks that the session may use a key in this way, including any required approvals. */
+export function authorizeKey(
+  machine: Machine,
+  session: Session,
+  keyId: HsmFields<'p11-sign'>['keyId'],
+  use: KeyUse,
+): AuthorizedKey {
+  const held = heldKey(machine, session, keyId);
+  const { record } = held;
+  enforce(checkUse(session, record, use));
+  const object = getKeyObject(record);
+  if (!object) throw new KeyspanError('HsmKeyNotFound');
+  if (object.class !== 'public-key') {
+    requireKeyApproval(machine, session, record, { service: 'key-usage', approval: undefined });
+  }
+  return { held, object };
+}
+
+export const mechanismInvalid = (): KeyspanError => new KeyspanError('HsmMechanismInvalid');
+
+/**
+ * The RSA padding of a mechanism.
+ * @throws KeyspanError HsmMechanismInvalid
+ */
+function rsaPadding({ type, hash, mgf, label }: Mechanism): RsaPadding {
+  if (type === CKM.RSA_PKCS) return { name: 'pkcs1' };
+  if (type === CKM.RSA_X_509) return { name: 'none' };
+  if (type !== CKM.RSA_PKCS_OAEP) throw mechanismInvalid();
+  const names = { hash: hashNamed(hash), mgf: hashOfMgf(mgf) };
+  if (!names.hash || !names.mgf) throw new KeyspanError('HsmMechanismParamInvalid');
+  return { name: 'oaep', hash: names.hash, mgf: names.mgf, ...(label && { label }) };
+}
+
+/** A single-part encryption or decryption. */
+export function cipherData(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'p11-cipher'>,
+): HsmResults['p11-cipher'] {
+  const { keyId, direction, half, mechanism, data } = fields;
+  if (half) return { data: encryptWithHalf(machine, session, fields) };
+  const { held, object } = authorizeKey(machine, session, keyId, direction);
+  const { token } = machine;
+  if (object.type === 'aes') {
+    const work = direction === 'encrypt' ? aesEncrypt : aesDecrypt;
+    return { data: work(token, workingHandle(machine, held), mechanism, data) };
+  }
+  if (object.type === 'des3') {
+    enforce(checkFips(machine.fips, object.type));
+    const work = direction === 'encrypt' ? des3Encrypt : des3Decrypt;
+    return { data: work(token, workingHandle(machine, held), mechanism, data) };
+  }
+  const { public: spki } = object;
+  if (object.type !== 'rsa' || !spki) throw mechanismInvalid();
+  const padding = rsaPadding(mechanism);
+  if (padding.name === 'pkcs1') enforce(checkFips(machine.fips, 'rsa-pkcs'));
+  if (object.class === 'public-key') return { data: rsaEncryptData(spki, padding, data) };
+  const handle = workingHandle(machine, held);
+  return { data: rsaDecryptData(token, { handle, spki }, padding, data) };
+}
+
+/** Encrypts with the public half of a private RSA key. */
+function encryptWithHalf(
+  machine: Machine,
+  session: Session,
+  { keyId, direction, mechanism, data }: HsmFields<'p11-cipher'>,
+): Buffer {
+  const { record } = heldKey(machine, session, keyId);
+  enforce(checkPublicHalf(session, record, 'encrypt'));
+  const { type, public: spki } = record.object ?? {};
+  if (direction !== 'encrypt' || type !== 'rsa' || !spki) throw mechanismInvalid();
+  return rsaEncryptData(spki, rsaPadding(mechanism), data);
+}
+
+/** @throws KeyspanError HsmMechanismInvalid when the key does not support the mechanism */
+function requireMechanism({ type }: Mechanism, object: KeyObject): void {
+  if (!isMechanismFor(type, object)) throw mechanismInvalid();
+}
+
+/** Builds the input for ML-DSA, Ed25519ctx and Ed25519ph, which the token does not support. */
+function seedInput(
+  { type, signs, context, deterministic }: Mechanism,
+  data: Uint8Array,
+): SeedSignatureInput | undefined {
+  if (type === CKM.ML_DSA) return { data, digested: true, deterministic };
+  if (type !== CKM.EDDSA || !signs) return undefined;
+  return { data, digested: false, variant: { signs, context } };
+}
+
+/** A single-part signature or MAC. */
+export function signSinglePart(
+  machine: Machine,
+  session: Session,
+  { keyId, mechanism, data }: HsmFields<'p11-sign'>,
+): HsmResults['p11-sign'] {
+  const { held, object } = authorizeKey(machine, session, keyId, 'sign');
+  requireMechanism(mechanism, object);
+  const seeded = seedInput(mechanism, data);
+  if (seeded) return { signature: signWithSeed(machine, held, seeded) };
+  const input = inputFor(object, mechanism, data);
+  return { signature: sign(machine.token, workingHandle(machine, held), input) };
+}
+
+/** Verifies a signature with a public key, or a MAC by computing it again. */
+export function verifySinglePart(
+  machine: Machine,
+  session: Session,
+  { keyId, mechanism, data, signature }: HsmFields<'p11-verify'>,
+): HsmResults['p11-verify'] {
+  const { held, object } = authorizeKey(machine, session, keyId, 'verify');
+  requireMechanism(mechanism, object);
+  const { class: of, public: spki } = object;
+  if (of === 'public-key') {
+    if (!spki) throw new KeyspanError('HsmUsageRefused', 'the key has no public half');
+    const seeded = seedInput(mechanism, data);
+    if (seeded) return { valid: verifySeedSignature(object, spki, { ...seeded, signature }) };
+    return { valid: verify(machine.token, spki, inputFor(object, mechanism, data), signature) };
+  }
+  if (of !== 'secret-key') throw new KeyspanError('HsmUsageRefused');
+  const input = inputFor(object, mechanism, data);
+  const expected = sign(machine.token, workingHandle(machine, held), input);
+  return { valid: equalConstantTime(expected, signature) };
+}
+
+/** A single-part digest. */
+export function digestData(
+  _machine: Machine,
+  _session: Session,
+  { type, data }: HsmFields<'digest'>,
+): HsmResults['digest'] {
+  return { digest: computeDigest(type, data) };
+}
+
+/** Starts a multi-part digest or MAC. */
+export function openStream(
+  machine: Machine,
+  session: Session,
+  { purpose, mechanism, keyId }: HsmFields<'stream-open'>,
+): HsmResults['stream-open'] {
+  const about = { session: session.id, purpose };
+  if (purpose === 'digest') {
+    const begin = (): ReturnType<typeof beginDigest> => beginDigest(mechanism.type);
+    return { stream: machine.streams.open(about, begin) };
+  }
+  if (keyId === undefined) throw new KeyspanError('HsmBadFrame', 'a MAC needs a key');
+  const { held, object } = authorizeKey(machine, session, keyId, purpose);
+  requireMechanism(mechanism, object);
+  if (signatureKind(mechanism.type) !== 'mac') throw mechanismInvalid();
+  const handle = workingHandle(machine, held);
+  const begin = (): ReturnType<typeof beginMac> => beginMac(machine.token, handle, mechanism);
+  return { stream: machine.streams.open({ ...about, keyId }, begin) };
+}
+
+export function updateStream(
+  machine: Machine,
+  session: Session,
+  { stream, data }: HsmFields<'stream-update'>,
+): HsmResults['stream-update'] {
+  const { work } = machine.streams.get(session.id, stream);
+  try {
+    work.update(data);
+  } catch (error) {
+    // the stream is unusable
+    machine.streams.take(session.id, stream);
+    throw error;
+  }
+  return {};
+}
+
+export function finalStream(
+  machine: Machine,
+  session: Session,
+  { stream, signature }: HsmFields<'stream-final'>,
+): HsmResults['stream-final'] {
+  const { work, purpose, keyId } = machine.streams.take(session.id, stream);
+  // the user may have lost access to the key since the stream began
+  try {
+    if (keyId !== undefined && purpose !== 'digest') authorizeKey(machine, session, keyId, purpose);
+  } catch (error) {
+    work.close();
+    throw error;
+  }
+  const value = work.final();
+  if (purpose !== 'verify') return { value };
+  return { valid: equalConstantTime(value, signature ?? new Uint8Array(0)) };
+}
+
+export function closeStream(
+  machine: Machine,
+  session: Session,
+  { stream }: HsmFields<'stream-close'>,
+): HsmResults['stream-close'] {
+  machine.streams.take(session.id, stream).work.close();
+  return {};
+}

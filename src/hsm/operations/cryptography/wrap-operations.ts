@@ -1,0 +1,134 @@
+import { createHmac } from 'node:crypto';
+import { wipe } from '../../../core/bytes.js';
+import { KeyspanError } from '../../../core/errors.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import {
+  unwrapPayload,
+  wrapPayload,
+  type WrapMechanism,
+  type WrappingKey,
+} from '../../../token/keys/key-wrap.js';
+import type { Session } from '../../authority/authority.js';
+import { checkFips, checkUse, checkWrap, getKeyObject } from '../../authority/key-authority.js';
+import { enforce } from '../../authority/refusal.js';
+import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
+import { requireKeyApproval } from '../quorum/key-approval.js';
+import type { Machine } from '../../state/machine.js';
+import { readContent, keyFromBytes } from '../objects/object-content.js';
+import { finishObject, planObject, type CreationOptions } from '../objects/object-creation.js';
+
+type RequestedMechanism = HsmFields<'key-wrap'>['mechanism'];
+
+const OAEP_HASH = 'sha256';
+const GCM_TAG_BITS = 128;
+
+/** Adds CloudHSM's defaults. */
+function withDefaults(requested: RequestedMechanism): WrapMechanism {
+  const { name, tagBits = GCM_TAG_BITS, aad = new Uint8Array(0), iv } = requested;
+  const { hash = OAEP_HASH, mgf = hash, label, aesBits } = requested;
+  if (name === 'aes-gcm' || name === 'cloudhsm-aes-gcm') {
+    return { name, tagLengthBits: tagBits, aad, ...(iv && { iv }) };
+  }
+  if (name === 'rsa-oaep') return { name, hash, mgf, label };
+  if (name === 'rsa-aes') return { name, hash, mgf, label, aesBits };
+  return { name };
+}
+
+/** Runs `work` with the wrapping key, and wipes its bytes afterwards. */
+async function withWrappingKey<T>(
+  machine: Machine,
+  held: HeldKey,
+  mechanism: WrapMechanism,
+  work: (key: WrappingKey) => T,
+): Promise<T> {
+  const object = getKeyObject(held.record);
+  const isRsa = mechanism.name.startsWith('rsa-');
+  if (object?.type !== (isRsa ? 'rsa' : 'aes')) {
+    const message = `the wrapping key does not support the mechanism ${mechanism.name}`;
+    throw new KeyspanError('HsmUsageRefused', message);
+  }
+  if (isRsa) {
+    const spki = object.public;
+    if (!spki) throw new KeyspanError('HsmUsageRefused');
+    const isPublic = object.class === 'public-key';
+    return work({ spki, ...(!isPublic && { handle: workingHandle(machine, held) }) });
+  }
+  const bytes = readContent(machine, held);
+  try {
+    return await work({ handle: workingHandle(machine, held), bytes });
+  } finally {
+    wipe(bytes);
+  }
+}
+
+/** Wraps a key with another key. */
+export async function wrap(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-wrap'>,
+): Promise<HsmResults['key-wrap']> {
+  const payload = heldKey(machine, session, fields.payloadId);
+  const wrapping = heldKey(machine, session, fields.wrappingId);
+  enforce(checkWrap(session, payload.record, wrapping.record));
+  enforce(checkFips(machine.fips, fields.mechanism.name));
+  const mechanism = withDefaults(fields.mechanism);
+  const service = 'key-management';
+  requireKeyApproval(machine, session, payload.record, {
+    service,
+    approval: fields.payloadApproval,
+  });
+  requireKeyApproval(machine, session, wrapping.record, {
+    service,
+    approval: fields.wrappingApproval,
+  });
+  const bytes = readContent(machine, payload);
+  try {
+    return await withWrappingKey(machine, wrapping, mechanism, (key) =>
+      wrapPayload(machine.token, key, mechanism, bytes),
+    );
+  } finally {
+    wipe(bytes);
+  }
+}
+
+/** Unwraps a key. */
+export async function unwrap(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-unwrap'>,
+): Promise<HsmResults['key-unwrap']> {
+  const wrapping = heldKey(machine, session, fields.wrappingId);
+  const { record } = wrapping;
+  enforce(checkUse(session, record, 'unwrap'));
+  enforce(checkFips(machine.fips, fields.mechanism.name));
+  const common: CreationOptions = fields;
+  const { kind, key } = fields;
+  const isPrivate = kind.endsWith('-private');
+  const plan = planObject(machine, session, key, {
+    class: isPrivate ? 'private-key' : 'secret-key',
+    local: false,
+    template: record.object?.unwrapTemplate,
+    common,
+  });
+  const mechanism = withDefaults(fields.mechanism);
+  const { approval } = fields;
+  requireKeyApproval(machine, session, record, { service: 'key-management', approval });
+  const bytes = await withWrappingKey(machine, wrapping, mechanism, (by) =>
+    unwrapPayload(machine.token, by, mechanism, fields.data),
+  );
+  try {
+    const { length, lengthMax = length } = fields;
+    if (bytes.length < (length ?? 0) || bytes.length > (lengthMax ?? Infinity)) {
+      throw new KeyspanError(
+        'HsmAttributeRefused',
+        'the unwrapped key does not have the requested length',
+      );
+    }
+    const unwrapped = keyFromBytes(machine, kind, bytes, key.keyId);
+    const created = finishObject(machine, session, key, unwrapped, { plan, common });
+    if (!fields.macOf || isPrivate) return created;
+    return { ...created, mac: createHmac('sha256', bytes).update(fields.macOf).digest() };
+  } finally {
+    wipe(bytes);
+  }
+}

@@ -1,0 +1,386 @@
+import { equalConstantTime, wipe } from '../../../core/bytes.js';
+import { deadlineIn, type Deadline } from '../../../core/deadline.js';
+import { KeyspanError, isKeyspanError } from '../../../core/errors.js';
+import type { HsmKeyId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
+import { decodeCbor, encodeCbor } from '../../../protocol/hsm/frame-codec.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import type { InventoryItem, PackedItems } from '../../../protocol/hsm/replication-frames.js';
+import { RECORD_VERSION } from '../../../protocol/hsm/handshake.js';
+import { AES_256 } from '../../../token/key-kind.js';
+import { importKey } from '../../../token/keys/key-transport.js';
+import { proveKey } from '../../../token/cryptography/mac.js';
+import { destroyObject } from '../../../token/objects.js';
+import type { Handle } from '../../../token/token.js';
+import { generateSessionKey, wrapKey } from '../../../token/keys/wrapping.js';
+import { checkTransfer, checkDelete, maySee } from '../../authority/key-authority.js';
+import type { Session } from '../../authority/authority.js';
+import { enforce, checkDeadline } from '../../authority/refusal.js';
+import { newClusterKey, newEllipticClusterKey } from '../../state/cluster-key.js';
+import { findHeld } from '../../state/held-keys.js';
+import { isSealed, type SealedKey } from '../../state/sealed-keys.js';
+import type { Keyring } from '../../state/keyring.js';
+import { toKeyNote, type KeyNote } from '../../state/manifest.js';
+import type { Machine } from '../../state/machine.js';
+import { mask, openSecret, sealSecret, unmask } from '../../state/masking.js';
+import { proveSecret } from '../../state/proofs.js';
+import { decodeKeyRecord, type KeyRecord } from '../../authority/records.js';
+
+const NOTHING = new Uint8Array(0);
+
+/** The fields of a new KMS key or cluster key. */
+type NewKeyFields = HsmFields<'generate'>;
+
+function newRecord(session: Session, fields: NewKeyFields, proof: Uint8Array): KeyRecord {
+  return {
+    version: RECORD_VERSION,
+    id: fields.keyId,
+    revision: 1,
+    kind: fields.kind,
+    owner: session.username,
+    sharedWith: [],
+    label: fields.label,
+    ...(fields.stamp !== undefined && { stamp: fields.stamp }),
+    usage: { encrypt: fields.kind === 'aes-256', decrypt: fields.kind === 'aes-256' },
+    proof,
+  };
+}
+
+/** Generates a key and returns it masked. `insert` then writes it to the token of each HSM. */
+export async function generate(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'generate'>,
+): Promise<HsmResults['generate']> {
+  if (machine.hasKey(fields.keyId)) throw new KeyspanError('HsmAlreadyExists');
+  if (fields.kind === 'cluster-key') return await generateClusterKey(machine, session, fields);
+  if (session.role === 'appliance-user') throw new KeyspanError('HsmRoleRefused');
+  return maskNew(machine, session, fields, generateSessionKey(machine.token));
+}
+
+/** Like `generate`, with given key material, which is wiped. */
+export function importMaterial(
+  machine: Machine,
+  session: Session,
+  { material, ...fields }: HsmFields<'import'>,
+): HsmResults['import'] {
+  try {
+    if (machine.hasKey(fields.keyId)) throw new KeyspanError('HsmAlreadyExists');
+    const key = importKey(machine.token, AES_256, material);
+    return maskNew(machine, session, { ...fields, kind: 'aes-256' }, key);
+  } finally {
+    wipe(material);
+  }
+}
+
+/** Computes the proof of a session key, masks the key, and destroys its object. */
+function maskNew(
+  machine: Machine,
+  session: Session,
+  fields: NewKeyFields,
+  key: Handle,
+): HsmResults['generate'] {
+  const { token, masking } = machine;
+  try {
+    const proof = proveKey(token, key, fields.keyId);
+    const blob = wrapKey(token, masking.masking.wrap, key);
+    return { masked: mask(masking, newRecord(session, fields, proof), blob), proof };
+  } finally {
+    destroyObject(token, key);
+  }
+}
+
+/**
+ * Generates the key for the cluster's CSR and certificate. It is stored as a sealed secret rather
+ * than a key object, because the daemon's TLS server needs its bytes.
+ */
+async function generateClusterKey(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'generate'>,
+): Promise<HsmResults['generate']> {
+  if (session.role !== 'appliance-user') throw new KeyspanError('HsmRoleRefused');
+  const secret = fields.elliptic ? newEllipticClusterKey() : await rsaClusterKey(machine);
+  try {
+    const proof = proveSecret(secret, fields.keyId);
+    const blob = sealSecret(machine.masking, secret, fields.keyId);
+    return { masked: mask(machine.masking, newRecord(session, fields, proof), blob), proof };
+  } finally {
+    wipe(secret);
+  }
+}
+
+/** Returns the pregenerated key the first time, and generates a new one otherwise. */
+async function rsaClusterKey(machine: Machine): Promise<Buffer> {
+  const pending = machine.clusterKey ?? newClusterKey();
+  machine.clusterKey = undefined;
+  return await pending;
+}
+
+/** Writes a masked key to this token. Idempotent; a different key with the same id is refused. */
+export async function insert(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'insert'>,
+  timeoutMs: number,
+): Promise<HsmResults['insert']> {
+  const deadline = deadlineIn(timeoutMs);
+  const { object, record } = unmask(machine.masking, fields.masked);
+  enforce(checkTransfer(session, record));
+  // there must be no await between this check and adding the `installing` entry below
+  while (machine.installing.has(record.id)) await machine.installing.get(record.id);
+  checkDeadline(deadline);
+  const known = existingRecord(machine, record.id);
+  if (known) return confirmExisting(machine, known, record);
+  if (machine.member.keyring.release(record)) {
+    return { keyId: record.id, revision: record.revision, proof: record.proof };
+  }
+  if (isSealed(record)) return insertSealed(machine, record, object.blob);
+  const work = install(machine, fields.masked, deadline);
+  const settled = work
+    .then(ignoreOutcome, ignoreOutcome)
+    .finally(() => machine.installing.delete(record.id));
+  machine.installing.set(record.id, settled);
+  return await work;
+}
+
+const ignoreOutcome = (): void => undefined;
+
+async function install(
+  machine: Machine,
+  masked: Uint8Array,
+  deadline: Deadline,
+): Promise<HsmResults['insert']> {
+  const installed = await machine.install(masked, deadline);
+  const record = decodeKeyRecord(installed.record);
+  machine.member.keyring.add(record, Buffer.from(installed.handle), 'good');
+  return { keyId: record.id, revision: record.revision, proof: installed.proof };
+}
+
+function confirmExisting(
+  machine: Machine,
+  known: KeyRecord,
+  record: KeyRecord,
+): HsmResults['insert'] {
+  if (!equalConstantTime(known.proof, record.proof)) throw new KeyspanError('HsmAlreadyExists');
+  const { keyring } = machine.member;
+  const entry = keyring.get(known.id);
+  // a matching record does not prove that the copy is correct
+  if (entry && !keyring.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
+  return { keyId: known.id, revision: known.revision, proof: known.proof };
+}
+
+function insertSealed(machine: Machine, record: KeyRecord, blob: Uint8Array): HsmResults['insert'] {
+  const proof = proveSealedKey(machine, { record, blob });
+  if (!equalConstantTime(proof, record.proof)) throw new KeyspanError('HsmKeyUnproven');
+  machine.member.secrets.put(record, blob);
+  return { keyId: record.id, revision: record.revision, proof: record.proof };
+}
+
+/** A public key is stored in its record, so its proof covers only those public bytes. */
+function proveSealedKey(machine: Machine, { record, blob }: SealedKey): Buffer {
+  const { object, id } = record;
+  if (object?.class === 'public-key') return proveSecret(object.public ?? NOTHING, id);
+  if (object?.class === 'data' && blob.length === 0) return proveSecret(blob, id);
+  const secret = openSecret(machine.masking, blob, id);
+  try {
+    return proveSecret(secret, id);
+  } finally {
+    wipe(secret);
+  }
+}
+
+const existingRecord = (machine: Machine, id: HsmKeyId): KeyRecord | undefined =>
+  findHeld(machine, undefined, id)?.record;
+
+export function extract(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'extract'>,
+): HsmResults['extract'] {
+  return { masked: maskedCopy(machine, session, fields.keyId) };
+}
+
+function maskedCopy(machine: Machine, session: Session, id: HsmKeyId): Uint8Array {
+  const context = machine.masking;
+  const secret = machine.member.secrets.get(id);
+  if (secret) {
+    enforce(checkTransfer(session, secret.record));
+    return mask(context, secret.record, secret.blob);
+  }
+  const { keyring } = machine.member;
+  const entry = keyring.get(id);
+  if (!entry) throw new KeyspanError('HsmKeyNotFound');
+  enforce(checkTransfer(session, entry.record));
+  if (!keyring.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
+  const blob = wrapKey(machine.token, context.masking.wrap, entry.handle);
+  return mask(context, entry.record, blob);
+}
+
+/** Returns masked keys for a backup. The daemon requests missing ones from another HSM. */
+export function backupKeys(
+  machine: Machine,
+  session: Session,
+  { keyIds }: HsmFields<'backup-keys'>,
+): HsmResults['backup-keys'] {
+  let size = 0;
+  const keys = keyIds.flatMap((id) => {
+    // the daemon requests the rest again
+    if (size >= LIMITS.backup_batch_max_bytes) return [];
+    try {
+      const masked = maskedCopy(machine, session, id);
+      size += masked.length;
+      return [{ id, masked }];
+    } catch (error) {
+      const isAbsent = isKeyspanError(error, 'HsmKeyNotFound');
+      if (isAbsent || isKeyspanError(error, 'HsmKeyUnproven')) return [];
+      throw error;
+    }
+  });
+  return { keys };
+}
+
+export function destroy(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'destroy'>,
+): Record<string, never> {
+  const entry = machine.member.keyring.get(fields.keyId);
+  if (!entry) throw new KeyspanError('HsmKeyNotFound');
+  enforce(checkDelete(session, entry.record));
+  machine.directUses.endKey(fields.keyId);
+  machine.member.keyring.delete(fields.keyId);
+  return {};
+}
+
+/**
+ * Destroys this HSM's copy of an abandoned or deleted key. Idempotent. It waits for any write of
+ * the key in progress, so that no copy appears after the response.
+ */
+export async function discard(
+  machine: Machine,
+  _session: Session,
+  fields: HsmFields<'discard'>,
+  timeoutMs: number,
+): Promise<Record<string, never>> {
+  machine.directUses.endKey(fields.keyId);
+  const deadline = deadlineIn(timeoutMs);
+  while (machine.installing.has(fields.keyId)) await machine.installing.get(fields.keyId);
+  checkDeadline(deadline);
+  const { keyring } = machine.member;
+  if (fields.withhold) keyring.withhold(fields.keyId);
+  else keyring.delete(fields.keyId);
+  machine.member.secrets.delete(fields.keyId);
+  machine.hotSecrets.drop(fields.keyId);
+  return {};
+}
+
+/** The keys that a crypto-user may see, sorted by id. */
+export function find(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'find'>,
+): HsmResults['find'] {
+  const { keyring } = machine.member;
+  const keys: { id: HsmKeyId; label: string }[] = [];
+  for (const id of keyring.page(fields.after, keyring.size).ids) {
+    const record = keyring.get(id)?.record;
+    if (record && maySee(session, record)) keys.push({ id, label: record.label });
+    if (keys.length === fields.limit) break;
+  }
+  return { keys };
+}
+
+function inventoryItem(keyring: Keyring, id: HsmKeyId): InventoryItem[] {
+  const entry = keyring.get(id);
+  if (!entry) return [];
+  const found = toKeyNote(entry.record);
+  return [{ id, ...found, proof: keyring.prove(entry) ? found.proof : NOTHING }];
+}
+
+type NotedKey = readonly [HsmKeyId, KeyNote];
+
+const hasFirstRecord = ([, { digest }]: NotedKey): boolean => digest.length === 0;
+
+function pack(notes: readonly NotedKey[]): PackedItems {
+  return {
+    ids: Buffer.from(notes.map(([id]) => id).join(''), 'hex'),
+    proofs: Buffer.concat(notes.map(([, { proof }]) => proof)),
+  };
+}
+
+/** The manifest's notes about these keys. */
+const findNotes = (keyring: Keyring, ids: readonly HsmKeyId[]): NotedKey[] =>
+  ids.flatMap((id) => {
+    const note = keyring.noted(id);
+    return note ? [[id, note] as const] : [];
+  });
+
+/** Lists this HSM's key copies and their proofs. The first page includes all sealed keys. */
+export function inventory(
+  machine: Machine,
+  _session: Session,
+  fields: HsmFields<'inventory'>,
+): HsmResults['inventory'] {
+  const { keyring, secrets } = machine.member;
+  const page = keyring.page(fields.after, fields.limit);
+  const noted = fields.recorded ? findNotes(keyring, page.ids) : [];
+  const known = new Set(noted.map(([id]) => id));
+  const items = page.ids.flatMap((id) => (known.has(id) ? [] : inventoryItem(keyring, id)));
+  for (const [id, note] of noted) if (note.digest.length > 0) items.push({ id, ...note });
+  const first = noted.filter(hasFirstRecord);
+  if (fields.after === '') {
+    const sealedNotes = [...secrets.keys()].map(({ record }): NotedKey => [
+      record.id,
+      toKeyNote(record),
+    ]);
+    // sealed keys are all on one page, so large numbers must be packed to fit into a frame
+    const isMany = sealedNotes.length > LIMITS.hsm_inventory_page_max;
+    for (const one of sealedNotes) {
+      if (isMany && hasFirstRecord(one)) first.push(one);
+      else items.push({ id: one[0], ...one[1] });
+    }
+  }
+  return {
+    items,
+    ...(first.length > 0 && { packed: pack(first) }),
+    last: page.ids.at(-1) ?? '',
+    more: page.more,
+  };
+}
+
+export function clusterKey(
+  machine: Machine,
+  _session: Session,
+  fields: HsmFields<'cluster-key'>,
+): HsmResults['cluster-key'] {
+  const secret = machine.member.secrets.get(fields.keyId);
+  if (secret?.record.kind !== 'cluster-key') throw new KeyspanError('HsmKeyNotFound');
+  return { privateKey: openSecret(machine.masking, secret.blob, fields.keyId) };
+}
+
+/**
+ * Returns the newest store revisions that this token has seen. A store with a lower revision is an
+ * outdated copy.
+ */
+export function storeSeen(
+  machine: Machine,
+  _session: Session,
+  fields: HsmFields<'store-seen'>,
+): HsmResults['store-seen'] {
+  const { metadata, keyring } = machine.member;
+  const noted = decodeStoreWatermark(metadata.get('store'));
+  const { note } = fields;
+  const isNewer = note && (note.store !== noted?.store || note.stamp > noted.stamp);
+  if (isNewer) metadata.put('store', encodeCbor([note.store, note.stamp]));
+  const { store, stamp } = (isNewer ? note : noted) ?? { store: null, stamp: 0 };
+  return { store, stamp, recordStamp: keyring.newestWatermark() };
+}
+
+function decodeStoreWatermark(
+  body: Uint8Array | undefined,
+): { store: string; stamp: number } | undefined {
+  if (!body) return undefined;
+  const [store, stamp] = decodeCbor(body, 'HsmBadRecord') as [string, number];
+  return { store, stamp };
+}

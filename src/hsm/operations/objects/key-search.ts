@@ -1,0 +1,111 @@
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import type { KeySummary, HsmKeyFilter, KeyInfo } from '../../../protocol/hsm/key-frames.js';
+import { describeAttributes } from '../../../protocol/hsm/key-description.js';
+import { restoreLabel } from '../../../protocol/hsm/labels.js';
+import { isFlagName, isKeyClass, withFlag } from '../../../protocol/hsm/objects.js';
+import type { Session } from '../../authority/authority.js';
+import { maySee, getKeyObject } from '../../authority/key-authority.js';
+import type { Machine } from '../../state/machine.js';
+import type { KeyObject, KeyRecord } from '../../authority/records.js';
+
+/** A matching key. */
+export interface FoundKey {
+  readonly record: KeyRecord;
+  readonly object: KeyObject;
+}
+
+type Test = (found: FoundKey) => boolean;
+
+/**
+ * Converts a filter value to a string. Values of other types get a placeholder that matches no
+ * attribute.
+ */
+function stringifyFilterValue(value: unknown): string {
+  if (typeof value === 'string') return value;
+  const isPlain = typeof value === 'boolean' || typeof value === 'number';
+  return isPlain ? String(value) : 'of another type';
+}
+
+/** Compiles a filter. Cheap tests run first, because there may be thousands of keys. */
+export function compileFilter({ reference, attributes }: HsmKeyFilter): Test {
+  const tests: Test[] = [];
+  if (reference !== undefined) tests.push(({ object }) => object.reference === reference);
+  const others: [string, string][] = [];
+  let mask = 0;
+  let flags = 0;
+  for (const [name, value] of Object.entries(attributes)) {
+    const text = stringifyFilterValue(value);
+    if (isFlagName(name) && (text === 'true' || text === 'false')) {
+      mask = withFlag(mask, name, true);
+      flags = withFlag(flags, name, text === 'true');
+    } else if (name === 'label')
+      tests.push(({ record, object }) => restoreLabel(record.label, object) === text);
+    else if (name === 'class') tests.push(({ object }) => object.class === text);
+    else if (name === 'key-type') tests.push(({ object }) => object.type === text);
+    else others.push([name, text.toLowerCase()]);
+  }
+  if (mask !== 0) tests.push(({ object }) => (object.flags & mask) === flags);
+  if (others.length > 0) {
+    tests.push(({ record, object }) => {
+      const described = describeAttributes(object, record.label);
+      return others.every(([name, text]) => String(described[name] ?? '').toLowerCase() === text);
+    });
+  }
+  const [only] = tests;
+  // most filters have one test, which runs thousands of times
+  if (only && tests.length === 1) return only;
+  return (found) => tests.every((test) => test(found));
+}
+
+/** Visits all records of this HSM, and the session's own keys. */
+export function forEachRecord(
+  machine: Machine,
+  session: Session,
+  visit: (record: KeyRecord) => void,
+): void {
+  const { keyring, secrets } = machine.member;
+  keyring.records(visit);
+  for (const { record } of secrets.keys()) visit(record);
+  for (const { record } of machine.sessionKeys.of(session.id)) visit(record);
+}
+
+/** The matching keys that a user may see, sorted by reference. */
+export function findKeys(
+  machine: Machine,
+  session: Session,
+  { filter, after = '', limit, verbose }: HsmFields<'key-find'>,
+): HsmResults['key-find'] {
+  const matches = compileFilter(filter);
+  const matched: FoundKey[] = [];
+  forEachRecord(machine, session, (record) => {
+    if (record.object && !isKeyClass(record.object.class)) return;
+    // checked early, because building the object of a KMS key takes time
+    if (!record.object && !maySee(session, record)) return;
+    const object = getKeyObject(record);
+    if (object && matches({ record, object }) && maySee(session, record)) {
+      matched.push({ record, object });
+    }
+  });
+  const rest = after === '' ? matched : matched.filter(({ object }) => object.reference > after);
+  rest.sort((a, b) => (a.object.reference < b.object.reference ? -1 : 1));
+  const page = rest.slice(0, limit);
+  // when listing, an admin sees only references and labels
+  const isList = session.role === 'admin' && filter.reference === undefined;
+  return {
+    keys: !verbose || isList ? page.map(summarizeKey) : page.map(toKeyInfo),
+    total: matched.length,
+    more: rest.length > page.length,
+  };
+}
+
+const summarizeKey = ({ record, object }: FoundKey): KeySummary => ({
+  id: record.id,
+  reference: object.reference,
+  label: restoreLabel(record.label, object),
+});
+
+/** A key as shown to users who may see it. */
+export function toKeyInfo({ record, object }: FoundKey): KeyInfo {
+  const { id, owner, sharedWith, label, revision } = record;
+  return { id, owner, sharedWith, label: restoreLabel(label, object), revision, object };
+}

@@ -1,0 +1,267 @@
+import { type KeyObject as CryptoKey } from 'node:crypto';
+import { asBuffer, equalConstantTime, wipe } from '../../../core/bytes.js';
+import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
+import { ecCurveNamed, type Curve } from '../../../core/cryptography/curves.js';
+import {
+  isMlDsa,
+  keysOfPkcs8,
+  seedOfPkcs8,
+  setOfSpki,
+  typeOfSet,
+  type MlDsaKeys,
+  type ParameterSet,
+} from '../../../core/cryptography/post-quantum.js';
+import { importPublicKey, deriveSpki } from '../../../core/cryptography/spki.js';
+import type { HsmFields } from '../../../protocol/hsm/frames.js';
+import {
+  AES_LENGTHS,
+  DES3_BYTES,
+  RSA_BITS,
+  SECRET_LENGTH_MAX,
+  type KeyType,
+} from '../../../protocol/hsm/objects.js';
+import { mlDsaExpandedKey } from '../../../token/cryptography/ml-dsa.js';
+import { ed25519Pkcs8, pkcs8FromSeed, privateKeyKind } from '../../../token/keys/key-import.js';
+import { exportKeyBytes, importKey } from '../../../token/keys/key-transport.js';
+import type { Handle } from '../../../token/token.js';
+import { wrapKey } from '../../../token/keys/wrapping.js';
+import { openSealed, workingHandle, type HeldKey } from '../../state/held-keys.js';
+import type { Machine } from '../../state/machine.js';
+import { sealSecret } from '../../state/masking.js';
+import { checkFips } from '../../authority/key-authority.js';
+import { enforce } from '../../authority/refusal.js';
+import {
+  computePublicCheckValue,
+  des3Key,
+  publicKey,
+  sealedKey,
+  seedKey,
+  wrapNewKey,
+  type NewObject,
+} from './object-creation.js';
+import { getKeyKind, proveSecret, proveCopy } from '../../state/proofs.js';
+import type { KeyRecord } from '../../authority/records.js';
+
+/** Converts bytes to keys, certificates and data objects, and back. */
+type Content = HsmFields<'object-create'>['content'];
+
+const NOTHING = new Uint8Array(0);
+
+/**
+ * The bytes of an object. They stay in this process, and the caller wipes them. Private keys are
+ * PKCS #8, public keys SubjectPublicKeyInfo.
+ * @throws KeyspanError HsmUsageRefused for a key without bytes
+ */
+export function readContent(machine: Machine, held: HeldKey): Buffer {
+  const { object } = held.record;
+  if (object?.class === 'public-key') return Buffer.from(object.public ?? NOTHING);
+  const kind = getKeyKind(held.record);
+  if (!kind) return sealedBytes(machine, held);
+  const { token, masking } = machine.masking;
+  return exportKeyBytes(token, masking.wrap, workingHandle(machine, held), kind);
+}
+
+function sealedBytes(machine: Machine, held: HeldKey): Buffer {
+  const bytes = openSealed(machine, held);
+  const { curve, parameterSet } = held.record.object ?? {};
+  if (curve !== 'ed25519' && !parameterSet) return bytes;
+  try {
+    return parameterSet ? pkcs8FromSeed(parameterSet, bytes) : ed25519Pkcs8(bytes);
+  } finally {
+    wipe(bytes);
+  }
+}
+
+/** Computes the blob and proof for a copy of the key that has a different id. */
+export function copyContent(
+  machine: Machine,
+  held: HeldKey,
+  as: KeyRecord,
+): Pick<NewObject, 'blob' | 'proof' | 'kind'> {
+  const { token, masking } = machine.masking;
+  const kind = getKeyKind(as);
+  if (kind) {
+    const handle = wrappableHandle(machine, held);
+    const proof = proveCopy(token, handle, as);
+    return { kind, proof, blob: wrapKey(token, masking.wrap, handle) };
+  }
+  const { object, id } = as;
+  if (object?.class === 'public-key') {
+    return { blob: NOTHING, proof: proveSecret(object.public ?? NOTHING, id) };
+  }
+  const secret = openSealed(machine, held);
+  try {
+    return sealed(machine, secret, id);
+  } finally {
+    wipe(secret);
+  }
+}
+
+/** Returns a handle that can be wrapped. Working copies cannot be. */
+function wrappableHandle(machine: Machine, { entry, sessionKey }: HeldKey): Handle {
+  if (sessionKey?.handle) return sessionKey.handle;
+  if (entry && machine.member.keyring.prove(entry)) return entry.handle;
+  throw new KeyspanError('HsmKeyUnproven');
+}
+
+/** An empty value has an empty blob, because SoftHSM cannot encrypt it. */
+const sealed = (
+  machine: Machine,
+  bytes: Uint8Array,
+  id: string,
+): Pick<NewObject, 'blob' | 'proof'> => ({
+  blob: bytes.length === 0 ? NOTHING : sealSecret(machine.masking, bytes, id),
+  proof: proveSecret(bytes, id),
+});
+
+/**
+ * Creates an object from given bytes.
+ * @throws KeyspanError HsmDataInvalid, HsmAttributeRefused
+ */
+export function objectFromContent(
+  machine: Machine,
+  { kind, type, value }: Content,
+  keyId: string,
+): NewObject {
+  if (kind === 'certificate' || kind === 'data') return nonKeyObject(machine, kind, value, keyId);
+  if (kind === 'public-key') {
+    const read = readPublic(value);
+    return publicKey(read.spki, { ...read, keyId });
+  }
+  if (kind === 'private-key') return privateKeyFromBytes(machine, value, keyId);
+  if (!type) throw new KeyspanError('HsmAttributeRefused', 'A secret key must have a key type');
+  return keyFromBytes(machine, type, value, keyId);
+}
+
+function nonKeyObject(
+  machine: Machine,
+  kind: 'certificate' | 'data',
+  value: Uint8Array,
+  keyId: string,
+): NewObject {
+  const isCertificate = kind === 'certificate';
+  if (isCertificate && value.length === 0) {
+    throw new KeyspanError('HsmDataInvalid', 'the certificate is empty');
+  }
+  const common = { class: kind, type: 'none', length: value.length } as const;
+  const check = isCertificate ? { check: computePublicCheckValue(value) } : {};
+  return { ...common, ...sealed(machine, value, keyId), ...check };
+}
+
+/** The expected type of a key's bytes. */
+type BytesKind = HsmFields<'key-unwrap'>['kind'];
+
+/** @throws KeyspanError HsmDataInvalid when the bytes are not a key of this kind */
+export function keyFromBytes(
+  machine: Machine,
+  kind: BytesKind,
+  bytes: Uint8Array,
+  keyId: string,
+): NewObject {
+  if (kind === 'rsa-private') return privateKeyFromBytes(machine, bytes, keyId, 'rsa');
+  if (kind === 'ec-private') return privateKeyFromBytes(machine, bytes, keyId, 'ec');
+  if (kind === 'ml-dsa-private') {
+    const seeded = extractSeed(bytes);
+    if (isMlDsa(seeded?.set)) return seedKey(machine, seeded, keyId);
+    throw new KeyspanError('HsmDataInvalid', 'the data is not an ML-DSA seed');
+  }
+  if (kind === 'aes') {
+    const lengthBytes = AES_LENGTHS.find((length) => length === bytes.length);
+    if (!lengthBytes) throw new KeyspanError('HsmDataInvalid', 'the data is not an AES key');
+    const aes = { class: 'secret-key', type: 'aes', lengthBytes } as const;
+    return wrapNewKey(machine, importKey(machine.token, aes, bytes), { kind: aes, keyId });
+  }
+  if (kind === 'des3') {
+    if (bytes.length === DES3_BYTES) return des3Key(machine, bytes, keyId);
+    throw new KeyspanError('HsmDataInvalid', 'the data is not a triple DES key');
+  }
+  if (bytes.length === 0 || bytes.length > SECRET_LENGTH_MAX) {
+    throw new KeyspanError(
+      'HsmDataInvalid',
+      `a secret must be 1 to ${SECRET_LENGTH_MAX} bytes long`,
+    );
+  }
+  return sealedKey(machine, bytes, { keyId, seed: false });
+}
+
+/**
+ * Extracts the seed of an ML-DSA or ML-KEM key. Returns undefined for other keys, and for an
+ * expanded key without its seed.
+ * @throws KeyspanError HsmDataInvalid if the expanded key does not match the seed
+ */
+function extractSeed(pkcs8: Uint8Array): ReturnType<typeof seedOfPkcs8> {
+  const keys = keysOfPkcs8(pkcs8);
+  if (!keys) return seedOfPkcs8(pkcs8);
+  if (expandedKeyMatchesSeed(keys)) return keys;
+  throw new KeyspanError('HsmDataInvalid', 'the private key does not match its seed');
+}
+
+function expandedKeyMatchesSeed({ set, seed, expanded }: MlDsaKeys): boolean {
+  const own = mlDsaExpandedKey(set, seed);
+  try {
+    return equalConstantTime(own, expanded);
+  } finally {
+    wipe(own);
+  }
+}
+
+/** @param type the required type; default: any */
+function privateKeyFromBytes(
+  machine: Machine,
+  bytes: Uint8Array,
+  keyId: string,
+  type?: 'rsa' | 'ec',
+): NewObject {
+  const seeded = type ? undefined : extractSeed(bytes);
+  if (seeded) return seedKey(machine, seeded, keyId);
+  const found = privateKeyKind(bytes);
+  if (type && found.type !== type) {
+    throw new KeyspanError('HsmDataInvalid', `the data is not a private key of type ${type}`);
+  }
+  if (found.type === 'ec' && found.curve === 'ed25519') {
+    const seed = asBuffer(found.seed);
+    try {
+      enforce(checkFips(machine.fips, found.curve));
+      return sealedKey(machine, seed, { keyId, seed: true });
+    } finally {
+      wipe(seed);
+    }
+  }
+  const spki = deriveSpki(bytes);
+  const handle = importKey(machine.token, found, bytes);
+  try {
+    return wrapNewKey(machine, handle, { kind: found, keyId, spki });
+  } catch (error) {
+    if (!isKeyspanError(error, 'HsmKeyUnproven')) throw error;
+    throw new KeyspanError('HsmDataInvalid', 'the private key does not match its public key');
+  }
+}
+
+/** @throws KeyspanError HsmDataInvalid if the data is not a public key of a supported type */
+export function readPublic(der: Uint8Array): {
+  readonly type: KeyType;
+  readonly curve?: Curve;
+  readonly parameterSet?: ParameterSet;
+  readonly spki: Buffer;
+} {
+  const set = setOfSpki(der);
+  if (set) return { type: typeOfSet(set), parameterSet: set, spki: asBuffer(der) };
+  const key = parsePublic(der);
+  const spki = key.export({ format: 'der', type: 'spki' });
+  const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
+  if (key.asymmetricKeyType === 'ed25519') return { type: 'ec', curve: 'ed25519', spki };
+  const curve = ecCurveNamed(namedCurve);
+  if (key.asymmetricKeyType === 'ec' && curve) return { type: 'ec', curve, spki };
+  const { min, max, step } = RSA_BITS;
+  const fits = modulusLength >= min && modulusLength <= max && modulusLength % step === 0;
+  if (key.asymmetricKeyType === 'rsa' && fits) return { type: 'rsa', spki };
+  throw new KeyspanError('HsmDataInvalid', 'the type of the public key is not supported');
+}
+
+function parsePublic(der: Uint8Array): CryptoKey {
+  try {
+    return importPublicKey(der);
+  } catch (cause) {
+    throw new KeyspanError('HsmDataInvalid', 'the public key cannot be read', { cause });
+  }
+}

@@ -1,0 +1,205 @@
+import { deadlineIn } from '../../../core/deadline.js';
+import { KeyspanError } from '../../../core/errors.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { withFlag } from '../../../protocol/hsm/objects.js';
+import type { Session } from '../../authority/authority.js';
+import { flagsOfCopy, checkExtraAttributes, mergeExtra } from '../../authority/key-attributes.js';
+import { checkDelete, checkFips, checkOwner, checkReveal } from '../../authority/key-authority.js';
+import { enforce, granted } from '../../authority/refusal.js';
+import { heldKey } from '../../state/held-keys.js';
+import { requireKeyApproval } from '../quorum/key-approval.js';
+import type { Machine } from '../../state/machine.js';
+import { mask } from '../../state/masking.js';
+import { readContent, copyContent, objectFromContent, readPublic } from './object-content.js';
+import {
+  finishObject,
+  generatePrivate,
+  generateSecret,
+  planObject,
+  publicKey,
+  type CreationOptions,
+} from './object-creation.js';
+import type { KeyRecord } from '../../authority/records.js';
+
+/**
+ * Generates a secret key. A session key is stored on this HSM right away; any other key is returned
+ * masked.
+ */
+export function generateKey(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-generate'>,
+): HsmResults['key-generate'] {
+  const common: CreationOptions = fields;
+  const as = { class: 'secret-key', local: true, common } as const;
+  const plan = planObject(machine, session, fields.key, as);
+  return finishObject(machine, session, fields.key, generateSecret(machine, fields), {
+    plan,
+    common,
+  });
+}
+
+/** Generates a key pair. Each key has its own record. */
+export async function generatePair(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-pair-generate'>,
+  timeoutMs: number,
+): Promise<HsmResults['key-pair-generate']> {
+  const common: CreationOptions = fields;
+  const origin = { local: true, common };
+  const { privateKey, publicKey: publicAttributes, spec } = fields;
+  enforce(checkFips(machine.fips, spec.curve ?? spec.type));
+  const secretPlan = planObject(machine, session, privateKey, { class: 'private-key', ...origin });
+  // approvals and shares apply only to the private key
+  const { quorum: _, share: __, ...open } = common;
+  const publicOrigin = { class: 'public-key', local: true, common: open } as const;
+  const publicPlan =
+    publicAttributes && planObject(machine, session, publicAttributes, publicOrigin);
+  const newObject = await generatePrivate(machine, fields, deadlineIn(timeoutMs));
+  const { spki } = newObject;
+  if (!spki) throw new KeyspanError('HsmDeviceError');
+  const secret = finishObject(machine, session, privateKey, newObject, {
+    plan: secretPlan,
+    common,
+  });
+  if (!publicPlan) return { privateKey: secret };
+  const publicHalf = publicKey(spki, { ...newObject, keyId: publicAttributes.keyId });
+  const as = { plan: publicPlan, common: open };
+  return {
+    privateKey: secret,
+    publicKey: finishObject(machine, session, publicAttributes, publicHalf, as),
+  };
+}
+
+/** Imports a public key. */
+export function importPublic(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-import'>,
+): HsmResults['key-import'] {
+  const common: CreationOptions = fields;
+  const { key, type, der } = fields;
+  const read = readPublic(der);
+  if (read.type !== type) {
+    throw new KeyspanError('HsmDataInvalid', `the public key is not of type ${type}`);
+  }
+  const plan = planObject(machine, session, key, { class: 'public-key', local: false, common });
+  const publicHalf = publicKey(read.spki, { ...read, keyId: key.keyId });
+  return finishObject(machine, session, key, publicHalf, { plan, common });
+}
+
+/** Turns a session key into a persistent cluster key with a new id. */
+export function keepSessionKey(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-keep'>,
+): HsmResults['key-keep'] {
+  const { fromId, keyId, stamp } = fields;
+  if (machine.hasKey(keyId)) throw new KeyspanError('HsmAlreadyExists');
+  const held = heldKey(machine, session, fromId);
+  const { record, sessionKey } = held;
+  enforce(checkOwner(session, record, 'keep'));
+  const { object } = record;
+  if (!sessionKey || !object)
+    throw new KeyspanError('HsmUsageRefused', 'the key is not a session key');
+  const kept: KeyRecord = {
+    ...record,
+    id: keyId,
+    revision: 1,
+    object: { ...object, flags: withFlag(object.flags, 'token', true) },
+    ...(stamp !== undefined && { stamp }),
+  };
+  const { proof, blob } = copyContent(machine, held, kept);
+  return { masked: mask(machine.masking, { ...kept, proof }, blob), proof };
+}
+
+/** Creates an object from given bytes. */
+export function createObject(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'object-create'>,
+): HsmResults['object-create'] {
+  const { key, content } = fields;
+  const common: CreationOptions = { isSession: fields.isSession, stamp: fields.stamp };
+  const plan = planObject(machine, session, key, { class: content.kind, local: false, common });
+  const newObject = objectFromContent(machine, content, key.keyId);
+  return finishObject(machine, session, key, newObject, { plan, common });
+}
+
+/** Copies an object. The copy belongs to the caller and is not shared. */
+export function copyObject(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'object-copy'>,
+): HsmResults['object-copy'] {
+  const { key, isSession = false, stamp } = fields;
+  if (machine.hasKey(key.keyId)) throw new KeyspanError('HsmAlreadyExists');
+  const held = heldKey(machine, session, fields.fromId);
+  const { record } = held;
+  enforce(checkOwner(session, record, 'copy'));
+  const { object } = record;
+  if (!object) throw new KeyspanError('HsmUsageRefused', 'KMS keys cannot be copied');
+  const copied = granted(flagsOfCopy(object, key, !isSession));
+  // given attributes replace all stored ones
+  const extra = mergeExtra(undefined, key.extra ?? object.extra);
+  enforce(checkExtraAttributes(extra.extra));
+  // otherwise a copy could be used without the original's approvals
+  requireKeyApproval(machine, session, record, { service: 'key-management', approval: undefined });
+  const { id, wrapTemplate, unwrapTemplate, public: spki } = object;
+  const templates = {
+    ...(wrapTemplate && { wrapTemplate }),
+    ...(unwrapTemplate && { unwrapTemplate }),
+  };
+  const copyAttributes = { id, ...templates, ...key, ...extra };
+  const material = copyContent(machine, held, { ...record, id: key.keyId });
+  const plan = { flags: copied.flags, sharedWith: [] };
+  const common: CreationOptions = { isSession, stamp };
+  return finishObject(
+    machine,
+    session,
+    copyAttributes,
+    { ...object, spki, ...material },
+    { plan, common },
+  );
+}
+
+/** The bytes of an object, if the caller may read them. */
+export function revealObject(
+  machine: Machine,
+  session: Session,
+  { keyId }: HsmFields<'object-reveal'>,
+): HsmResults['object-reveal'] {
+  const held = heldKey(machine, session, keyId);
+  const { record } = held;
+  enforce(checkReveal(session, record));
+  requireKeyApproval(machine, session, record, { service: 'key-management', approval: undefined });
+  return { value: readContent(machine, held) };
+}
+
+/**
+ * Checks whether the user may delete a key. The deletion itself happens with the commit to the
+ * ledger.
+ */
+export function checkDestroyable(
+  machine: Machine,
+  session: Session,
+  { keyId }: HsmFields<'key-destroyable'>,
+): HsmResults['key-destroyable'] {
+  enforce(checkDelete(session, heldKey(machine, session, keyId).record));
+  return {};
+}
+
+/** Deletes a session key. */
+export function deleteSessionKey(
+  machine: Machine,
+  session: Session,
+  { keyId }: HsmFields<'key-drop'>,
+): HsmResults['key-drop'] {
+  const sessionKey = machine.sessionKeys.get(session.id, keyId);
+  if (!sessionKey) throw new KeyspanError('HsmKeyNotFound');
+  enforce(checkDelete(session, sessionKey.record));
+  machine.sessionKeys.delete(session.id, keyId);
+  machine.hotSecrets.drop(keyId);
+  return {};
+}

@@ -1,0 +1,88 @@
+import { deadlineIn } from '../../../core/deadline.js';
+import { KeyspanError } from '../../../core/errors.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import type { AuthenticatedRecord } from '../../../protocol/hsm/replication-frames.js';
+import { changedRecord, checkReplacement } from '../../authority/key-attributes.js';
+import { checkTransfer, checkChange } from '../../authority/key-authority.js';
+import type { Session } from '../../authority/authority.js';
+import { enforce, checkDeadline, granted } from '../../authority/refusal.js';
+import { updateRecord, heldKey } from '../../state/held-keys.js';
+import type { Machine } from '../../state/machine.js';
+import { mask, maskRecord, unmask, unmaskRecord } from '../../state/masking.js';
+import { requireKeyApproval } from '../quorum/key-approval.js';
+import { digestRecord, type KeyRecord } from '../../authority/records.js';
+
+/**
+ * The first of two steps that change a key's record: one HSM authorizes the change and
+ * authenticates the new record. After the commit, every HSM applies it. This way no HSM holds an
+ * uncommitted record.
+ */
+export function prepareRecord(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'record-prepare'>,
+): HsmResults['record-prepare'] {
+  const { change, stamp, approval } = fields;
+  const held = heldKey(machine, session, fields.keyId);
+  const { record } = held;
+  enforce(checkChange(session, record, change));
+  const { users } = machine;
+  const changed = granted(changedRecord(session, record, change, { users, stamp }));
+  // last, because it consumes the approval
+  requireKeyApproval(machine, session, record, { service: 'key-management', approval });
+  // session keys exist only on this HSM, so they need no commit
+  if (held.sessionKey) updateRecord(machine, held, changed.record);
+  return authenticated(machine, changed.record);
+}
+
+/** Writes on the main thread, because changes are rare and must take effect before the response. */
+export async function applyRecord(
+  machine: Machine,
+  _session: Session,
+  fields: HsmFields<'record-apply'>,
+  timeoutMs: number,
+): Promise<HsmResults['record-apply']> {
+  const deadline = deadlineIn(timeoutMs);
+  const record = unmaskRecord(machine.masking, fields.masked);
+  while (machine.installing.has(record.id)) await machine.installing.get(record.id);
+  checkDeadline(deadline);
+  const held = heldKey(machine, undefined, record.id);
+  enforce(checkReplacement(held.record, record));
+  const digest = digestRecord(record);
+  if (record.revision > held.record.revision) updateRecord(machine, held, record);
+  return { revision: record.revision, digest };
+}
+
+/** Returns this HSM's record of a key, to update a ledger that has an older one. */
+export function extractRecord(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'record-extract'>,
+): HsmResults['record-extract'] {
+  const { record } = heldKey(machine, undefined, fields.keyId);
+  enforce(checkTransfer(session, record));
+  return authenticated(machine, record);
+}
+
+/**
+ * Reverts a key to an earlier record. The key material is unchanged, and no HSM stores the result
+ * until it is committed.
+ */
+export function renewKey(
+  machine: Machine,
+  session: Session,
+  { masked, revision, stamp }: HsmFields<'key-renew'>,
+): HsmResults['key-renew'] {
+  const { object, record: earlier } = unmask(machine.masking, masked);
+  enforce(checkTransfer(session, earlier));
+  if (revision <= earlier.revision) throw new KeyspanError('HsmRecordStale');
+  const record = { ...earlier, revision, ...(stamp !== undefined && { stamp }) };
+  const renewed = mask(machine.masking, record, object.blob);
+  return { masked: renewed, record: authenticated(machine, record) };
+}
+
+const authenticated = (machine: Machine, record: KeyRecord): AuthenticatedRecord => ({
+  masked: maskRecord(machine.masking, record),
+  revision: record.revision,
+  digest: digestRecord(record),
+});

@@ -1,0 +1,27 @@
+import type { Session } from '../../authority/authority.js';
+import type { Machine } from '../../state/machine.js';
+import { requireApproval } from './quorum.js';
+import type { KeyRecord } from '../../authority/records.js';
+import type { Approval } from '../../../protocol/hsm/user-schemas.js';
+
+/**
+ * Checks the approvals for an operation with a key. Call it after all other checks, because it
+ * consumes the approval.
+ * @throws KeyspanError when approvals are missing or wrong
+ */
+export function requireKeyApproval(
+  machine: Machine,
+  session: Session,
+  record: KeyRecord,
+  request: {
+    readonly service: 'key-usage' | 'key-management';
+    readonly approval: Approval | undefined;
+  },
+): void {
+  const { object, owner, sharedWith } = record;
+  if (!object) return;
+  const approvals = request.service === 'key-usage' ? object.use : object.manage;
+  if (approvals < 2) return;
+  const key = { reference: record.id, owner, sharedWith };
+  requireApproval(machine, session, { service: request.service, key, approvals }, request.approval);
+}

@@ -1,0 +1,216 @@
+import { equalConstantTime } from '../../../core/bytes.js';
+import { deadlineIn, type Deadline } from '../../../core/deadline.js';
+import { KeyspanError } from '../../../core/errors.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import {
+  beginLogin,
+  endLogin,
+  checkPasswordChange,
+  checkUserCreation,
+  checkUserDeletion,
+  type Session,
+} from '../../authority/authority.js';
+import type { Machine } from '../../state/machine.js';
+import { requireApproval } from '../quorum/quorum.js';
+import { noteDeletion } from './user-table.js';
+import { withKey, withVersion, type UserRecord } from '../../authority/records.js';
+import { isFactorValid, hashPublicKey } from '../../authority/user-factors.js';
+import { granted, enforce } from '../../authority/refusal.js';
+
+/**
+ * Called after hashing a password, because the session may have closed in the meantime. If this HSM
+ * was paused, an old request must not undo newer changes.
+ * @throws KeyspanError HsmNotLoggedIn
+ */
+export function requireActive(machine: Machine, { id }: Session): void {
+  if (!machine.session(id)) throw new KeyspanError('HsmNotLoggedIn');
+}
+
+/**
+ * Logins with the same user name run one at a time. Otherwise, many concurrent guesses could find
+ * the password before the first ones lock the user.
+ */
+export function login(
+  machine: Machine,
+  fields: HsmFields<'login'>,
+  timeoutMs: number,
+): Promise<HsmResults['login']> {
+  const name = fields.username.toLowerCase();
+  const deadline = deadlineIn(timeoutMs);
+  return machine.logins.run(name, () => performLogin(machine, fields, deadline));
+}
+
+async function performLogin(
+  machine: Machine,
+  fields: HsmFields<'login'>,
+  deadline: Deadline,
+): Promise<HsmResults['login']> {
+  const start = granted(beginLogin(machine.user(fields.username)));
+  requireFactor(start.verify, fields);
+  const matches = await machine.passwords.matches(start.verify, fields.password, deadline);
+  // the record may have changed during the hashing
+  const user = start.verify && (machine.user(fields.username) ?? null);
+  if (user?.locked === true) throw new KeyspanError('HsmUserLocked');
+  // the password was changed meanwhile, so this does not count as a failed login
+  if (user && start.verify && !equalConstantTime(user.salt, start.verify.salt)) {
+    throw new KeyspanError('HsmCredentialsRefused');
+  }
+  requireFactor(user, fields);
+  if (fields.isRepeated && !matches) throw new KeyspanError('HsmCredentialsRefused');
+  const proves = isFactorValid(machine.tokens, user, fields.mfa);
+  const outcome = endLogin(user, matches && proves);
+  if (outcome.persist) machine.putUser(outcome.persist);
+  if (outcome.refuse || !user) throw new KeyspanError(outcome.refuse ?? 'HsmCredentialsRefused');
+  if (user.mfa && fields.mfa) machine.tokens.consumeChallenge(fields.mfa.token);
+  const session = machine.openSession(user.username, user.role);
+  return { session: session.id, role: session.role };
+}
+
+/** Checked before the password, so that it reveals nothing and does not count as a failed login. */
+function requireFactor(user: UserRecord | null, { mfa }: HsmFields<'login'>): void {
+  if (user?.mfa && !mfa) throw new KeyspanError('HsmMfaRequired');
+}
+
+export function logout(machine: Machine, session: Session): Record<string, never> {
+  machine.closeSession(session.id);
+  return {};
+}
+
+export async function newUser(
+  machine: Machine,
+  user: {
+    username: string;
+    role: UserRecord['role'];
+    password: string;
+    random?: boolean | undefined;
+  },
+): Promise<UserRecord> {
+  const { role } = user;
+  const username = user.username.toLowerCase();
+  const random = user.random ? ({ random: true } as const) : {};
+  const hashed = await machine.passwords.hash(user.password, { username, role, ...random });
+  const state = { revision: 1, failures: 0, locked: false };
+  return withVersion({ username, role, ...hashed, ...random, ...state });
+}
+
+interface NewPassword {
+  readonly password: string;
+  /** as in `user-create` */
+  readonly random?: boolean | undefined;
+}
+
+/** @param change further changes, applied to the current record after the hashing */
+export async function setPassword(
+  machine: Machine,
+  user: UserRecord,
+  { password, random }: NewPassword,
+  change: (user: UserRecord) => UserRecord = (now) => now,
+): Promise<void> {
+  const { username, role: owner } = user;
+  const kind = random ? ({ random: true } as const) : {};
+  const hashed = await machine.passwords.hash(password, { username, role: owner, ...kind });
+  const known = machine.user(user.username);
+  // the user was deleted, replaced or activated during the hashing
+  if (!known || known.role !== user.role) throw new KeyspanError('HsmUserNotFound');
+  const { random: _random, cost: _cost, ...now } = known;
+  const role = now.role === 'unactivated-admin' ? 'admin' : now.role;
+  const revision = now.revision + 1;
+  machine.putUser(
+    change(withVersion({ ...now, ...kind, ...hashed, role, revision, failures: 0, locked: false })),
+  );
+}
+
+/** Turns the unactivated admin into an admin with a new password. */
+export async function activate(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'activate'>,
+): Promise<Record<string, never>> {
+  const user = machine.user(session.username);
+  if (!user) throw new KeyspanError('HsmUserNotFound');
+  await setPassword(machine, user, fields, (now) => {
+    requireActive(machine, session);
+    return now;
+  });
+  machine.closeUserSessions(user.username);
+  return {};
+}
+
+export function listUsers(machine: Machine): HsmResults['user-list'] {
+  const users = [...machine.users.values()].map(
+    ({ username, role, locked, mfa, quorum, publicKey }) => ({
+      username,
+      role,
+      locked,
+      ...(mfa && { mfa }),
+      ...(quorum && { quorum }),
+      ...(publicKey && { keyHash: hashPublicKey(publicKey) }),
+    }),
+  );
+  return { users };
+}
+
+/**
+ * Runs the checks before hashing the password. This way all HSMs decide concurrent requests in the
+ * same order, even if the hashing finishes in a different order.
+ */
+export async function createUser(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'user-create'>,
+): Promise<Record<string, never>> {
+  const name = fields.username.toLowerCase();
+  enforce(checkUserCreation(machine.users, name, machine.pendingUsers));
+  requireApproval(machine, session, { service: 'user' }, fields.approval);
+  machine.pendingUsers.add(name);
+  try {
+    const user = await newUser(machine, fields);
+    requireActive(machine, session);
+    // a user may have been copied from another cluster meanwhile
+    enforce(checkUserCreation(machine.users, name));
+    machine.putUser(user);
+  } finally {
+    machine.pendingUsers.delete(name);
+  }
+  return {};
+}
+
+export function deleteUser(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'user-delete'>,
+): Record<string, never> {
+  const user = machine.user(fields.username);
+  enforce(checkUserDeletion(session, user, fields.role));
+  requireApproval(machine, session, { service: 'user' }, fields.approval);
+  if (!user) return {};
+  noteDeletion(machine, user.username);
+  machine.deleteUser(user.username);
+  return {};
+}
+
+export async function changePassword(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'user-change-password'>,
+): Promise<Record<string, never>> {
+  const user = machine.user(fields.username);
+  enforce(checkPasswordChange(session, user, fields.role));
+  if (!user) throw new KeyspanError('HsmUserNotFound');
+  const { approval, deregisterMfa = false, deregisterQuorum = false } = fields;
+  const isOwn = user.username === session.username;
+  // admins need no approval to change their own password, but do to deregister their keys
+  if (session.role === 'admin' && (!isOwn || deregisterMfa || deregisterQuorum)) {
+    requireApproval(machine, session, { service: 'user' }, approval);
+  }
+  await setPassword(machine, user, { password: fields.password }, (now) => {
+    requireActive(machine, session);
+    return withKey(now, {
+      publicKey: now.publicKey,
+      mfa: now.mfa === true && !deregisterMfa,
+      quorum: now.quorum === true && !deregisterQuorum,
+    });
+  });
+  machine.closeUserSessions(user.username, fields.onBehalfOf ?? session.id);
+  return {};
+}

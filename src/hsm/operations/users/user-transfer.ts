@@ -1,0 +1,59 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { encodeCbor } from '../../../protocol/hsm/frame-codec.js';
+import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { checkUserCreation, type Session } from '../../authority/authority.js';
+import { enforce } from '../../authority/refusal.js';
+import type { Machine } from '../../state/machine.js';
+import { openSecret, sealSecret } from '../../state/masking.js';
+import { requireApproval } from '../quorum/quorum.js';
+import { decodeUserRecord, encodeUserRecord, type UserRecord } from '../../authority/records.js';
+
+/**
+ * Copies a user to a cluster of the same family, whose HSMs have the same masking keys. The record
+ * is sealed with mask-seal, bound to this purpose.
+ */
+const sealingContext = ({ identity }: Machine): string =>
+  `a user for a relative of ${identity.cluster}`;
+
+const unknownUser = (): KeyspanError =>
+  new KeyspanError('HsmUserNotFound', 'Specified user does not exist');
+
+export function extractUser(
+  machine: Machine,
+  _session: Session,
+  { username, role }: HsmFields<'user-extract'>,
+): HsmResults['user-extract'] {
+  const user = machine.user(username);
+  if (user?.role !== role) throw unknownUser();
+  return { sealed: sealSecret(machine.masking, encodeUserRecord(user), sealingContext(machine)) };
+}
+
+/** Creates the copied user. Idempotent. */
+export function insertUser(
+  machine: Machine,
+  session: Session,
+  { sealed, approval }: HsmFields<'user-insert'>,
+): HsmResults['user-insert'] {
+  const user = decodeUserRecord(openSecret(machine.masking, sealed, sealingContext(machine)));
+  const { username, role } = user;
+  if (role !== 'admin' && role !== 'crypto-user') throw unknownUser();
+  const known = machine.user(username);
+  if (known && isSameUser(known, user)) return { username, role };
+  if (known) {
+    const message = 'The destination cluster has a different user with this name';
+    throw new KeyspanError('HsmAlreadyExists', message);
+  }
+  enforce(checkUserCreation(machine.users, username));
+  requireApproval(machine, session, { service: 'user' }, approval);
+  machine.putUser({ ...user, revision: 1 });
+  return { username, role };
+}
+
+/** Compares name, role, password and keys. Per-HSM state, such as failed logins, is ignored. */
+export function isSameUser(one: UserRecord, other: UserRecord): boolean {
+  const [a, b] = [one, other].map(
+    ({ username, role, salt, hash, random = false, publicKey = null, mfa, quorum }) =>
+      encodeCbor([username, role, salt, hash, random, publicKey, mfa === true, quorum === true]),
+  );
+  return a !== undefined && b !== undefined && a.equals(b);
+}
