@@ -1,12 +1,12 @@
 import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
-import { changedSince, changedTests } from './test/support/changed-tests.js';
-import { listFollowerTests, QUICK_FOLLOWER_TESTS } from './test/support/follower-tests.js';
-import { ImportGraph } from './test/support/import-graph.js';
-import { LongFirst } from './test/support/long-first.js';
-import { isUsable } from './test/support/temporary-place.js';
-import { readFiles, type SourceFile } from './test/support/tidy.js';
+import { changedSince, changedTests } from './test/support/runner/changed-tests.js';
+import { listFollowerTests, QUICK_FOLLOWER_TESTS } from './test/support/runner/follower-tests.js';
+import { ImportGraph } from './test/support/runner/import-graph.js';
+import { LongFirst } from './test/support/runner/long-first.js';
+import { isUsable } from './test/support/runner/temporary-place.js';
+import { readFiles, type SourceFile } from './test/support/runner/tidy.js';
 
 /**
  * Node.js reads these certificates whenever it starts, which triples the CPU time of that. Only npm
@@ -16,7 +16,7 @@ const { NODE_EXTRA_CA_CERTS } = process.env;
 if (NODE_EXTRA_CA_CERTS) process.env['TESTS_CA_CERTS'] = NODE_EXTRA_CA_CERTS;
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
-/** Temporary files are in memory (test/support/in-memory.ts), unless TMPDIR names their place. */
+/** Temporary files are in memory (test/support/runner/in-memory.ts), unless TMPDIR names their place. */
 const MEMORY = '/dev/shm';
 if (!process.env['TMPDIR'] && isUsable(MEMORY)) process.env['TESTS_MEMORY'] = MEMORY;
 
@@ -106,8 +106,8 @@ export default defineConfig({
   test: {
     server: { deps: { external: [/\/dist\//] } },
     passWithNoTests: Boolean(process.env['TESTS_SINCE']),
-    globalSetup: ['test/support/compile.ts'],
-    setupFiles: ['test/support/byte-equality.ts', 'test/support/in-memory.ts'],
+    globalSetup: ['test/support/runner/compile.ts'],
+    setupFiles: ['test/support/runner/byte-equality.ts', 'test/support/runner/in-memory.ts'],
     // for HSM processes; tests in which the time of a hash matters set the default again
     env: { KEYSPAN_PASSWORD_COST: '4' },
     experimental: { fsModuleCache: true },

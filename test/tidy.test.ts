@@ -23,7 +23,7 @@ import {
   wordViolations,
   type SourceFile,
   type ImportRule,
-} from './support/tidy.js';
+} from './support/runner/tidy.js';
 
 const root = packageFile('.').replace(/\/$/, '');
 const typescript = ({ path }: SourceFile): boolean => path.endsWith('.ts');

@@ -6,7 +6,7 @@ import { Events } from '../../src/audit/events.js';
 import { SEAL_START } from '../../src/core/audit-seal.js';
 import type { Clock } from '../../src/core/clock.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { parseMetrics, type Samples } from '../support/metrics-text.js';
+import { parseMetrics, type Samples } from '../support/daemon/metrics-text.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const START = Date.UTC(2030, 0, 2, 3, 4, 5, 6);

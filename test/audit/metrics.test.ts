@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Metrics } from '../../src/audit/metrics.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { parseMetrics, type Samples } from '../support/metrics-text.js';
+import { parseMetrics, type Samples } from '../support/daemon/metrics-text.js';
 
 const read = async (metrics: Metrics): Promise<Samples> =>
   parseMetrics((await metrics.text()).body);

@@ -13,7 +13,7 @@ import {
   session,
   user,
   type Row,
-} from '../support/access-row.js';
+} from '../support/aws/access-row.js';
 
 /** IAM user guide: permissions boundaries and session policies in the evaluation logic. */
 const limits: Row[] = [

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { makeAttestation } from '../../src/cli/kms/attest.js';
 import { verifyAttestation } from '../../src/aws/kms/recipients/attestation.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-attest-'));
 afterAll(() => rmSync(folder, { recursive: true }));

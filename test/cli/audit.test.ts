@@ -5,9 +5,9 @@ import { serviceRecord } from '../../src/audit/service-event.js';
 import { formatAuditLine } from '../../src/cli/audit/audit.js';
 import type { ChainReport } from '../../src/cli/audit/audit-chain.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
-import type { Outcome } from '../support/command.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import type { Outcome } from '../support/daemon/command.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 let daemon: DaemonFixture;

@@ -1,8 +1,8 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { keyspan, type Outcome } from '../support/command.js';
-import { useFakeInstallation } from '../support/fake-installation.js';
+import { keyspan, type Outcome } from '../support/daemon/command.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const rootAccessKey = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };

@@ -5,12 +5,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { authenticatedData, parseCiphertext } from '../../src/aws/kms/formats/ciphertext.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/admin.js';
-import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
-import type { Outcome } from '../support/command.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { FrameClient } from '../support/hsm-host.js';
-import { quickKeyspan } from '../support/quick-command.js';
-import { inShell } from '../support/shell.js';
+import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
+import type { Outcome } from '../support/daemon/command.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { FrameClient } from '../support/hsm/hsm-host.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
+import { inShell } from '../support/daemon/shell.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const PASSPHRASE = 'correct horse';

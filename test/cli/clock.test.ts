@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { durationMs, durationText } from '../../src/cli/commands/clock.js';
-import type { Outcome } from '../support/command.js';
-import { useFakeInstallation } from '../support/fake-installation.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import type { Outcome } from '../support/daemon/command.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const DAY_MS = 86_400_000;
 

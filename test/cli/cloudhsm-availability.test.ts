@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { CloudHsmAccount } from '../support/cloudhsm-account.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const PASSWORD = 'changeme-please';
 const GENERATE = 'key generate-symmetric aes --label one --key-length-bytes 32';

@@ -7,10 +7,10 @@ import { packageFile } from '../../src/core/package-file.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { CredentialsDocument } from '../../src/protocol/keyspan/admin.js';
 import type { HsmInfo, ListedUser } from '../../src/protocol/hsm/session-results.js';
-import { cloudhsmCommand, type Printed } from '../support/cloudhsm-lines.js';
-import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { atTerminal } from '../support/terminal-dialogue.js';
+import { cloudhsmCommand, type Printed } from '../support/cluster/cloudhsm-lines.js';
+import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { atTerminal } from '../support/daemon/terminal-dialogue.js';
 
 let daemon: DaemonFixture;
 let credentials: Required<CredentialsDocument>;

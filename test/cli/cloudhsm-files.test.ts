@@ -23,9 +23,9 @@ import {
   writeUnsigned,
 } from '../../src/cli/cloudhsm/files/token-files.js';
 import { readData, writePrivateFile } from '../../src/cli/cloudhsm/files/user-files.js';
-import { referenceIn } from '../support/reference-file.js';
+import { referenceIn } from '../support/cluster/reference-file.js';
 import { readInputFile } from '../../src/core/text/input-file.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 let folder = '';
 beforeAll(() => (folder = mkdtempSync(join(tmpdir(), 'keyspan-cli-'))));

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { cloudhsmCommand, cloudhsmLines, type Printed } from '../support/cloudhsm-lines.js';
-import { useFakeInstallation } from '../support/fake-installation.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { cloudhsmCommand, cloudhsmLines, type Printed } from '../support/cluster/cloudhsm-lines.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 /** These tests check the requests that cloudhsm-cli sends to a fake daemon, and what it prints. */
 const installation = useFakeInstallation(answer);

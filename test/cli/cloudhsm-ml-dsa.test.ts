@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
-import { cloudhsmLines, type Printed } from '../support/cloudhsm-lines.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { isMlDsaSignature } from '../support/ml-dsa-verifier.js';
-import { referenceIn } from '../support/reference-file.js';
+import { cloudhsmLines, type Printed } from '../support/cluster/cloudhsm-lines.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { isMlDsaSignature } from '../support/cryptography/ml-dsa-verifier.js';
+import { referenceIn } from '../support/cluster/reference-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** The lengths in bytes of the public key, the private key and a signature. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { cloudhsmCli } from '../support/command.js';
-import { useFakeInstallation } from '../support/fake-installation.js';
+import { cloudhsmCli } from '../support/daemon/command.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
 
 /** These tests check the requests that cloudhsm-cli sends to a fake daemon. */
 const installation = useFakeInstallation();

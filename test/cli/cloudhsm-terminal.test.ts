@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { useFakeInstallation } from '../support/fake-installation.js';
-import { atTerminal } from '../support/terminal-dialogue.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
+import { atTerminal } from '../support/daemon/terminal-dialogue.js';
 
 /** These tests simulate a user at a terminal, against a fake daemon. */
 const installation = useFakeInstallation((action, params) => {

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { keyspan } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { keyspan } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-shells-'));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -1,13 +1,13 @@
 import { S3 } from '@aws-sdk/client-s3';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { DenialExplanation, PolicyFix } from '../../src/protocol/aws/policy-explanation.js';
-import { awsRequest } from '../support/aws-request.js';
+import { awsRequest } from '../support/aws/aws-request.js';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { Ec2Client } from '../support/ec2-client.js';
-import { useCommands } from '../support/everyday.js';
-import { policy, trusting } from '../support/principals-fixture.js';
-import { query, type QueryParams } from '../support/query-client.js';
-import type { SigningOptions } from '../support/sigv4-signer.js';
+import { Ec2Client } from '../support/aws/ec2-client.js';
+import { useCommands } from '../support/daemon/everyday.js';
+import { policy, trusting } from '../support/aws/principals-fixture.js';
+import { query, type QueryParams } from '../support/aws/query-client.js';
+import type { SigningOptions } from '../support/aws/sigv4-signer.js';
 
 const { daemon, run, text } = useCommands();
 const ACCOUNT = '123456789012';

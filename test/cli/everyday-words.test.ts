@@ -4,10 +4,10 @@ import { formatError } from '../../src/cli/terminal/error-text.js';
 import { ERRORS } from '../../src/core/errors.js';
 import { readVersion } from '../../src/core/package-file.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
-import { keyspan } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { onScreen } from '../support/everyday.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { keyspan } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { onScreen } from '../support/daemon/everyday.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const home = join('/nonexistent', 'home');
 const piped = async (line: string): Promise<string> => {

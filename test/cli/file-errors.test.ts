@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
-import { useFakeInstallation } from '../support/fake-installation.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const installation = useFakeInstallation();
 beforeAll(() => writeFileSync(installation.path('file'), 'long enough'));

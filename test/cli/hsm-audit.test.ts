@@ -4,8 +4,8 @@ import { expect, test } from 'vitest';
 import { findHome, hsmAuditPath, type Home } from '../../src/core/system/home.js';
 import { newHsmId } from '../../src/core/ids.js';
 import { auditFile, formatAuditEntry, type HsmAuditEntry } from '../../src/protocol/hsm/audit.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const entry = (sequence: number): HsmAuditEntry => ({

@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { keyspan, type Outcome } from '../support/command.js';
-import { quickKeyspan } from '../support/quick-command.js';
-import { inShell } from '../support/shell.js';
-import { useFakeInstallation } from '../support/fake-installation.js';
+import { keyspan, type Outcome } from '../support/daemon/command.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
+import { inShell } from '../support/daemon/shell.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
 
 const installation = useFakeInstallation();
 

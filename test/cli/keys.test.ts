@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { formatKeyTable } from '../../src/cli/kms/key-text.js';
-import { onScreen, useCommands } from '../support/everyday.js';
-import { policy } from '../support/principals-fixture.js';
-import { query } from '../support/query-client.js';
+import { onScreen, useCommands } from '../support/daemon/everyday.js';
+import { policy } from '../support/aws/principals-fixture.js';
+import { query } from '../support/aws/query-client.js';
 
 const { daemon, home, run, text, json, failure } = useCommands({ hsms: 3 });
 const OTHER_ROOT = 'arn:aws:iam::444455556666:root';

@@ -4,8 +4,8 @@ import { expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { removeHome } from '../../src/core/system/home-contents.js';
 import { findHome } from '../../src/core/system/home.js';
-import { keyspan } from '../support/command.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
+import { keyspan } from '../support/daemon/command.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 interface Logged {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { keyspan } from '../support/command.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { keyspan } from '../support/daemon/command.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 let folder: string;
 beforeAll(() => {

@@ -2,12 +2,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { KeyspanClient } from '../../src/client/client.js';
-import { awsRequest } from '../support/aws-request.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { useCommands } from '../support/everyday.js';
-import { policy } from '../support/principals-fixture.js';
-import { inShell } from '../support/shell.js';
-import { METADATA, XksCaller } from '../support/xks-caller.js';
+import { awsRequest } from '../support/aws/aws-request.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { useCommands } from '../support/daemon/everyday.js';
+import { policy } from '../support/aws/principals-fixture.js';
+import { inShell } from '../support/daemon/shell.js';
+import { METADATA, XksCaller } from '../support/xks/xks-caller.js';
 
 /** The tests take one cluster through its life, so they depend on their order. */
 const { daemon, home, settings, run, text, json, failure } = useCommands({

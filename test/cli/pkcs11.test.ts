@@ -16,10 +16,10 @@ import { pipeLocal } from '../../src/cli/pkcs11/stdio.js';
 import { findHome } from '../../src/core/system/home.js';
 import { Duplex } from 'node:stream';
 import { packageFile } from '../../src/core/package-file.js';
-import { keyspan, type Outcome } from '../support/command.js';
-import { P11Client } from '../support/p11-client.js';
-import { P11Fixture } from '../support/p11-fixture.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { keyspan, type Outcome } from '../support/daemon/command.js';
+import { P11Client } from '../support/pkcs11/p11-client.js';
+import { P11Fixture } from '../support/pkcs11/p11-fixture.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 let fixture: P11Fixture;
 let folder = '';

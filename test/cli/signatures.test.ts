@@ -6,10 +6,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { ecdsaFromDer } from '../../src/core/cryptography/der.js';
 import { extractPublicKeyBits } from '../../src/core/cryptography/spki.js';
-import { keyspan, type Outcome } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { OpenSsl } from '../support/openssl.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { keyspan, type Outcome } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { OpenSsl } from '../support/programs/openssl.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 let daemon: DaemonFixture;
 let kms: KeyspanClient['kms'];

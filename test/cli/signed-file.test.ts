@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { readSignedFile } from '../../src/cli/kms/signed-file.js';
-import { OpenSsl } from '../support/openssl.js';
+import { OpenSsl } from '../support/programs/openssl.js';
 
 test('ML-DSA signs the μ of a file of any size, as OpenSSL computes it', async () => {
   using openssl = new OpenSsl();

@@ -2,8 +2,8 @@ import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { computeFrame, frameText } from '../../src/cli/top-frame.js';
-import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
-import { useFakeInstallation } from '../support/fake-installation.js';
+import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
+import { useFakeInstallation } from '../support/daemon/fake-installation.js';
 
 /**
  * Hostile text that a user could store. If printed unescaped, it clears the screen, reverses a line

@@ -5,7 +5,7 @@ import { clientVariables, formatVariables, VARIABLES } from '../../src/cli/comma
 import { formatLine } from '../../src/cli/commands/logs.js';
 import { findHome } from '../../src/core/system/home.js';
 import type { InstallationStatus } from '../../src/protocol/keyspan/admin.js';
-import { keyspan } from '../support/command.js';
+import { keyspan } from '../support/daemon/command.js';
 import { progressBar } from '../../src/cli/terminal/progress.js';
 
 test('a shell reads back what env printed', () => {

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Frame } from '../../src/cli/top-frame.js';
 import { pause } from '../../src/core/deadline.js';
-import { keyspan } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { keyspan } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 let daemon: DaemonFixture;
 beforeAll(async () => {

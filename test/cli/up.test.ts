@@ -16,8 +16,8 @@ import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
 import { findRunning, startTime } from '../../src/core/system/process-identity.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
-import { keyspan, type Outcome } from '../support/command.js';
-import { inShell } from '../support/shell.js';
+import { keyspan, type Outcome } from '../support/daemon/command.js';
+import { inShell } from '../support/daemon/shell.js';
 
 let folder: string;
 let home: string;

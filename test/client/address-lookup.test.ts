@@ -9,8 +9,8 @@ import { KeyspanClient } from '../../src/client/client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { ADDRESS_FILE } from '../../src/protocol/keyspan/hsm-addresses.js';
-import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
-import { eventually } from '../support/daemon-fixture.js';
+import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const PRIVATE = '10.42.0.10';

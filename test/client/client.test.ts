@@ -1,8 +1,8 @@
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { KeyspanClient, type ConnectOptions } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { echo, FakeEni, type Arrival, type Behaviour } from '../support/fake-daemon.js';
-import { makeTlsFiles, type TlsFiles } from '../support/tls-files.js';
+import { echo, FakeEni, type Arrival, type Behaviour } from '../support/daemon/fake-daemon.js';
+import { makeTlsFiles, type TlsFiles } from '../support/cryptography/tls-files.js';
 
 let files: TlsFiles;
 const enis: FakeEni[] = [];

@@ -6,7 +6,7 @@ import type { SessionOptions } from '../../src/client/hsm-login.js';
 import type { CallOptions } from '../../src/client/requests.js';
 import { ServiceError } from '../../src/client/service-error.js';
 import { KeyspanError } from '../../src/core/errors.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { refused } from '../support/refusal.js';
 
 interface RecordedCall {

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
 import { CKA, CKM } from '../../src/core/pkcs11.js';
-import { P11Client } from '../support/p11-client.js';
-import { P11Fixture, template } from '../support/p11-fixture.js';
+import { P11Client } from '../support/pkcs11/p11-client.js';
+import { P11Fixture, template } from '../support/pkcs11/p11-fixture.js';
 
 let fixture: P11Fixture;
 beforeAll(async () => {

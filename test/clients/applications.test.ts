@@ -2,10 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
-import { NGINX, nginxSettings } from '../support/nginx.js';
-import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.js';
+import { NGINX, nginxSettings } from '../support/programs/nginx.js';
+import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
 /** Tests the recipes in docs/pkcs11.md that need Keyspan's own module, or a separate page. */
 const PAGE = 'docs/pkcs11.md';

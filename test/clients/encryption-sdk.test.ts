@@ -9,8 +9,8 @@ import {
   type KmsNodeClientSupplier,
 } from '@aws-crypto/client-node';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { awsEnvironment, sdkConfig } from '../support/kms-client.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { awsEnvironment, sdkConfig } from '../support/kms/kms-client.js';
 
 /** Tests the AWS Encryption SDK with keyrings that use KMS keys. */
 const ACCOUNT = '111122223333';

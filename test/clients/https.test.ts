@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { keyspan } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { keyspan } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 const run = promisify(execFile);
 

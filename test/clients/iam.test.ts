@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { awsCli } from '../support/aws-cli.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { RawSocket, refusedUpgrade } from '../support/raw-socket.js';
-import { presigned, signedHeaders, type SigningOptions } from '../support/sigv4-signer.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { RawSocket, refusedUpgrade } from '../support/daemon/raw-socket.js';
+import { presigned, signedHeaders, type SigningOptions } from '../support/aws/sigv4-signer.js';
 
 const run = promisify(execFile);
 const ACCOUNT = '123456789012';

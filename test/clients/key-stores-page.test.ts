@@ -1,9 +1,9 @@
 import { test } from 'vitest';
-import { awsCli } from '../support/aws-cli.js';
-import { outputIn } from '../support/installed-project.js';
-import { withoutNpm } from '../support/manual-examples.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { expectWalkthrough } from '../support/walkthrough.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 /** Each page continues in the shell of the one before it. */
 const PAGES = ['docs/tutorial-cluster.md', 'docs/tutorial-key-store.md', 'docs/key-stores.md'];

@@ -6,8 +6,8 @@ import {
   KmsKeyringNode,
 } from '@aws-crypto/client-node';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { awsEnvironment, sdkConfig } from '../support/kms-client.js';
-import { KeyStoreScene } from '../support/key-store-scene.js';
+import { awsEnvironment, sdkConfig } from '../support/kms/kms-client.js';
+import { KeyStoreScene } from '../support/kms/key-store-scene.js';
 
 /** Programs work with a key in a key store without knowing of the store. */
 let scene: KeyStoreScene;

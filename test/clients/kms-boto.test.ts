@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { awsEnvironment } from '../support/kms-client.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { awsEnvironment } from '../support/kms/kms-client.js';
 
 const run = promisify(execFile);
 const ACCOUNT = '111122223333';
@@ -49,7 +49,12 @@ afterAll(async () => {
 test('boto3 works with keys, contexts, grants, pages and errors', async () => {
   const env = { ...(await awsEnvironment(daemon)), PATH: '/usr/bin:/bin', HOME: daemon.home.root };
   // use Debian's Python, because another `python3` on the PATH would not have boto3
-  const args = [packageFile('test/support/boto-walk.py'), ROLE, 'AKIDALICE', 'alice-of-the-tests'];
+  const args = [
+    packageFile('test/support/aws/boto-walk.py'),
+    ROLE,
+    'AKIDALICE',
+    'alice-of-the-tests',
+  ];
   const { stdout } = await run('/usr/bin/python3', args, { env });
   expect(JSON.parse(stdout)).toEqual({
     plaintext: 'dear bob',

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { awsCli } from '../support/aws-cli.js';
-import { cliExamples, fieldsShown, type CliExample } from '../support/cli-examples.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { awsEnvironment, kmsClient } from '../support/kms-client.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { cliExamples, fieldsShown, type CliExample } from '../support/manual/cli-examples.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { awsEnvironment, kmsClient } from '../support/kms/kms-client.js';
 
 /** The examples in the AWS CLI manual use two accounts, whose keys have the same ids. */
 const ACCOUNTS = ['111122223333', '123456789012'] as const;

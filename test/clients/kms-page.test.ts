@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
-import { awsCli } from '../support/aws-cli.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { blocksByHeading, RecipeFolder } from '../support/recipes.js';
-import { outputPattern } from '../support/walkthrough.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { blocksByHeading, RecipeFolder } from '../support/manual/recipes.js';
+import { outputPattern } from '../support/manual/walkthrough.js';
 
 /**
  * Checks the KMS documentation page: its commands, exactly as written, and its table of actions.

@@ -2,8 +2,8 @@ import * as sdk from '@aws-sdk/client-kms';
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { kmsClient } from '../support/kms-client.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { kmsClient } from '../support/kms/kms-client.js';
 
 const ACCOUNT = '111122223333';
 const ROOT = `arn:aws:iam::${ACCOUNT}:root`;

@@ -21,10 +21,10 @@ import { execFileSync } from 'node:child_process';
 import { createHash, createPublicKey, randomBytes, webcrypto, type KeyObject } from 'node:crypto';
 import { delimiter } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { awsCli } from '../support/aws-cli.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { awsEnvironment, kmsClient } from '../support/kms-client.js';
-import { OpenSsl } from '../support/openssl.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { awsEnvironment, kmsClient } from '../support/kms/kms-client.js';
+import { OpenSsl } from '../support/programs/openssl.js';
 
 /** Tests common uses of KMS signatures, with the libraries that programs really use for them. */
 let daemon: DaemonFixture;

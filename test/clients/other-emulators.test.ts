@@ -1,9 +1,9 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
-import { OfflineShell } from '../support/offline-shell.js';
-import { loadRecipes } from '../support/recipes.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { OfflineShell } from '../support/programs/offline-shell.js';
+import { loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const recipe = loadRecipes('docs/migrating.md');

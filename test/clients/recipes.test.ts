@@ -4,10 +4,10 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
-import { NGINX, nginxSettings } from '../support/nginx.js';
-import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.js';
+import { NGINX, nginxSettings } from '../support/programs/nginx.js';
+import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
 /**
  * Runs the recipes in docs/pkcs11.md exactly as written, with the programs that they are written

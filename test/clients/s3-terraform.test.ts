@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
-import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
-import { awsEnvironment } from '../support/kms-client.js';
-import { OfflineShell } from '../support/offline-shell.js';
-import { blocksByHeading } from '../support/recipes.js';
-import { S3Scene, textOf, withKms } from '../support/s3-scene.js';
-import { startProvider } from '../support/terraform-provider.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { awsEnvironment } from '../support/kms/kms-client.js';
+import { OfflineShell } from '../support/programs/offline-shell.js';
+import { blocksByHeading } from '../support/manual/recipes.js';
+import { S3Scene, textOf, withKms } from '../support/aws/s3-scene.js';
+import { startProvider } from '../support/programs/terraform-provider.js';
 
 let prefix: string;
 beforeAll(() => {

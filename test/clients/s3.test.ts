@@ -3,10 +3,10 @@ import { packageFile } from '../../src/core/package-file.js';
 import { ALGORITHMS } from '../../src/aws/s3/formats/checksums.js';
 import { OPERATIONS } from '../../src/aws/s3/operation-table.js';
 import { COMMON_HEADERS, SIGNIFICANT } from '../../src/aws/s3/routing.js';
-import { INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
-import { installS3Programs, openS3Shell, readCliModel } from '../support/s3-programs.js';
-import { policy, S3Scene, withKms } from '../support/s3-scene.js';
-import { expectWalkthrough, readSteps } from '../support/walkthrough.js';
+import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { installS3Programs, openS3Shell, readCliModel } from '../support/aws/s3-programs.js';
+import { policy, S3Scene, withKms } from '../support/aws/s3-scene.js';
+import { expectWalkthrough, readSteps } from '../support/manual/walkthrough.js';
 
 const PAGE = 'docs/s3.md';
 let prefix: string;
@@ -82,7 +82,7 @@ test("each header and parameter in the AWS CLI's model is accepted or refused on
 
 test('boto3 transfers, presigns and pages, with every checksum', async () => {
   await using scene = await open('boto');
-  const script = packageFile('test/support/s3-boto.py');
+  const script = packageFile('test/support/aws/s3-boto.py');
   const printed = await scene.run(`eval "$(npx keyspan env)"; python '${script}'`);
   const { checksums, ...seen } = JSON.parse(printed) as { checksums: string[] };
   expect([...checksums, 'MD5'].sort()).toEqual(ALGORITHMS.toSorted());

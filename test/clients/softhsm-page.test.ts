@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findModuleLibrary } from '../../src/core/system/module-profile.js';
-import { InstalledPackage, outputIn } from '../support/installed-project.js';
-import { expectWalkthrough } from '../support/walkthrough.js';
+import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 const PAGE = 'docs/softhsm.md';
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
-import { OfflineShell } from '../support/offline-shell.js';
-import { loadRecipes } from '../support/recipes.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { OfflineShell } from '../support/programs/offline-shell.js';
+import { loadRecipes } from '../support/manual/recipes.js';
 
 const recipe = loadRecipes('docs/tools.md');
 

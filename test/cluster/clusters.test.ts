@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { toClusterView } from '../../src/cluster/clusters.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
-import { clusterRecord, hsmRecord } from '../support/cluster-record.js';
-import { emptyClusters } from '../support/empty-clusters.js';
+import { clusterRecord, hsmRecord } from '../support/cluster/cluster-record.js';
+import { emptyClusters } from '../support/cluster/empty-clusters.js';
 
 test('all clusters of the store are opened', async () => {
   // a stored record is read back with its version

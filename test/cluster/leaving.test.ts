@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { putEntry } from '../../src/cluster/keys/key-ledger.js';
 import { newHsmKeyId } from '../../src/core/ids.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { PartsFixture } from '../support/parts-fixture.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { PartsFixture } from '../support/cluster/parts-fixture.js';
 
 let fixture: PartsFixture;
 beforeAll(async () => {

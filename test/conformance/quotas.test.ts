@@ -2,9 +2,9 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ResourceTags } from '../../src/cluster/records/resource-tags.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { MachineFixture, PASSWORDS } from '../support/hsm-machine.js';
-import { KmsFixture, ROOT } from '../support/kms-fixture.js';
-import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../support/principals-fixture.js';
+import { MachineFixture, PASSWORDS } from '../support/hsm/hsm-machine.js';
+import { KmsFixture, ROOT } from '../support/kms/kms-fixture.js';
+import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../support/aws/principals-fixture.js';
 
 /** Reduces the large limits for these tests, and leaves the others unchanged. */
 vi.mock(import('../../src/core/limits.js'), async (original) => {

@@ -5,11 +5,11 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { CKA, CKO } from '../../src/core/pkcs11.js';
-import { awsRequest } from '../support/aws-request.js';
-import { keyspan } from '../support/command.js';
-import type { DaemonFixture } from '../support/daemon-fixture.js';
-import { requireBytes, P11Client } from '../support/p11-client.js';
-import { unpackHome } from '../support/released-home.js';
+import { awsRequest } from '../support/aws/aws-request.js';
+import { keyspan } from '../support/daemon/command.js';
+import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { requireBytes, P11Client } from '../support/pkcs11/p11-client.js';
+import { unpackHome } from '../support/daemon/released-home.js';
 
 /**
  * Every later release must be able to read what the first release wrote: homes, backups, files and

@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { awsRequest } from '../support/aws-request.js';
-import { keyspan } from '../support/command.js';
-import type { DaemonFixture } from '../support/daemon-fixture.js';
-import { unpackHome } from '../support/released-home.js';
+import { awsRequest } from '../support/aws/aws-request.js';
+import { keyspan } from '../support/daemon/command.js';
+import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { unpackHome } from '../support/daemon/released-home.js';
 
 /** A home of 0.2.0, which added records for every key type and for key stores. */
 const FOLDER = join(import.meta.dirname, '../vectors/home-0.2.0');

@@ -6,11 +6,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { awsRequest } from '../support/aws-request.js';
-import { keyspan } from '../support/command.js';
-import type { DaemonFixture } from '../support/daemon-fixture.js';
-import { query } from '../support/query-client.js';
-import { unpackHome } from '../support/released-home.js';
+import { awsRequest } from '../support/aws/aws-request.js';
+import { keyspan } from '../support/daemon/command.js';
+import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { query } from '../support/aws/query-client.js';
+import { unpackHome } from '../support/daemon/released-home.js';
 
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
 

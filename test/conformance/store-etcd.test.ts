@@ -11,10 +11,10 @@ import type { EtcdOptions, EtcdStore } from '../../src/store/etcd/etcd-store.js'
 import { TransientFailure, translateFailure } from '../../src/store/etcd/failures.js';
 import { currentRevision } from '../../src/store/revision.js';
 import { WatchCache } from '../../src/store/watch-cache.js';
-import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';
-import { FaultyLink } from '../support/faulty-link.js';
-import { runOpenssl } from '../support/openssl.js';
-import * as calls from '../support/store-calls.js';
+import { openEtcdStore, startEtcd, type Etcd } from '../support/machines/etcd.js';
+import { FaultyLink } from '../support/faults/faulty-link.js';
+import { runOpenssl } from '../support/programs/openssl.js';
+import * as calls from '../support/machines/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** What only a shared store has to cope with. store.test.ts runs the common suite against etcd. */

@@ -8,7 +8,7 @@ import { isKeyspanError } from '../../src/core/errors.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type { Entry, Store, WatchBatch } from '../../src/store/store.js';
-import { readThrough } from '../support/store-calls.js';
+import { readThrough } from '../support/machines/store-calls.js';
 
 const KEYS = ['a', 'a/', 'a/1', 'a/2', 'a0', 'é/1', '\uffff', '\u{1f600}', 'a/\u0000', 'b'];
 const PREFIXES = ['', 'a', 'a/', 'é', 'b', '\u{1f600}', 'none'];

@@ -2,7 +2,14 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../src/store/memory.js';
 import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type { Range, Store } from '../../src/store/store.js';
-import { brief, expectCode, putOp, readThrough, text, write } from '../support/store-calls.js';
+import {
+  brief,
+  expectCode,
+  putOp,
+  readThrough,
+  text,
+  write,
+} from '../support/machines/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 interface Options {

@@ -15,8 +15,8 @@ import {
   text,
   write,
   writeIf,
-} from '../support/store-calls.js';
-import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';
+} from '../support/machines/store-calls.js';
+import { openEtcdStore, startEtcd, type Etcd } from '../support/machines/etcd.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 let etcd: Etcd;

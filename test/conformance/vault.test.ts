@@ -14,11 +14,11 @@ import {
 } from '../../src/core/vault.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import type { Store } from '../../src/store/store.js';
-import { ClusterFixture } from '../support/cluster-fixture.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { SoftwareVault } from '../support/software-vault.js';
-import { expectCode } from '../support/store-calls.js';
-import { wrapMaterial } from '../support/wrapped-material.js';
+import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { SoftwareVault } from '../support/kms/software-vault.js';
+import { expectCode } from '../support/machines/store-calls.js';
+import { wrapMaterial } from '../support/kms/wrapped-material.js';
 
 interface Subject extends AsyncDisposable {
   readonly vault: Vault;

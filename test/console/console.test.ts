@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { Browser, Locator } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { launchChromium } from '../../scripts/chromium.mjs';
-import { ConsolePage, getConsoleUrl } from '../support/console-page.js';
-import { ConsoleScene, PASSWORDS } from '../support/console-scene.js';
+import { ConsolePage, getConsoleUrl } from '../support/daemon/console-page.js';
+import { ConsoleScene, PASSWORDS } from '../support/daemon/console-scene.js';
 
 /**
  * Views that no test below checks for accessibility, each with a text that it shows when loaded.

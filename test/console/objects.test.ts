@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { launchChromium } from '../../scripts/chromium.mjs';
-import { ConsolePage } from '../support/console-page.js';
-import { customerKey, S3Scene, withKms } from '../support/s3-scene.js';
+import { ConsolePage } from '../support/daemon/console-page.js';
+import { customerKey, S3Scene, withKms } from '../support/aws/s3-scene.js';
 
 test("an object's chain leads to the HSMs that hold its key", async () => {
   await using scene = await S3Scene.open({ hsms: 2 });

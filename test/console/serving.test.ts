@@ -6,9 +6,9 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { keyspan } from '../support/command.js';
-import { getConsoleUrl } from '../support/console-page.js';
-import { Installation } from '../support/installation.js';
+import { keyspan } from '../support/daemon/command.js';
+import { getConsoleUrl } from '../support/daemon/console-page.js';
+import { Installation } from '../support/daemon/installation.js';
 
 let installation: Installation;
 let url: URL;

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/admin.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { quickKeyspan } from '../support/quick-command.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const DAY_MS = 86_400_000;
 

@@ -8,7 +8,7 @@ import {
   eventually,
   signal,
   type FixtureOptions,
-} from '../support/daemon-fixture.js';
+} from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
 
 const PLAINTEXT = Buffer.from('kept');

@@ -4,20 +4,20 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { KeyspanClient, type CredentialSource } from '../../src/client/client.js';
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
-import { awsRequest, wire } from '../support/aws-request.js';
-import { keyspan } from '../support/command.js';
-import { CONSOLE_POLICY } from '../support/console-policy.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { RawSocket } from '../support/raw-socket.js';
+import { awsRequest, wire } from '../support/aws/aws-request.js';
+import { keyspan } from '../support/daemon/command.js';
+import { CONSOLE_POLICY } from '../support/kms/console-policy.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { RawSocket } from '../support/daemon/raw-socket.js';
 import {
   EXAMPLES,
   exampleRequest,
   WRONG_KEY_KIND,
   setScene,
   type KeyScene,
-} from '../support/key-scene.js';
-import { quickKeyspan } from '../support/quick-command.js';
-import { signedHeaders, type SigningOptions } from '../support/sigv4-signer.js';
+} from '../support/kms/key-scene.js';
+import { quickKeyspan } from '../support/daemon/quick-command.js';
+import { signedHeaders, type SigningOptions } from '../support/aws/sigv4-signer.js';
 
 const OWN = '123456789012';
 const OTHER = '444455556666';

@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { LIMITS } from '../../src/core/limits.js';
 import { P11_SUBPROTOCOL } from '../../src/protocol/keyspan/client-frames.js';
-import { P11Client } from '../support/p11-client.js';
-import { P11Fixture } from '../support/p11-fixture.js';
+import { P11Client } from '../support/pkcs11/p11-client.js';
+import { P11Fixture } from '../support/pkcs11/p11-fixture.js';
 
 /** The limits that every listener of the daemon has. */
 type Listener = 'aws' | 'xks' | 'metrics' | 'eni' | 'operator' | 'pkcs11';

@@ -4,8 +4,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { keyspan, type Outcome } from '../support/command.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { keyspan, type Outcome } from '../support/daemon/command.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 /** Two homes that share one seed file, like two runs of a CI pipeline. */
 const ID = '1234abcd-12ab-34cd-56ef-1234567890ab';

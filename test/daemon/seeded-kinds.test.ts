@@ -13,9 +13,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { KeyspanClient, KmsRequest } from '../../src/client/client.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { kmsClient } from '../support/kms-client.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { kmsClient } from '../support/kms/kms-client.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 /** Two homes that share one seed, which has keys of every kind except symmetric encryption keys. */
 const rsa = (modulusLength: number): KeyObject => rsaPair(modulusLength).privateKey;

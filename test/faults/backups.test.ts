@@ -3,8 +3,8 @@ import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/admin.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { FaultScene } from '../support/fault-scene.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { FaultScene } from '../support/faults/fault-scene.js';
 import {
   armHsm,
   expectFaultsFired,
@@ -12,7 +12,7 @@ import {
   expectRecovered,
   killDaemonAt,
   operate,
-} from '../support/stepped-fault.js';
+} from '../support/faults/stepped-fault.js';
 
 const REGION = 'us-east-1';
 

@@ -2,9 +2,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { pause } from '../../src/core/deadline.js';
 import type { ClusterStatus } from '../../src/protocol/keyspan/admin.js';
-import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
-import { eventually, signal } from '../support/daemon-fixture.js';
-import { useDefaultPasswordCost } from '../support/password-cost.js';
+import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
+import { eventually, signal } from '../support/daemon/daemon-fixture.js';
+import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 

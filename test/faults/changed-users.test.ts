@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { pause } from '../../src/core/deadline.js';
 import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
-import { eventually, signal } from '../support/daemon-fixture.js';
-import { FaultScene } from '../support/fault-scene.js';
-import { armHsm, waitForRestart, killDaemonAt, operate } from '../support/stepped-fault.js';
-import { cryptoUser, UserAdmin } from '../support/user-admin.js';
+import { eventually, signal } from '../support/daemon/daemon-fixture.js';
+import { FaultScene } from '../support/faults/fault-scene.js';
+import { armHsm, waitForRestart, killDaemonAt, operate } from '../support/faults/stepped-fault.js';
+import { cryptoUser, UserAdmin } from '../support/cluster/user-admin.js';
 
 const [OLD, NEW] = ['password-1', 'password-2'];
 let scene: FaultScene;

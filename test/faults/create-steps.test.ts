@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
-import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/fault-scene.js';
+import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import {
   armHsm,
   expectFaultsFired,
@@ -10,7 +10,7 @@ import {
   killDaemonAt,
   operate,
   repeatUntilFaultFires,
-} from '../support/stepped-fault.js';
+} from '../support/faults/stepped-fault.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 3, { faults: true });

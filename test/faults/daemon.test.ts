@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { pause } from '../../src/core/deadline.js';
-import { DaemonFixture, eventually, signal } from '../support/daemon-fixture.js';
-import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
+import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';
+import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
 
 /** How many times the daemon is killed. Raise it for longer runs. */
 const ROUNDS = Number(process.env['FAULT_ROUNDS'] ?? 20);

@@ -6,9 +6,9 @@ import type { HsmSession } from '../../src/client/client.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import { P11_CALLS } from '../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../src/protocol/p11/wire.js';
-import { signal } from '../support/daemon-fixture.js';
-import { DirectApplication } from '../support/direct-application.js';
-import { P11Fixture, template } from '../support/p11-fixture.js';
+import { signal } from '../support/daemon/daemon-fixture.js';
+import { DirectApplication } from '../support/pkcs11/direct-application.js';
+import { P11Fixture, template } from '../support/pkcs11/p11-fixture.js';
 
 const role = 'crypto-user';
 const password = 'a-long-password';

@@ -4,21 +4,21 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
-import { eventually } from '../support/daemon-fixture.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
 import {
   PLAINTEXT,
   useFaultScene,
   type FaultScene,
   type AcknowledgedKey,
-} from '../support/fault-scene.js';
+} from '../support/faults/fault-scene.js';
 import {
   advance,
   expectFaultsFired,
   expectRecovered,
   killDaemonAt,
   operate,
-} from '../support/stepped-fault.js';
-import { listTokens } from '../support/token-listing.js';
+} from '../support/faults/stepped-fault.js';
+import { listTokens } from '../support/pkcs11/token-listing.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 2, { faults: true });

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/fault-scene.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import {
   advance,
   armHsm,
@@ -12,8 +12,8 @@ import {
   killDaemonAt,
   operate,
   repeatUntilFaultFires,
-} from '../support/stepped-fault.js';
-import { wrapMaterial } from '../support/wrapped-material.js';
+} from '../support/faults/stepped-fault.js';
+import { wrapMaterial } from '../support/kms/wrapped-material.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 2, { faults: true });

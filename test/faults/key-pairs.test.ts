@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
-import { FaultScene } from '../support/fault-scene.js';
+import { FaultScene } from '../support/faults/fault-scene.js';
 import {
   armHsm,
   expectFaultsFired,
@@ -9,7 +9,7 @@ import {
   killDaemonAt,
   operate,
   repeatUntilFaultFires,
-} from '../support/stepped-fault.js';
+} from '../support/faults/stepped-fault.js';
 
 const PASSWORD = 'password-of-alice';
 let scene: FaultScene;

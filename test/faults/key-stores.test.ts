@@ -4,9 +4,9 @@ import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
 import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
 import type { AdminAction } from '../../src/protocol/keyspan/admin.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { KeyStoreScene } from '../support/key-store-scene.js';
-import { useDefaultPasswordCost } from '../support/password-cost.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { KeyStoreScene } from '../support/kms/key-store-scene.js';
+import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 

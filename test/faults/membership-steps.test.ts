@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
-import { useFaultScene, type FaultScene } from '../support/fault-scene.js';
-import { expectRecovered, killDaemonAt, operate } from '../support/stepped-fault.js';
+import { useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
+import { expectRecovered, killDaemonAt, operate } from '../support/faults/stepped-fault.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 5, { faults: true });

@@ -2,8 +2,12 @@ import type { KMS } from '@aws-sdk/client-kms';
 import { KMS as Kms } from '@aws-sdk/client-kms';
 import { describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
-import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/fault-scene.js';
-import { expectFaultsFired, expectRecovered, killDaemonAt } from '../support/stepped-fault.js';
+import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
+import {
+  expectFaultsFired,
+  expectRecovered,
+  killDaemonAt,
+} from '../support/faults/stepped-fault.js';
 
 const [HOME, AWAY] = ['us-east-1', 'eu-west-1'] as const;
 

@@ -12,12 +12,12 @@ import { USERS } from '../../src/cluster/records/new-cluster.js';
 import type { Member } from '../../src/cluster/records/member.js';
 import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
 import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
-import { ClusterFixture } from '../support/cluster-fixture.js';
-import { eventually, type FixtureOptions } from '../support/daemon-fixture.js';
-import { FaultScene, PLAINTEXT, type AcknowledgedKey } from '../support/fault-scene.js';
-import { readObjectClass, objectFiles } from '../support/object-files.js';
-import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-editor.js';
-import { expectCode } from '../support/store-calls.js';
+import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
+import { eventually, type FixtureOptions } from '../support/daemon/daemon-fixture.js';
+import { FaultScene, PLAINTEXT, type AcknowledgedKey } from '../support/faults/fault-scene.js';
+import { readObjectClass, objectFiles } from '../support/hsm/object-files.js';
+import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/daemon/record-editor.js';
+import { expectCode } from '../support/machines/store-calls.js';
 
 /** A saved copy of a directory, which can be restored later. */
 class OldCopy implements Disposable {

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
-import { eventually, signal, type DaemonFixture } from '../support/daemon-fixture.js';
-import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
+import { eventually, signal, type DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
 
 let scene: FaultScene;
 let daemon: DaemonFixture;

@@ -4,9 +4,9 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
-import { eventually, signal } from '../support/daemon-fixture.js';
-import { P11Client, requireBytes } from '../support/p11-client.js';
-import { P11Fixture, aesKey, template, type OpenedSession } from '../support/p11-fixture.js';
+import { eventually, signal } from '../support/daemon/daemon-fixture.js';
+import { P11Client, requireBytes } from '../support/pkcs11/p11-client.js';
+import { P11Fixture, aesKey, template, type OpenedSession } from '../support/pkcs11/p11-fixture.js';
 
 let fixture: P11Fixture;
 let opened: OpenedSession;

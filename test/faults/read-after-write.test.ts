@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { HsmSession } from '../../src/client/client.js';
 import { CKA, CKM, CKO, CKR } from '../../src/core/pkcs11.js';
-import { P11Fixture, template, type OpenedSession } from '../support/p11-fixture.js';
+import { P11Fixture, template, type OpenedSession } from '../support/pkcs11/p11-fixture.js';
 
 const HMAC = { type: CKM.SHA256_HMAC, parameter: undefined };
 const spec = { type: 'generic-secret', length: 32 } as const;

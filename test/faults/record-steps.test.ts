@@ -2,9 +2,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { FaultScene } from '../support/fault-scene.js';
-import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-editor.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { FaultScene } from '../support/faults/fault-scene.js';
+import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/daemon/record-editor.js';
 import {
   armHsm,
   expectFaultsFired,
@@ -13,7 +13,7 @@ import {
   expectRecovered,
   killDaemonAt,
   operate,
-} from '../support/stepped-fault.js';
+} from '../support/faults/stepped-fault.js';
 
 let scene: FaultScene;
 let recordClient: RecordEditor;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 
 /**
  * A daemon that dies right after a commit has not responded, so its clients send the same request

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { FaultScene } from '../support/fault-scene.js';
-import { smallDisk } from '../support/full-disk.js';
+import type { FaultScene } from '../support/faults/fault-scene.js';
+import { smallDisk } from '../support/faults/full-disk.js';
 import {
   bytesOf,
   md5,
@@ -13,8 +13,8 @@ import {
   textOf,
   uploadParts,
   withKms,
-} from '../support/s3-scene.js';
-import { killDaemonAt } from '../support/stepped-fault.js';
+} from '../support/aws/s3-scene.js';
+import { killDaemonAt } from '../support/faults/stepped-fault.js';
 
 const object = { Bucket: 'letters', Key: 'a' };
 const SEED = { buckets: [{ name: 'letters', kmsKey: 'alias/aws/s3' }] };

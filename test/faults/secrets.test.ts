@@ -11,8 +11,8 @@ import { findHome, type Home } from '../../src/core/system/home.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import { openStore } from '../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../src/store/sealed.js';
-import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
-import { eventually } from '../support/daemon-fixture.js';
+import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
 
 /** The secrets that must not be found anywhere, keyed by description. */
 const marked = new Map<string, Buffer>();

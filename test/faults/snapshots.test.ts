@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
-import { expectRecovered, killDaemonAt, operate } from '../support/stepped-fault.js';
+import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
+import { expectRecovered, killDaemonAt, operate } from '../support/faults/stepped-fault.js';
 
 const WEEK_MS = 604_800_000;
 let scene: FaultScene;

@@ -6,16 +6,16 @@ import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKO } from '../../src/core/pkcs11.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
-import { eventually, signal, type DaemonFixture } from '../support/daemon-fixture.js';
-import { FaultScene } from '../support/fault-scene.js';
-import { readOnly, smallDisk, type SmallDisk } from '../support/full-disk.js';
+import { eventually, signal, type DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { FaultScene } from '../support/faults/fault-scene.js';
+import { readOnly, smallDisk, type SmallDisk } from '../support/faults/full-disk.js';
 import {
   readObjectClass,
   flip,
   objectFiles,
   tokenFolder,
   truncate,
-} from '../support/object-files.js';
+} from '../support/hsm/object-files.js';
 
 const KEYS = 18;
 

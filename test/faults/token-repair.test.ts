@@ -9,8 +9,8 @@ import { deadlineIn, type Deadline } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKO } from '../../src/core/pkcs11.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
-import { ClusterFixture } from '../support/cluster-fixture.js';
-import { eventually } from '../support/daemon-fixture.js';
+import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
 import {
   readObjectClass,
   exchangeValue,
@@ -18,7 +18,7 @@ import {
   objectFiles,
   tokenFolder,
   truncate,
-} from '../support/object-files.js';
+} from '../support/hsm/object-files.js';
 
 const PASSWORD = 'password-1';
 const soon = (): Deadline => deadlineIn(LIMITS.request_timeout_ms);

@@ -1,8 +1,13 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
-import { FaultScene } from '../support/fault-scene.js';
-import { armHsm, expectFaultsFired, waitForRestart, operate } from '../support/stepped-fault.js';
-import { cryptoUser, UserAdmin } from '../support/user-admin.js';
+import { FaultScene } from '../support/faults/fault-scene.js';
+import {
+  armHsm,
+  expectFaultsFired,
+  waitForRestart,
+  operate,
+} from '../support/faults/stepped-fault.js';
+import { cryptoUser, UserAdmin } from '../support/cluster/user-admin.js';
 
 const MOMENTS = ['before', 'after'] as const;
 let scene: FaultScene;

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { pause } from '../../src/core/deadline.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { Dice, fuzzSeed } from '../support/mutation.js';
-import { OTHER_REGION, PASSWORD, RaceScene } from '../support/race-scene.js';
-import { ACTION_GROUPS, type RacingAction } from '../support/racing-actions.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { Dice, fuzzSeed } from '../support/faults/mutation.js';
+import { OTHER_REGION, PASSWORD, RaceScene } from '../support/kms/race-scene.js';
+import { ACTION_GROUPS, type RacingAction } from '../support/kms/racing-actions.js';
 
 /** Errors that no request may get on a healthy cluster, whatever runs beside it. */
 const INTERNAL = /Internal|ServiceFailure|Unavailable|^Store|^Vault|Device|DEVICE_|GENERAL_ERROR/;

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin, callLongRunning } from '../../src/cli/admin-client.js';
 import { pause } from '../../src/core/deadline.js';
-import { awsRequest } from '../support/aws-request.js';
-import { REGION } from '../support/cloudhsm-account.js';
-import { KeyStoreScene, KMS_PASSWORD } from '../support/key-store-scene.js';
-import { Dice, fuzzSeed } from '../support/mutation.js';
+import { awsRequest } from '../support/aws/aws-request.js';
+import { REGION } from '../support/aws/cloudhsm-account.js';
+import { KeyStoreScene, KMS_PASSWORD } from '../support/kms/key-store-scene.js';
+import { Dice, fuzzSeed } from '../support/faults/mutation.js';
 
 const ROUNDS = Number(process.env['RACE_ROUNDS'] ?? 25);
 const TARGETS = { kms: 'TrentService', cloudhsm: 'BaldrApiService' } as const;

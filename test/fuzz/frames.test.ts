@@ -5,11 +5,11 @@ import { deadlineIn, within } from '../../src/core/deadline.js';
 import { newHsmKeyId } from '../../src/core/ids.js';
 import { FrameReader } from '../../src/protocol/hsm/frame-codec.js';
 import { FRAME_VERSION, RECORD_VERSION } from '../../src/protocol/hsm/handshake.js';
-import { makeCryptoCorpus } from '../support/crypto-frames.js';
-import { encodeFrame } from '../support/hsm-frame.js';
-import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm-host.js';
-import { Dice, fuzzFrames, fuzzSeed } from '../support/mutation.js';
-import { residentMiB } from '../support/resident-memory.js';
+import { makeCryptoCorpus } from '../support/hsm/crypto-frames.js';
+import { encodeFrame } from '../support/hsm/hsm-frame.js';
+import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm/hsm-host.js';
+import { Dice, fuzzFrames, fuzzSeed } from '../support/faults/mutation.js';
+import { residentMiB } from '../support/faults/resident-memory.js';
 import {
   EPOCH,
   NOBODY,
@@ -19,7 +19,7 @@ import {
   type Corpus,
   type Frame,
   type Sessions,
-} from '../support/frame-mutation.js';
+} from '../support/hsm/frame-mutation.js';
 
 const FRAMES = fuzzFrames();
 /**

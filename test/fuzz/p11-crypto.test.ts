@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import { CKM } from '../../src/core/pkcs11.js';
 import type { HsmOperation, HsmResults } from '../../src/protocol/hsm/frames.js';
-import { CryptoFixture } from '../support/crypto-fixture.js';
-import { Dice, fuzzSeed } from '../support/mutation.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { CryptoFixture } from '../support/hsm/crypto-fixture.js';
+import { Dice, fuzzSeed } from '../support/faults/mutation.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 const ROUNDS = 20_000;
 /** boundary lengths that PKCS #11 modules treat specially */

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { P11CallName } from '../../src/protocol/p11/calls.js';
-import { P11_NAMES, P11_VERSIONS } from '../support/p11-arbitraries.js';
-import { fuzzSeed } from '../support/mutation.js';
-import { p11Mutants, type P11Handles } from '../support/p11-mutation.js';
+import { P11_NAMES, P11_VERSIONS } from '../support/pkcs11/p11-arbitraries.js';
+import { fuzzSeed } from '../support/faults/mutation.js';
+import { p11Mutants, type P11Handles } from '../support/pkcs11/p11-mutation.js';
 
 const FRAMES = 50_000;
 const HANDLES: P11Handles = {

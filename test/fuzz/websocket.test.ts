@@ -10,8 +10,8 @@ import {
   type Subprotocol,
 } from '../../src/protocol/keyspan/client-frames.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { RawSocket, type Message } from '../support/raw-socket.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { RawSocket, type Message } from '../support/daemon/raw-socket.js';
 import {
   Dice,
   flippedBytes,
@@ -22,8 +22,8 @@ import {
   nested,
   strangeValue,
   type Members,
-} from '../support/mutation.js';
-import { residentMiB } from '../support/resident-memory.js';
+} from '../support/faults/mutation.js';
+import { residentMiB } from '../support/faults/resident-memory.js';
 
 const MESSAGES = fuzzFrames();
 const WARM_UP = MESSAGES / 4;

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { OpenSsl, ecdsaDer } from '../support/openssl.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { OpenSsl, ecdsaDer } from '../support/programs/openssl.js';
 import { refused } from '../support/refusal.js';
 
 const openssl = new OpenSsl();

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { TokenSigner } from '../support/token-signer.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { TokenSigner } from '../support/hsm/token-signer.js';
 
 const PASSWORD = 'password-1';
 const NAMES = ['alice', 'bob', 'carol'] as const;

@@ -4,7 +4,7 @@ import type { RunningCluster } from '../../src/cluster/running-cluster.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import { newClusterId } from '../../src/core/ids.js';
 import { LoginSessions, type LoginOwner } from '../../src/hsm-users/login-sessions.js';
-import { clusterRecord } from '../support/cluster-record.js';
+import { clusterRecord } from '../support/cluster/cluster-record.js';
 import { refused } from '../support/refusal.js';
 
 /** A cluster that counts logins and logouts. */

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { needsOneMachine, NO_FAULTS } from '../support/follower.js';
-import { QuorumClient, type WrittenApproval } from '../support/quorum-client.js';
-import { TokenSigner } from '../support/token-signer.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../support/machines/follower.js';
+import { QuorumClient, type WrittenApproval } from '../support/cluster/quorum-client.js';
+import { TokenSigner } from '../support/hsm/token-signer.js';
 import { refused } from '../support/refusal.js';
 
 const PASSWORD = 'password-1';

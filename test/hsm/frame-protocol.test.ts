@@ -7,8 +7,8 @@ import {
   type HsmOperation,
   type HsmResults,
 } from '../../src/protocol/hsm/frames.js';
-import { encodeFrame } from '../support/hsm-frame.js';
-import { FrameClient, HsmHost, PASSWORDS, soon, type TestHsm } from '../support/hsm-host.js';
+import { encodeFrame } from '../support/hsm/hsm-frame.js';
+import { FrameClient, HsmHost, PASSWORDS, soon, type TestHsm } from '../support/hsm/hsm-host.js';
 import { refused } from '../support/refusal.js';
 
 const NO_AAD = Buffer.alloc(0);

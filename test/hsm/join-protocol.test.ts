@@ -8,8 +8,8 @@ import {
 import { newClusterId, newHsmId, newHsmKeyId } from '../../src/core/ids.js';
 import type { HsmFields, HsmResults } from '../../src/protocol/hsm/frames.js';
 import { joinTranscript } from '../../src/protocol/hsm/member-frames.js';
-import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm-host.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm/hsm-host.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 import { refused } from '../support/refusal.js';
 
 const AAD = Buffer.from('context');

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { deadlineIn, pause } from '../../src/core/deadline.js';
 import { newHsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm-host.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm/hsm-host.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 let host: HsmHost;
 let hsm: TestHsm;

@@ -2,8 +2,8 @@ import { generateKeyPairSync, privateDecrypt, randomBytes, sign } from 'node:cry
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import { CKM } from '../../src/core/pkcs11.js';
-import { CryptoFixture, type ImportedPair } from '../support/crypto-fixture.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { CryptoFixture, type ImportedPair } from '../support/hsm/crypto-fixture.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 import { refusedWith } from '../support/refusal.js';
 
 /** Tests, at the frame level, who may do what with whose keys. */

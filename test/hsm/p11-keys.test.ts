@@ -11,9 +11,9 @@ import { newHsmKeyId, type HsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKM, CKR } from '../../src/core/pkcs11.js';
 import { CkrFailure } from '../../src/token/ckr.js';
-import { CryptoFixture, SECRET_USES, type ImportedPair } from '../support/crypto-fixture.js';
-import { initialPassword } from '../support/hsm-machine.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { CryptoFixture, SECRET_USES, type ImportedPair } from '../support/hsm/crypto-fixture.js';
+import { initialPassword } from '../support/hsm/hsm-machine.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 import { refusedWith } from '../support/refusal.js';
 
 let desk: CryptoFixture;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../src/core/ids.js';
 import { HSM_OPERATIONS, type HsmOperation } from '../../src/protocol/hsm/frames.js';
-import { HsmHost, PASSWORDS, type FrameClient } from '../support/hsm-host.js';
+import { HsmHost, PASSWORDS, type FrameClient } from '../support/hsm/hsm-host.js';
 
 /**
  * An independent copy of the permissions table (AWS CloudHSM User Guide, "HSM user permissions

@@ -6,10 +6,10 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { LIMITS } from '../../src/core/limits.js';
 import type { HsmLog } from '../../src/hsm/state/deferred-log.js';
 import { Service } from '../../src/hsm/service.js';
-import { encodeFrame } from '../support/hsm-frame.js';
-import { FrameClient, soon } from '../support/hsm-host.js';
-import { MachineFixture } from '../support/hsm-machine.js';
-import { useDefaultPasswordCost } from '../support/password-cost.js';
+import { encodeFrame } from '../support/hsm/hsm-frame.js';
+import { FrameClient, soon } from '../support/hsm/hsm-host.js';
+import { MachineFixture } from '../support/hsm/hsm-machine.js';
+import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 

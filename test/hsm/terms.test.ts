@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FrameClient, HsmHost, PASSWORDS, soon } from '../support/hsm-host.js';
+import { FrameClient, HsmHost, PASSWORDS, soon } from '../support/hsm/hsm-host.js';
 
 test('an HSM accepts changes only from the newest leader', async () => {
   await using host = await HsmHost.open();

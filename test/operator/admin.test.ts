@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 let daemon: DaemonFixture;
 beforeAll(async () => {

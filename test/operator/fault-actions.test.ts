@@ -7,7 +7,7 @@ import {
   type FaultControl,
 } from '../../src/operator/fault-actions.js';
 import { parsePrincipal } from '../../src/auth/principal.js';
-import { expectCode } from '../support/store-calls.js';
+import { expectCode } from '../support/machines/store-calls.js';
 
 const root = parsePrincipal('arn:aws:iam::123456789012:root');
 const RULE: FaultRule = {

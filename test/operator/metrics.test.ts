@@ -3,8 +3,8 @@ import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Metrics } from '../../src/audit/metrics.js';
 import { MetricsServer } from '../../src/operator/metrics.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { parseMetrics, type Samples } from '../support/metrics-text.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { parseMetrics, type Samples } from '../support/daemon/metrics-text.js';
 import { silentLog } from '../support/silent-log.js';
 
 async function get(

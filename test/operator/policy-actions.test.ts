@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LOCAL_ORIGIN } from '../../src/aws/endpoint/service.js';
 import { policyHandlers } from '../../src/operator/policy-actions.js';
 import type { KmsCaller } from '../../src/aws/kms/requests/request.js';
-import { ALICE, allow, KmsFixture, makePolicy, REGION, ROOT } from '../support/kms-fixture.js';
-import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../support/principals-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, REGION, ROOT } from '../support/kms/kms-fixture.js';
+import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../support/aws/principals-fixture.js';
 
 let accounts: PrincipalsFixture;
 let at: KmsFixture;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { isSilent, KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 import type { Field, Fields, Shape } from '../../src/protocol/aws/shapes.js';
-import { serviceModel, type ModelShape } from '../support/botocore-model.js';
+import { serviceModel, type ModelShape } from '../support/aws/botocore-model.js';
 
 /** The model that Debian's awscli ships. It dates from 2023, so it lacks newer additions. */
 const { operations, shapes } = serviceModel('kms', '2014-11-01');

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { outputIn } from '../support/installed-project.js';
+import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const FOLDER = packageFile('scripts/benchmarks');

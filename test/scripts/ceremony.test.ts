@@ -5,10 +5,10 @@ import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { WEBSOCKET_PORT } from '../../src/protocol/keyspan/client-frames.js';
-import { awsCli } from '../support/aws-cli.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { atTerminal } from '../support/terminal-dialogue.js';
+import { atTerminal } from '../support/daemon/terminal-dialogue.js';
 
 const PASS_PHRASE = 'correct horse\n';
 

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { changedTests } from '../support/changed-tests.js';
-import { LONG_TESTS } from '../support/durations.js';
-import { ImportGraph } from '../support/import-graph.js';
+import { changedTests } from '../support/runner/changed-tests.js';
+import { LONG_TESTS } from '../support/runner/durations.js';
+import { ImportGraph } from '../support/runner/import-graph.js';
 
 const file = (path: string, text = ''): { path: string; text: string } => ({ path, text });
 

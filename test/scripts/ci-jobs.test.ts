@@ -13,7 +13,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { findHome } from '../../src/core/system/home.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { withNpmOnce } from '../support/manual-examples.js';
+import { withNpmOnce } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 interface Step {

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parsePolicy } from '../../src/auth/policies/policy-document.js';
-import { awsCli } from '../support/aws-cli.js';
-import { Installation } from '../support/installation.js';
-import { outputIn } from '../support/installed-project.js';
-import { blocks, withoutNpm } from '../support/manual-examples.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { Installation } from '../support/daemon/installation.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { expectWalkthrough } from '../support/walkthrough.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 const PAGE = 'docs/external-key-stores.md';
 

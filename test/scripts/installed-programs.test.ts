@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { downloadMicromamba, MICROMAMBA_FILE } from '../support/installed-programs.js';
+import { downloadMicromamba, MICROMAMBA_FILE } from '../support/programs/installed-programs.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 test('a download of micromamba is used only if its checksum is right', () => {

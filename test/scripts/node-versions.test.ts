@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { outputIn } from '../support/installed-project.js';
-import { otherNode } from '../support/other-node.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { otherNode } from '../support/programs/other-node.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** Processes of the cluster run on the same Node.js as the program that starts it. */

@@ -14,10 +14,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { launchChromium } from '../../scripts/chromium.mjs';
 import { packageFile } from '../../src/core/package-file.js';
-import { ConsolePage } from '../support/console-page.js';
-import { outputIn } from '../support/installed-project.js';
-import { installTool } from '../support/npm-tool.js';
-import { isUnreachable } from '../support/registry.js';
+import { ConsolePage } from '../support/daemon/console-page.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { installTool } from '../support/programs/npm-tool.js';
+import { isUnreachable } from '../support/programs/registry.js';
 
 /** Modules that are compiled when they are installed. */
 const NATIVE = ['better-sqlite3', 'pkcs11js'];

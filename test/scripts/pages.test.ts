@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
 import { VARIABLES } from '../../src/cli/commands/env.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { anchorsIn, readFiles } from '../support/tidy.js';
+import { anchorsIn, readFiles } from '../support/runner/tidy.js';
 
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
 const docs = readdirSync(packageFile('docs')).map((name) => `docs/${name}`);

@@ -6,12 +6,12 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
-import { awsCli } from '../support/aws-cli.js';
-import { eventually } from '../support/daemon-fixture.js';
-import { Installation } from '../support/installation.js';
-import { blocks, withNpmOnce, withoutNpm } from '../support/manual-examples.js';
-import { useDefaultPasswordCost } from '../support/password-cost.js';
-import { outputPattern, readSteps } from '../support/walkthrough.js';
+import { awsCli } from '../support/aws/aws-cli.js';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { Installation } from '../support/daemon/installation.js';
+import { blocks, withNpmOnce, withoutNpm } from '../support/manual/manual-examples.js';
+import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { outputPattern, readSteps } from '../support/manual/walkthrough.js';
 
 useDefaultPasswordCost();
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { isUsable, needsDisk, DISK_TESTS } from '../support/temporary-place.js';
+import { isUsable, needsDisk, DISK_TESTS } from '../support/runner/temporary-place.js';
 
 test('each test that is listed as needing a disk exists', () => {
   const names = readdirSync(packageFile('test'), { recursive: true, encoding: 'utf8' });

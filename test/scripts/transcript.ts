@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import { splitWords } from '../../src/cli/cloudhsm/split-words.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { rsaPair } from '../support/rsa-pair.js';
+import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
 /**
  * A transcript is a command line session as CloudHSM's documentation shows it: `aws-cloudhsm > `

@@ -6,7 +6,7 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { buildProgram } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { listCommands, TranscriptPlayer, transcript } from './transcript.js';
 
 let daemon: DaemonFixture;

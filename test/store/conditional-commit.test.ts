@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { checkPart, divideWrites, fillCommit } from '../../src/store/conditional-commit.js';
-import { putOp } from '../support/store-calls.js';
+import { putOp } from '../support/machines/store-calls.js';
 
 const puts = (count: number, size: number) =>
   Array.from({ length: count }, (_, i) => putOp(`k/${i}`, 'x'.repeat(size)));

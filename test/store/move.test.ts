@@ -9,8 +9,8 @@ import { moveStore } from '../../src/store/move.js';
 import { SqliteStore } from '../../src/store/sqlite/sqlite.js';
 import type { Store } from '../../src/store/store.js';
 import { encodeValue } from '../../src/store/value.js';
-import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';
-import { expectCode, putOp, text, write } from '../support/store-calls.js';
+import { openEtcdStore, startEtcd, type Etcd } from '../support/machines/etcd.js';
+import { expectCode, putOp, text, write } from '../support/machines/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 let etcd: Etcd;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../src/store/memory.js';
 import { currentRevision } from '../../src/store/revision.js';
-import { putOp, write } from '../support/store-calls.js';
+import { putOp, write } from '../support/machines/store-calls.js';
 
 test('the current revision is that of the last commit, whatever it wrote', async () => {
   await using store = new MemoryStore();

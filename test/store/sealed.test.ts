@@ -3,7 +3,7 @@ import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { InstallationKey, loadInstallationKey, Sealer } from '../../src/store/sealed.js';
-import { bytes, expectCode, text } from '../support/store-calls.js';
+import { bytes, expectCode, text } from '../support/machines/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const hex = (value: Uint8Array): string => Buffer.from(value).toString('hex');

@@ -12,7 +12,14 @@ import {
   revertPart,
   type StateImage,
 } from '../../src/store/state-image.js';
-import { bytes, deleteOp, expectCode, putOp, text, write } from '../support/store-calls.js';
+import {
+  bytes,
+  deleteOp,
+  expectCode,
+  putOp,
+  text,
+  write,
+} from '../support/machines/store-calls.js';
 
 /**
  * Entries that a restore leaves alone. Every new kind of entry must be listed either here or among

@@ -10,7 +10,7 @@ import {
   optional,
   text,
 } from '../../src/protocol/schema.js';
-import { bytes, expectCode } from '../support/store-calls.js';
+import { bytes, expectCode } from '../support/machines/store-calls.js';
 
 const schema = object({
   v: oneOf(1),

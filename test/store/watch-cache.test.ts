@@ -13,7 +13,14 @@ import type {
   Watch,
   WatchBatch,
 } from '../../src/store/store.js';
-import { bytes, deleteOp, expectCode, putOp, text, write } from '../support/store-calls.js';
+import {
+  bytes,
+  deleteOp,
+  expectCode,
+  putOp,
+  text,
+  write,
+} from '../support/machines/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const STORES: [string, () => Promise<Store>][] = [

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
-import { InstalledPackage, outputIn } from '../support/installed-project.js';
-import { installTool } from '../support/npm-tool.js';
-import { blocksByHeading } from '../support/recipes.js';
-import { isUnreachable } from '../support/registry.js';
-import { expectWalkthrough } from '../support/walkthrough.js';
+import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
+import { installTool } from '../support/programs/npm-tool.js';
+import { blocksByHeading } from '../support/manual/recipes.js';
+import { isUnreachable } from '../support/programs/registry.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 /** Runs the recipes of docs/ci.md verbatim, in projects that have Keyspan installed. */
 const PAGE = 'docs/ci.md';

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from 'vitest';
-import { InstalledPackage, outputIn } from '../support/installed-project.js';
+import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 
 const installed = new InstalledPackage();
 afterAll(() => installed[Symbol.dispose]());

@@ -8,8 +8,8 @@ import {
   type InstallationSnapshot,
   type Keyspan,
 } from '../../src/testing/testing.js';
-import { P11Client } from '../support/p11-client.js';
-import { template } from '../support/p11-fixture.js';
+import { P11Client } from '../support/pkcs11/p11-client.js';
+import { template } from '../support/pkcs11/p11-fixture.js';
 
 const PASSWORD = 'password-of-a-user';
 const crypto = { role: 'crypto-user' } as const;

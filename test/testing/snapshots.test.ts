@@ -32,8 +32,8 @@ import {
   type InstallationSnapshot,
   type Keyspan,
 } from '../../src/testing/testing.js';
-import { query } from '../support/query-client.js';
-import { wrapMaterial } from '../support/wrapped-material.js';
+import { query } from '../support/aws/query-client.js';
+import { wrapMaterial } from '../support/kms/wrapped-material.js';
 
 const SEEDED = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const ALICE = 'AKIAALICEALICEALICE1';

@@ -17,7 +17,7 @@ import {
   startKeyspan,
   type Keyspan,
 } from '../../src/testing/testing.js';
-import { RunningCommand, RunDirectory } from '../support/run-directory.js';
+import { RunningCommand, RunDirectory } from '../support/daemon/run-directory.js';
 
 const KEY = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const Plaintext = Buffer.from('letter');

@@ -9,14 +9,14 @@ import { newMaskingKeyId } from '../../src/core/ids.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { proveKey } from '../../src/token/cryptography/mac.js';
 import { findMaskingKeys, createMaskingKeys } from '../../src/token/keys/masking-keys.js';
-import { TokenFixture } from '../support/token-fixture.js';
-import { listData, listKeys } from '../support/token-state.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
+import { listData, listKeys } from '../support/hsm/token-state.js';
 
 const KILLS = 15;
 
 /** Lets a writer acknowledge a few objects, and kills it at a random moment after that. */
 async function writeAndKill(directory: string, acknowledged: Set<string>): Promise<void> {
-  const program = packageFile('test/support/token-writer.mjs');
+  const program = packageFile('test/support/hsm/token-writer.mjs');
   const writer = spawn(process.execPath, [program, directory], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { loadCryptoki } from '../../src/token/cryptoki.js';
-import { TokenFixture } from '../support/token-fixture.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
 
 test('loads a PKCS#11 module', () => {
   // initialised with a configuration of its own

@@ -14,9 +14,9 @@ import {
 import { findIdentity, createIdentity } from '../../src/token/cryptography/identity.js';
 import { withAes256Length, storedAesKey } from '../../src/token/template.js';
 import type { Handle } from '../../src/token/token.js';
-import { objectFiles, corruptPadding } from '../support/object-files.js';
-import { TokenFixture } from '../support/token-fixture.js';
-import { listData, listKeys } from '../support/token-state.js';
+import { objectFiles, corruptPadding } from '../support/hsm/object-files.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
+import { listData, listKeys } from '../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
 beforeAll(() => {

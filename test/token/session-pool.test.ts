@@ -5,7 +5,7 @@ import type { Handle } from '../../src/token/cryptoki.js';
 import { AES_CMAC } from '../../src/token/mechanism.js';
 import { SessionPool } from '../../src/token/session-pool.js';
 import { generateSessionKey } from '../../src/token/keys/wrapping.js';
-import { TokenFixture } from '../support/token-fixture.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
 
 const MAX = 3;
 let fixture: TokenFixture;

@@ -26,8 +26,8 @@ import {
   hasFreeSpace,
 } from '../../src/token/softhsm.js';
 import { withAes256Length, storedAesKey } from '../../src/token/template.js';
-import { TokenFixture } from '../support/token-fixture.js';
-import { listData, listKeys } from '../support/token-state.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
+import { listData, listKeys } from '../support/hsm/token-state.js';
 
 const config = (): unknown => expect.objectContaining({ code: 'KeyspanConfig' });
 

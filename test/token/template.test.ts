@@ -8,7 +8,7 @@ import {
   storedAesKey,
   type Place,
 } from '../../src/token/template.js';
-import { TokenFixture } from '../support/token-fixture.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
 
 let fixture: TokenFixture;
 beforeAll(() => {

@@ -12,7 +12,7 @@ const ENCRYPTS = 20_000;
 test('a worker writes keys to the token while the main thread works on it', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'keyspan-threads-'));
   try {
-    const program = packageFile('test/support/token-stress.mjs');
+    const program = packageFile('test/support/hsm/token-stress.mjs');
     const args = [program, directory, String(UNWRAPS), String(ENCRYPTS)];
     const { stdout } = await promisify(execFile)(process.execPath, args);
     const report: unknown = JSON.parse(stdout);

@@ -4,8 +4,8 @@ import { expect, test } from 'vitest';
 import { createData, destroyObject } from '../../src/token/objects.js';
 import type { Handle } from '../../src/token/token.js';
 import { TokenFiles } from '../../src/token/token-files.js';
-import { flip, objectFiles, tokenFolder, truncate } from '../support/object-files.js';
-import { TokenFixture } from '../support/token-fixture.js';
+import { flip, objectFiles, tokenFolder, truncate } from '../support/hsm/object-files.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
 
 const write = ({ token }: TokenFixture): Handle =>
   createData(token, { application: 'test', label: 'a', value: Buffer.from('value') });

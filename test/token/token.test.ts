@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { isKeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { Token } from '../../src/token/token.js';
-import { TokenFixture } from '../support/token-fixture.js';
-import { isLoggedIn } from '../support/token-state.js';
+import { TokenFixture } from '../support/hsm/token-fixture.js';
+import { isLoggedIn } from '../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
 beforeEach(() => {

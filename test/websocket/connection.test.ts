@@ -4,9 +4,9 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { AdminResults } from '../../src/protocol/keyspan/admin.js';
-import { CloudHsmAccount } from '../support/cloudhsm-account.js';
-import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import type { RawSocket, Message } from '../support/raw-socket.js';
+import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
+import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import type { RawSocket, Message } from '../support/daemon/raw-socket.js';
 
 let daemon: DaemonFixture;
 let urls: readonly string[];

@@ -15,9 +15,9 @@ import { ensureAuthorities, prepareHome } from '../../src/daemon/home/installati
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import { openStore } from '../../src/store/open.js';
 import { Sealer, loadInstallationKey } from '../../src/store/sealed.js';
-import { DaemonFixture } from '../support/daemon-fixture.js';
-import { refusedUpgrade } from '../support/raw-socket.js';
-import { residentMiB } from '../support/resident-memory.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { refusedUpgrade } from '../support/daemon/raw-socket.js';
+import { residentMiB } from '../support/faults/resident-memory.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;

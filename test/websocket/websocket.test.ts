@@ -5,8 +5,8 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
-import { DaemonFixture, eventually, signal } from '../support/daemon-fixture.js';
-import { refusedUpgrade, type RawSocket, type Message } from '../support/raw-socket.js';
+import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';
+import { refusedUpgrade, type RawSocket, type Message } from '../support/daemon/raw-socket.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;

@@ -2,7 +2,12 @@ import { describe, expect, test } from 'vitest';
 import type { AccessKey } from '../../../src/auth/callers/credentials.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
 import { verifySignature, type Verification } from '../../../src/auth/callers/sigv4.js';
-import { presigned, type ToSign, received, type SentRequest } from '../../support/sigv4-signer.js';
+import {
+  presigned,
+  type ToSign,
+  received,
+  type SentRequest,
+} from '../../support/aws/sigv4-signer.js';
 
 const KEY: AccessKey = {
   id: 'AKIDEXAMPLE',

@@ -13,7 +13,7 @@ import {
   type ToSign,
   received,
   type SentRequest,
-} from '../../support/sigv4-signer.js';
+} from '../../support/aws/sigv4-signer.js';
 
 const SECRET = 'wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY';
 const KEY: AccessKey = {

@@ -12,7 +12,7 @@ import {
   PrincipalsFixture,
   ROOT,
   trusting,
-} from '../../support/principals-fixture.js';
+} from '../../support/aws/principals-fixture.js';
 
 let fixture: PrincipalsFixture;
 beforeEach(async () => {

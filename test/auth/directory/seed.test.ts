@@ -8,7 +8,7 @@ import {
   policy,
   PrincipalsFixture,
   trusting,
-} from '../../support/principals-fixture.js';
+} from '../../support/aws/principals-fixture.js';
 
 const BOUND = `arn:aws:iam::${ACCOUNT}:policy/bound`;
 const SEED: PrincipalSeed = {

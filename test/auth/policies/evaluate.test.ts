@@ -19,7 +19,7 @@ import {
   session,
   user,
   type Row,
-} from '../../support/access-row.js';
+} from '../../support/aws/access-row.js';
 
 const roleWithPath = `arn:aws:iam::${OWN}:role/service/Deploy`;
 

@@ -12,7 +12,7 @@ import {
   policy,
   PrincipalsFixture,
   trusting,
-} from '../../support/principals-fixture.js';
+} from '../../support/aws/principals-fixture.js';
 
 interface Row {
   readonly resource: string;

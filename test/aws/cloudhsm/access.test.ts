@@ -13,8 +13,8 @@ import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
 import { CLOUDHSM_REQUESTS, type CloudHsmAction } from '../../../src/protocol/aws/cloudhsm.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { backupRecord } from '../../support/backup-content.js';
-import { clusterRecord } from '../../support/cluster-record.js';
+import { backupRecord } from '../../support/cluster/backup-content.js';
+import { clusterRecord } from '../../support/cluster/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

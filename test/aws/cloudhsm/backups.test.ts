@@ -17,11 +17,11 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { newBackupId, newRequestId } from '../../../src/core/ids.js';
 import { cloudHsmService } from '../../../src/aws/cloudhsm/cloudhsm.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
-import { awsRequest } from '../../support/aws-request.js';
-import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newBackupsFixture } from '../../support/backups-fixture.js';
-import { CloudHsmAccount as Account, REGION } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
+import { awsRequest } from '../../support/aws/aws-request.js';
+import { backupContent, backupRecord } from '../../support/cluster/backup-content.js';
+import { newBackupsFixture } from '../../support/cluster/backups-fixture.js';
+import { CloudHsmAccount as Account, REGION } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -8,9 +8,14 @@ import { credentialVariables, endpointVariables } from '../../../src/cli/command
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import { CLOUDHSM_RESPONSES, type CloudHsmAction } from '../../../src/protocol/aws/cloudhsm.js';
-import { awsRequest, wire, type AwsRequest, type AwsResponse } from '../../support/aws-request.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { parseMetrics } from '../../support/metrics-text.js';
+import {
+  awsRequest,
+  wire,
+  type AwsRequest,
+  type AwsResponse,
+} from '../../support/aws/aws-request.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { parseMetrics } from '../../support/daemon/metrics-text.js';
 
 const ACCOUNT = '111122223333';
 const REGION = 'eu-west-1';

@@ -15,7 +15,7 @@ import type { Identities } from '../../../src/auth/policies/identities.js';
 import { parsePolicy, type PolicyDocument } from '../../../src/auth/policies/policy-document.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { clusterRecord } from '../../support/cluster-record.js';
+import { clusterRecord } from '../../support/cluster/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { awsRequest } from '../../support/aws-request.js';
-import { CloudHsmAccount as Account, REGION, SUBNETS } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
+import { awsRequest } from '../../support/aws/aws-request.js';
+import { CloudHsmAccount as Account, REGION, SUBNETS } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 
 const INVALID = { name: 'CloudHsmInvalidRequestException' };
 const NOT_YET = 'has not yet been fully activated';

@@ -3,10 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { EC2_ACTIONS } from '../../../src/aws/ec2/ec2.js';
-import { serviceModel } from '../../support/botocore-model.js';
-import { REGION } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import type { Ec2Answer } from '../../support/ec2-client.js';
+import { serviceModel } from '../../support/aws/botocore-model.js';
+import { REGION } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import type { Ec2Answer } from '../../support/aws/ec2-client.js';
 import {
   account,
   ec2,
@@ -16,9 +16,9 @@ import {
   post,
   tagged,
   useEc2,
-} from '../../support/ec2-scene.js';
-import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
-import { query } from '../../support/query-client.js';
+} from '../../support/aws/ec2-scene.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
+import { query } from '../../support/aws/query-client.js';
 
 useEc2();
 

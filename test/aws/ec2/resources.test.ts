@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { awsCli } from '../../support/aws-cli.js';
-import type { Ec2Answer } from '../../support/ec2-client.js';
+import { awsCli } from '../../support/aws/aws-cli.js';
+import type { Ec2Answer } from '../../support/aws/ec2-client.js';
 import {
   account,
   ec2,
@@ -10,11 +10,11 @@ import {
   post,
   tagged,
   useEc2,
-} from '../../support/ec2-scene.js';
-import { outputIn } from '../../support/installed-project.js';
-import { withoutNpm } from '../../support/manual-examples.js';
+} from '../../support/aws/ec2-scene.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-import { expectWalkthrough } from '../../support/walkthrough.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 
 useEc2();
 

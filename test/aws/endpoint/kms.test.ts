@@ -5,8 +5,8 @@ import { Events } from '../../../src/audit/events.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { AwsServer } from '../../../src/aws/endpoint/server.js';
 import { isSilent } from '../../../src/protocol/aws/kms.js';
-import { awsRequest } from '../../support/aws-request.js';
-import { ACCOUNT, KmsFixture, REGION, ROOT } from '../../support/kms-fixture.js';
+import { awsRequest } from '../../support/aws/aws-request.js';
+import { ACCOUNT, KmsFixture, REGION, ROOT } from '../../support/kms/kms-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

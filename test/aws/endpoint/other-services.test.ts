@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decodeCborItem } from '../../../src/core/cbor/decode.js';
-import { awsCli } from '../../support/aws-cli.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { awsEnvironment } from '../../support/kms-client.js';
+import { awsCli } from '../../support/aws/aws-cli.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { awsEnvironment } from '../../support/kms/kms-client.js';
 
 let daemon: DaemonFixture;
 let env: Record<string, string>;

@@ -13,8 +13,8 @@ import { AwsServer, type AwsServerOptions } from '../../../src/aws/endpoint/serv
 import type { AwsOperations } from '../../../src/aws/endpoint/service.js';
 import type { AccessKey } from '../../../src/auth/callers/credentials.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
-import { awsRequest, wire } from '../../support/aws-request.js';
-import { signedHeaders } from '../../support/sigv4-signer.js';
+import { awsRequest, wire } from '../../support/aws/aws-request.js';
+import { signedHeaders } from '../../support/aws/sigv4-signer.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { seedPrincipals } from '../../../src/auth/directory/seed.js';
-import { ACCOUNT, ALICE, policy, PrincipalsFixture } from '../../support/principals-fixture.js';
+import { ACCOUNT, ALICE, policy, PrincipalsFixture } from '../../support/aws/principals-fixture.js';
 
 const group = { GroupName: 'admins' };
 const member = { ...group, UserName: 'alice' };

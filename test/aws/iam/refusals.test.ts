@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ACCOUNT, PrincipalsFixture, trusting } from '../../support/principals-fixture.js';
+import { ACCOUNT, PrincipalsFixture, trusting } from '../../support/aws/principals-fixture.js';
 
 let fixture: PrincipalsFixture;
 beforeEach(async () => {

@@ -9,7 +9,7 @@ import {
   policy,
   PrincipalsFixture,
   trusting,
-} from '../../support/principals-fixture.js';
+} from '../../support/aws/principals-fixture.js';
 
 const service = { AWSServiceName: 'cloudhsm.amazonaws.com' } as const;
 const role = { RoleName: 'AWSServiceRoleForCloudHSM' };

@@ -1,9 +1,9 @@
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { FOREVER, WRAPPING } from '../../support/imported-key.js';
-import { KmsFixture } from '../../support/kms-fixture.js';
-import { wrapMaterial } from '../../support/wrapped-material.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { FOREVER, WRAPPING } from '../../support/kms/imported-key.js';
+import { KmsFixture } from '../../support/kms/kms-fixture.js';
+import { wrapMaterial } from '../../support/kms/wrapped-material.js';
 
 const P256 = { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' };
 const HMAC = { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' };

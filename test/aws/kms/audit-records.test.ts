@@ -8,7 +8,7 @@ import {
   ROOT,
   ACCOUNT,
   allow,
-} from '../../support/kms-fixture.js';
+} from '../../support/kms/kms-fixture.js';
 
 type Entry = Record<string, Record<string, unknown>>;
 

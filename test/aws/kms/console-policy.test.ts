@@ -3,22 +3,22 @@ import type { Identity } from '../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import type { KmsCaller } from '../../../src/aws/kms/requests/request.js';
-import { CONSOLE_POLICY } from '../../support/console-policy.js';
+import { CONSOLE_POLICY } from '../../support/kms/console-policy.js';
 import {
   EXAMPLES,
   exampleRequest,
   WRONG_KEY_KIND,
   setScene,
   type KeyScene,
-} from '../../support/key-scene.js';
+} from '../../support/kms/key-scene.js';
 import {
   makeCaller,
   KmsFixture,
   makePolicy,
   REGION,
   undisclosed,
-} from '../../support/kms-fixture.js';
-import { minimalParams } from '../../support/minimal-params.js';
+} from '../../support/kms/kms-fixture.js';
+import { minimalParams } from '../../support/aws/minimal-params.js';
 
 const OWN = '123456789012';
 const OTHER = '444455556666';

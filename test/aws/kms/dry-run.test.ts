@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import type { Fields } from '../../../src/protocol/aws/shapes.js';
-import { ALICE, KmsFixture, ROOT } from '../../support/kms-fixture.js';
-import { minimalParams } from '../../support/minimal-params.js';
+import { ALICE, KmsFixture, ROOT } from '../../support/kms/kms-fixture.js';
+import { minimalParams } from '../../support/aws/minimal-params.js';
 
 const DRY_RUN =
   'DryRunOperationException: The request would have succeeded, but the DryRun option is set.';

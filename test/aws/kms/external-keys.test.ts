@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ExternalKeyScene } from '../../support/external-key-scene.js';
+import { ExternalKeyScene } from '../../support/xks/external-key-scene.js';
 import {
   ACCOUNT,
   allow,
@@ -8,8 +8,8 @@ import {
   ROOT,
   text,
   type KmsFixture,
-} from '../../support/kms-fixture.js';
-import { sendJson } from '../../support/xks-proxy.js';
+} from '../../support/kms/kms-fixture.js';
+import { sendJson } from '../../support/xks/xks-proxy.js';
 
 const Plaintext = Buffer.from('a plaintext');
 const EncryptionContext = { name: 'value' };

@@ -13,7 +13,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../support/kms-fixture.js';
+} from '../../support/kms/kms-fixture.js';
 
 const alice = ALICE.principal.arn;
 const root = ROOT.principal.arn;

@@ -15,8 +15,8 @@ import { describe, expect, test } from 'vitest';
 import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
 import type { VaultDirectory } from '../../../src/core/vault.js';
 import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../../src/protocol/aws/kms-fields.js';
-import type { KmsFixture } from '../../support/kms-fixture.js';
-import { useKmsOnHsm } from '../../support/kms-on-hsm.js';
+import type { KmsFixture } from '../../support/kms/kms-fixture.js';
+import { useKmsOnHsm } from '../../support/kms/kms-on-hsm.js';
 
 /** Tests every kind of key on a real HSM. OpenSSL checks the results independently. */
 

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { ALICE, allow, KmsFixture, makePolicy, ROOT, text } from '../../support/kms-fixture.js';
-import { SoftwareKeyStores } from '../../support/software-key-stores.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, ROOT, text } from '../../support/kms/kms-fixture.js';
+import { SoftwareKeyStores } from '../../support/kms/software-key-stores.js';
 
 /** Tests how KMS treats keys in custom key stores, using in-memory vaults. */
 interface Scene extends AsyncDisposable {

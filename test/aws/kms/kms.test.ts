@@ -11,8 +11,8 @@ import {
   OTHER_ROOT,
   REGION,
   ROOT,
-} from '../../support/kms-fixture.js';
-import { minimalParams } from '../../support/minimal-params.js';
+} from '../../support/kms/kms-fixture.js';
+import { minimalParams } from '../../support/aws/minimal-params.js';
 
 describe('every request', () => {
   test('writes one audit line, whatever the outcome', async () => {

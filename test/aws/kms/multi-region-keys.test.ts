@@ -9,10 +9,10 @@ import {
 } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { VaultDirectory } from '../../../src/core/vault.js';
-import type { ClusterFixture } from '../../support/cluster-fixture.js';
-import { inRegion, type KmsFixture, ROOT } from '../../support/kms-fixture.js';
-import { useKmsOnHsm } from '../../support/kms-on-hsm.js';
-import { wrapMaterial } from '../../support/wrapped-material.js';
+import type { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { inRegion, type KmsFixture, ROOT } from '../../support/kms/kms-fixture.js';
+import { useKmsOnHsm } from '../../support/kms/kms-on-hsm.js';
+import { wrapMaterial } from '../../support/kms/wrapped-material.js';
 
 /**
  * Tests multi-Region keys of every kind on a real HSM: each region accepts what another one

@@ -16,9 +16,9 @@ import { getAttribute } from '../../../src/cluster/objects/attribute-values.js';
 import { KnownObject } from '../../../src/cluster/objects/known-object.js';
 import { describeAttributes } from '../../../src/protocol/hsm/key-description.js';
 import type { KeyInfo } from '../../../src/protocol/hsm/key-frames.js';
-import type { ClusterFixture } from '../../support/cluster-fixture.js';
-import { type KmsFixture, newCall } from '../../support/kms-fixture.js';
-import { useKmsOnHsm } from '../../support/kms-on-hsm.js';
+import type { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { type KmsFixture, newCall } from '../../support/kms/kms-fixture.js';
+import { useKmsOnHsm } from '../../support/kms/kms-on-hsm.js';
 
 /**
  * ML-DSA and ML-KEM keys of KMS on a real HSM. The HSM uses the same package as this test, which

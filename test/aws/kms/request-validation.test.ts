@@ -3,8 +3,8 @@ import { isKeyspanError } from '../../../src/core/errors.js';
 import type { Encoding } from '../../../src/protocol/aws/parser.js';
 import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
-import { KmsFixture, newCall, ROOT } from '../../support/kms-fixture.js';
-import { minimalParams, minimalValue } from '../../support/minimal-params.js';
+import { KmsFixture, newCall, ROOT } from '../../support/kms/kms-fixture.js';
+import { minimalParams, minimalValue } from '../../support/aws/minimal-params.js';
 
 /**
  * Tests every parameter of every action with each kind of invalid value that its shape defines. The

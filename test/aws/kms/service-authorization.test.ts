@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Identity } from '../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import type { KmsAction } from '../../../src/protocol/aws/kms.js';
-import { ALICE, KmsFixture, makePolicy } from '../../support/kms-fixture.js';
+import { ALICE, KmsFixture, makePolicy } from '../../support/kms/kms-fixture.js';
 
 interface Row {
   readonly keys: readonly string[];

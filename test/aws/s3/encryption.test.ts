@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { keyspan } from '../../support/command.js';
+import { keyspan } from '../../support/daemon/command.js';
 import {
   ACCOUNT,
   allow,
@@ -18,7 +18,7 @@ import {
   uploadParts,
   USERS,
   withKms,
-} from '../../support/s3-scene.js';
+} from '../../support/aws/s3-scene.js';
 
 let scene: S3Scene;
 let s3: S3Scene['s3'];

@@ -1,9 +1,9 @@
 import { S3 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { parseSeed } from '../../../src/daemon/seed/seed-file.js';
-import { REGION } from '../../support/cloudhsm-account.js';
-import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
-import { KeyStoreScene } from '../../support/key-store-scene.js';
+import { REGION } from '../../support/aws/cloudhsm-account.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
+import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
 import {
   allow,
   outcome,
@@ -12,7 +12,7 @@ import {
   uploadParts,
   USERS,
   withKms,
-} from '../../support/s3-scene.js';
+} from '../../support/aws/s3-scene.js';
 
 const Bucket = 'letters';
 

@@ -12,7 +12,7 @@ import {
   textOf,
   uploadParts,
   withKms,
-} from '../../support/s3-scene.js';
+} from '../../support/aws/s3-scene.js';
 
 let scene: S3Scene;
 let s3: S3Scene['s3'];

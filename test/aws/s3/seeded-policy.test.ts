@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { allow, S3Scene, USERS } from '../../support/s3-scene.js';
+import { allow, S3Scene, USERS } from '../../support/aws/s3-scene.js';
 
 test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a warning', async () => {
   const Statement = allow('s3:GetObjects', {

@@ -7,8 +7,8 @@ import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
 import { runLine } from '../../../src/cli/cloudhsm/program.js';
 import { Session } from '../../../src/cli/cloudhsm/session.js';
-import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
+import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 
 /** A cluster and its clone, whose HSMs have the same private address. */
 const ADDRESS = '10.42.0.10';

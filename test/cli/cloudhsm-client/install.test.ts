@@ -7,7 +7,7 @@ import { callAdmin } from '../../../src/cli/admin-client.js';
 import { install, uninstall } from '../../../src/cli/cloudhsm-client/install.js';
 import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
-import { DaemonFixture, signal } from '../../support/daemon-fixture.js';
+import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 /** These tests follow one installed client, so they run in order. */

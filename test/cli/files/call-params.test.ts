@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readParams } from '../../../src/cli/files/call-params.js';
-import { quickKeyspan } from '../../support/quick-command.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const read = (action: string, params: object): unknown =>

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { useFakeInstallation } from '../../support/fake-installation.js';
-import { inShell } from '../../support/shell.js';
+import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const place = useFakeInstallation(() => ({

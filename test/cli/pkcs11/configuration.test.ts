@@ -7,8 +7,8 @@ import {
   type Tool,
 } from '../../../src/cli/pkcs11/configuration.js';
 import { applicationModule } from '../../../src/cli/pkcs11/own-module.js';
-import { P11Fixture } from '../../support/p11-fixture.js';
-import { inShell } from '../../support/shell.js';
+import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
+import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let fixture: P11Fixture;

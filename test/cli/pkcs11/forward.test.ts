@@ -8,8 +8,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { formatSocketAddress, clientModule } from '../../../src/cli/pkcs11/module.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { keyspan } from '../../support/command.js';
-import { P11Fixture } from '../../support/p11-fixture.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let fixture: P11Fixture;
@@ -57,7 +57,7 @@ describe('keyspan pkcs11 forward', () => {
     expect(await forwarder.line()).toContain(socket);
     expect(statSync(socket).mode & 0o777).toBe(0o600);
     const signer = new Program(
-      [packageFile('test/support/p11-signer.mjs'), clientModule(), fixture.pin],
+      [packageFile('test/support/pkcs11/p11-signer.mjs'), clientModule(), fixture.pin],
       { P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket) },
     );
     expect(await signer.line()).toBe('ready');

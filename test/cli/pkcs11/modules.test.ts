@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import type { ModuleReport } from '../../../src/core/system/module-report.js';
-import { keyspan, type Outcome } from '../../support/command.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { P11Fixture } from '../../support/p11-fixture.js';
-import { quickKeyspan } from '../../support/quick-command.js';
+import { keyspan, type Outcome } from '../../support/daemon/command.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let fixture: P11Fixture;

@@ -10,13 +10,13 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { CheckReport, TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import { Interpreter } from '../../pkcs11/module/comparison/interpreter.js';
-import { outputIn } from '../../support/installed-project.js';
-import { withoutNpm } from '../../support/manual-examples.js';
-import { ModulePrograms } from '../../support/p11-module.js';
-import { ProfileFixture } from '../../support/p11-profile.js';
-import { RunDirectory, RunningCommand } from '../../support/run-directory.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
+import { ProfileFixture } from '../../support/pkcs11/p11-profile.js';
+import { RunDirectory, RunningCommand } from '../../support/daemon/run-directory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-import { expectWalkthrough } from '../../support/walkthrough.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 
 function startNode(args: readonly string[], env: NodeJS.ProcessEnv = {}): RunningCommand {
   const command = new RunningCommand(
@@ -34,7 +34,7 @@ test.each(['pkcs11', 'softhsm'] as const)(
     const { home } = fixture.daemon;
     const { variables } = await readVariables(home);
     const env = { ...variables, KEYSPAN_P11_PIN: fixture.pin };
-    const application = startNode([packageFile('test/support/p11-repeater.cjs')], env);
+    const application = startNode([packageFile('test/support/pkcs11/p11-repeater.cjs')], env);
     const encrypt = async (count: number): Promise<void> => {
       application.child.stdin?.write(`${count}\n`);
       await application.says(`encrypted ${count}\n`);

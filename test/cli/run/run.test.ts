@@ -11,10 +11,10 @@ import {
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { smallDisk } from '../../support/full-disk.js';
-import { RunDirectory } from '../../support/run-directory.js';
+import { smallDisk } from '../../support/faults/full-disk.js';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-import { atTerminal } from '../../support/terminal-dialogue.js';
+import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 
 let sandbox: RunDirectory;
 beforeEach(() => {

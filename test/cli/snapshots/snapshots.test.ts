@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { Outcome } from '../../support/command.js';
-import { useFakeInstallation } from '../../support/fake-installation.js';
-import { quickKeyspan } from '../../support/quick-command.js';
+import type { Outcome } from '../../support/daemon/command.js';
+import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 
 const taken = { id: 'snapshot-1', created: '2030-01-01T00:00:00.000Z' };
 

@@ -7,10 +7,10 @@ import { parseTokens } from '../../../src/cli/softhsm/token-option.js';
 import { parseSeed } from '../../../src/daemon/seed/seed-file.js';
 import type { InstallationStatus } from '../../../src/protocol/keyspan/admin.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
-import { keyspan } from '../../support/command.js';
-import { Installation } from '../../support/installation.js';
-import { outputIn } from '../../support/installed-project.js';
-import { quickKeyspan } from '../../support/quick-command.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { Installation } from '../../support/daemon/installation.js';
+import { outputIn } from '../../support/programs/installed-project.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const [PIN, SO_PIN] = ['user-secret', 'officer-secret'];

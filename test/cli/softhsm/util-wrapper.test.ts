@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
-import { outputIn } from '../../support/installed-project.js';
+import { outputIn } from '../../support/programs/installed-project.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const KEYSPAN = [process.execPath, packageFile('dist/cli/keyspan.cjs')];

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import type { Outcome } from '../../support/command.js';
-import { useFakeInstallation } from '../../support/fake-installation.js';
-import { quickKeyspan } from '../../support/quick-command.js';
+import type { Outcome } from '../../support/daemon/command.js';
+import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 
 const SECRET = 'schöne Grüße';
 const mark = '\ufeff';

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import type { Outcome } from '../../support/command.js';
-import { quickKeyspan } from '../../support/quick-command.js';
-import { XksProxy } from '../../support/xks-proxy.js';
+import type { Outcome } from '../../support/daemon/command.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { XksProxy } from '../../support/xks/xks-proxy.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-xks-check-'));
 const file = (name: string, content: string): string => {

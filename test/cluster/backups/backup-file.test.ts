@@ -20,7 +20,7 @@ import {
 } from '../../../src/cluster/backups/backup-file.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { InstallationKey, Sealer, sealerFromPassphrase } from '../../../src/store/sealed.js';
-import { backupContent } from '../../support/backup-content.js';
+import { backupContent } from '../../support/cluster/backup-content.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const sealer = new Sealer(new InstallationKey(randomBytes(32)));

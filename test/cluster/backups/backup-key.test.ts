@@ -11,8 +11,8 @@ import { expect, test } from 'vitest';
 import { unwrapPadded } from '../../../src/core/cryptography/aes-key-wrap.js';
 import { BackupKey } from '../../../src/cluster/backups/backup-key.js';
 import { certifyBackupKey } from '../../../src/cluster/trust/certificates.js';
-import { newBackupsFixture } from '../../support/backups-fixture.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { newBackupsFixture } from '../../support/cluster/backups-fixture.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const secret = { wrap: randomBytes(32), seal: randomBytes(32), auth: randomBytes(32) };
 const copied = (keys: typeof secret): typeof secret => ({

@@ -12,7 +12,7 @@ import {
   excess,
 } from '../../../src/cluster/backups/backup-record.js';
 import { newBackupId, newClusterId } from '../../../src/core/ids.js';
-import { backupRecord } from '../../support/backup-content.js';
+import { backupRecord } from '../../support/cluster/backup-content.js';
 
 const DAY_MS = 86_400_000;
 const CLUSTER = newClusterId();

@@ -7,8 +7,8 @@ import type { BackupRecord } from '../../../src/cluster/backups/backup-record.js
 import { ResourceTags } from '../../../src/cluster/records/resource-tags.js';
 import { newBackupId } from '../../../src/core/ids.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
-import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newBackupsFixture, type BackupsFixture } from '../../support/backups-fixture.js';
+import { backupContent, backupRecord } from '../../support/cluster/backup-content.js';
+import { newBackupsFixture, type BackupsFixture } from '../../support/cluster/backups-fixture.js';
 
 const REFUSED = expect.objectContaining({ code: 'KeyspanBackupRefused' });
 const KEY_BYTES = Buffer.alloc(32, 7);

@@ -6,8 +6,8 @@ import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import { ERRORS } from '../../../src/core/errors.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import type { Sealed } from '../../../src/core/vault.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { PartsFixture, newCall } from '../../support/parts-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 
 const REGION = 'us-east-1';

@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { newestFirst, type BackupRecord } from '../../../src/cluster/backups/backup-record.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { PartsFixture, newCall } from '../../support/parts-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 
 const DAY_MS = 86_400_000;

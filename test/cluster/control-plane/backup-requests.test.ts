@@ -6,8 +6,8 @@ import {
 } from '../../../src/cluster/backups/backup-record.js';
 import { writeContent } from '../../../src/cluster/backups/backups.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
-import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newBackupsFixture, type BackupsFixture } from '../../support/backups-fixture.js';
+import { backupContent, backupRecord } from '../../support/cluster/backup-content.js';
+import { newBackupsFixture, type BackupsFixture } from '../../support/cluster/backups-fixture.js';
 
 interface Scene extends BackupsFixture {
   readonly requests: BackupRequests;

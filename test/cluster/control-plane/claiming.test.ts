@@ -6,8 +6,8 @@ import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import type { Secrets } from '../../../src/cluster/records/secrets.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
-import { clusterRecord } from '../../support/cluster-record.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { clusterRecord } from '../../support/cluster/cluster-record.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const INVALID = { code: 'CloudHsmInvalidRequestException' };
 let secrets: Secrets;

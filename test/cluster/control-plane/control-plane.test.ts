@@ -5,9 +5,9 @@ import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.j
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { LazyNetworks } from '../../../src/daemon/clusters/networks.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
-import { clusterRecord } from '../../support/cluster-record.js';
+import { clusterRecord } from '../../support/cluster/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
-import { BLOCK, emptyClusters } from '../../support/empty-clusters.js';
+import { BLOCK, emptyClusters } from '../../support/cluster/empty-clusters.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const REGION = 'us-west-2';

@@ -8,7 +8,7 @@ import { findHome } from '../../../src/core/system/home.js';
 import { createSubnet } from '../../../src/aws/ec2/subnets.js';
 import { createVpc } from '../../../src/aws/ec2/vpcs.js';
 import { Networks } from '../../../src/cluster/vpc/networks.js';
-import { BLOCK, emptyClusters, type EmptyClusters } from '../../support/empty-clusters.js';
+import { BLOCK, emptyClusters, type EmptyClusters } from '../../support/cluster/empty-clusters.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

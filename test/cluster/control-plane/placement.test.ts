@@ -4,11 +4,11 @@ import {
   DescribeBackupsCommand,
 } from '@aws-sdk/client-cloudhsm-v2';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { REGION, type CloudHsmAccount } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { Ec2Client } from '../../support/ec2-client.js';
-import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
-import { KeyStoreScene } from '../../support/key-store-scene.js';
+import { REGION, type CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { Ec2Client } from '../../support/aws/ec2-client.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
+import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
 
 // The tests share one cluster, and depend on their order.
 let scene: KeyStoreScene;

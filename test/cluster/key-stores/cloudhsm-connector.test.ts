@@ -1,9 +1,9 @@
 import * as hsm from '@aws-sdk/client-cloudhsm-v2';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { eventually } from '../../support/daemon-fixture.js';
-import { OpensslAuthorities } from '../../support/openssl-authorities.js';
-import { KeyStoreScene, KMS_PASSWORD } from '../../support/key-store-scene.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
+import { KeyStoreScene, KMS_PASSWORD } from '../../support/kms/key-store-scene.js';
 
 /** The tests run in order and share one cluster of two HSMs, in addition to KMS's own cluster. */
 let scene: KeyStoreScene;

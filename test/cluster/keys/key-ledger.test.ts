@@ -5,7 +5,7 @@ import { KeyLedger, type Intent } from '../../../src/cluster/keys/key-ledger.js'
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { encodeValue } from '../../../src/store/value.js';
-import { expectCode, putOp } from '../../support/store-calls.js';
+import { expectCode, putOp } from '../../support/machines/store-calls.js';
 
 const PROOF = Buffer.alloc(16, 7);
 const cluster = newClusterId();

@@ -3,7 +3,7 @@ import { newBackupId } from '../../../src/core/ids.js';
 import { KeyReferences } from '../../../src/cluster/keys/key-references.js';
 import { isKeyReference } from '../../../src/protocol/hsm/objects.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { clusterRecord } from '../../support/cluster-record.js';
+import { clusterRecord } from '../../support/cluster/cluster-record.js';
 
 describe('key references', () => {
   test('are unique across all daemons that share a store', async () => {

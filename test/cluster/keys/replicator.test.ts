@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import type { Member } from '../../../src/cluster/records/member.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { eventually, signal } from '../../support/daemon-fixture.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually, signal } from '../../support/daemon/daemon-fixture.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 
 let fixture: ClusterFixture;

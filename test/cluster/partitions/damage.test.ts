@@ -3,10 +3,15 @@ import { rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKR } from '../../../src/core/pkcs11.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { refusal } from '../../support/p11-connection.js';
-import { template, type OpenedSession } from '../../support/p11-fixture.js';
-import { dataObject, listLabels, PIN, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template, type OpenedSession } from '../../support/pkcs11/p11-fixture.js';
+import {
+  dataObject,
+  listLabels,
+  PIN,
+  SoftHsmFixture,
+} from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {

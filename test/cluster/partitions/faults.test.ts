@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { CKR, CKU } from '../../../src/core/pkcs11.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
-import { refusal } from '../../support/p11-connection.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {
   dataObject,
   listLabels,
   PIN,
   SO_PIN,
   SoftHsmFixture,
-} from '../../support/softhsm-fixture.js';
+} from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
-import { P11Client } from '../../support/p11-client.js';
-import { dataObject, PIN, SO_PIN } from '../../support/softhsm-fixture.js';
+import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { dataObject, PIN, SO_PIN } from '../../support/pkcs11/softhsm-fixture.js';
 
 test('the last HSM of a cluster with only tokens can be deleted, and the next has them', async () => {
   await using account = await CloudHsmAccount.open();

@@ -5,9 +5,9 @@ import { CKA, CKF, CKR } from '../../../src/core/pkcs11.js';
 import type { CallOutcome } from '../../../src/protocol/hsm/partition-frames.js';
 import type { P11Args, P11CallName } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { writeRequest } from '../../support/p11-client-codec.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { writeRequest } from '../../support/pkcs11/p11-client-codec.js';
 
 const DH_PKCS_PARAMETER_GEN = 0x2001;
 const PRIME_BITS = 0x133;

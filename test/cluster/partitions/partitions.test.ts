@@ -5,12 +5,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
-import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
-import { P11Client } from '../../support/p11-client.js';
-import { refusal } from '../../support/p11-connection.js';
-import { template } from '../../support/p11-fixture.js';
+import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template } from '../../support/pkcs11/p11-fixture.js';
 import {
   createAes,
   dataObject,
@@ -18,7 +18,7 @@ import {
   PIN,
   SO_PIN,
   SoftHsmFixture,
-} from '../../support/softhsm-fixture.js';
+} from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { searchOrder } from '../../../src/cluster/records/eni-addresses.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const BLOCK = '127.64.1';

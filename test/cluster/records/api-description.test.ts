@@ -4,7 +4,7 @@ import { describeCluster, type MemberView } from '../../../src/cluster/records/a
 import type { ClusterId, HsmId, MaskingKeyId } from '../../../src/core/ids.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import { CLOUDHSM_RESPONSES } from '../../../src/protocol/aws/cloudhsm.js';
-import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
+import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
 
 const RECORD = clusterRecord({
   id: 'cluster-igklspoyj5v' as ClusterId,

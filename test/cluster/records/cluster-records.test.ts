@@ -8,7 +8,7 @@ import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
-import { expectCode, putOp } from '../../support/store-calls.js';
+import { expectCode, putOp } from '../../support/machines/store-calls.js';
 
 const block: Block = { mode: 'addresses', prefix: '127.70.1' };
 let store: MemoryStore;

@@ -7,7 +7,7 @@ import {
   getStateMessage,
   shownState,
 } from '../../../src/cluster/records/cluster-states.js';
-import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
+import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
 
 const NOW = 1_700_000_000_000;
 

@@ -8,7 +8,7 @@ import {
   type HsmRecord,
 } from '../../../src/cluster/records/cluster.js';
 import { encodeValue } from '../../../src/store/value.js';
-import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
+import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
 
 /** Removes fields from a record, to imitate the first installations, which did not have them. */
 const without = (record: object, fields: readonly string[]): object =>

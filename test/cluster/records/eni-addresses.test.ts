@@ -9,7 +9,7 @@ import {
   type Eni,
 } from '../../../src/cluster/records/eni-addresses.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let reservations: Reservations;

@@ -4,7 +4,7 @@ import type { Member } from '../../../src/cluster/records/member.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { FaultRules, type FaultAction, type FaultRule } from '../../../src/core/fault-rules.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 const rule = (operation: string, action: FaultAction = { do: 'drop' }): FaultRule => ({
   operation,

@@ -7,7 +7,7 @@ import { Secrets, newPassword } from '../../../src/cluster/records/secrets.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 const newSealer = (): Sealer => new Sealer(new InstallationKey(randomBytes(32)));
 

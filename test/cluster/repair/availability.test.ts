@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 
 test('two copies are required once a second HSM serves, even if its request has failed', async () => {
   await using fixture = await ClusterFixture.start(1);

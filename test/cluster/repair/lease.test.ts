@@ -4,7 +4,7 @@ import { newClusterId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 const cluster = newClusterId();
 let store: MemoryStore;

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { AdminAction, AdminResults, HsmStatus } from '../../../src/protocol/keyspan/admin.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { useFaultScene, type FaultScene } from '../../support/fault-scene.js';
-import { FrameClient } from '../../support/hsm-host.js';
-import { expectRecovered, operate } from '../../support/stepped-fault.js';
-import { expectCode } from '../../support/store-calls.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { useFaultScene, type FaultScene } from '../../support/faults/fault-scene.js';
+import { FrameClient } from '../../support/hsm/hsm-host.js';
+import { expectRecovered, operate } from '../../support/faults/stepped-fault.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 5, { faults: true });

@@ -9,9 +9,9 @@ import type { HsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import type { RecordChange } from '../../../src/protocol/hsm/key-frames.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { eventually, signal } from '../../support/daemon-fixture.js';
-import { expectCode } from '../../support/store-calls.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually, signal } from '../../support/daemon/daemon-fixture.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
 
 const FRIEND = USERS.cryptoUser;

@@ -6,9 +6,9 @@ import type { Member } from '../../../src/cluster/records/member.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 import { CKA } from '../../../src/core/pkcs11.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { expectCode } from '../../support/store-calls.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 const PLAINTEXT = Buffer.from('a secret');
 const input = { aad: Buffer.from('context'), plaintext: PLAINTEXT };

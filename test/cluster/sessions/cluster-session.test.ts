@@ -13,7 +13,7 @@ import { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js
 import { Member } from '../../../src/cluster/records/member.js';
 import type { Channel } from '../../../src/hsm/supervision/channel.js';
 import type { Supervisor } from '../../../src/hsm/supervision/supervisor.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 /**
  * A fake HSM that responds as the test configures it, and records the requests that it receives.

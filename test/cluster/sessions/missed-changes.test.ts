@@ -7,9 +7,9 @@ import { changeValue } from '../../../src/store/change.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { openStore } from '../../../src/store/open.js';
 import { encodeValue } from '../../../src/store/value.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/key-store-scene.js';
-import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 
 /** These tests follow one cluster, in which one HSM misses changes, so they run in order. */
 

@@ -9,11 +9,11 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { HsmUser } from '../../../src/protocol/hsm/frames.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { eventually, signal } from '../../support/daemon-fixture.js';
-import { expectCode } from '../../support/store-calls.js';
-import { TokenSigner } from '../../support/token-signer.js';
-import { useDefaultPasswordCost } from '../../support/password-cost.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually, signal } from '../../support/daemon/daemon-fixture.js';
+import { expectCode } from '../../support/machines/store-calls.js';
+import { TokenSigner } from '../../support/hsm/token-signer.js';
+import { useDefaultPasswordCost } from '../../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 

@@ -13,9 +13,9 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { StateMirror } from '../../../src/store/state-image.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { expectCode } from '../../support/store-calls.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 const NO_AAD = Buffer.alloc(0);
 const plaintext = Buffer.from('a secret');

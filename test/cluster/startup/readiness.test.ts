@@ -5,7 +5,7 @@ import { waitUntilReady } from '../../../src/cluster/startup/readiness.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { Condition } from '../../../src/core/tasks/condition.js';
 import { LeadingHost } from '../../../src/machines/hsms/leading-host.js';
-import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
+import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
 
 /** A new leader finds HSMs that were started long ago. Changes wait for as long as it does. */

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { attest, type Attestation } from '../../../src/cluster/trust/ceremony-certificates.js';
 import { makeAuthority, type KeyAndCertificate } from '../../../src/cluster/trust/certificates.js';
 import { checkClaim } from '../../../src/cluster/trust/trust-anchor.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const HSM = 'hsm-abcdefghij2';
 const ID = 'cluster-abcdefghij2';

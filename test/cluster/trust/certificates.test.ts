@@ -18,7 +18,7 @@ import {
   privateKeyPem,
   type KeyAndCertificate,
 } from '../../../src/cluster/trust/certificates.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 let folder: string;
 let manufacturer: KeyAndCertificate;

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { CKR } from '../../../src/core/pkcs11.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
-import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/key-store-scene.js';
-import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
-import { P11Client } from '../../support/p11-client.js';
-import { QuorumClient } from '../../support/quorum-client.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
+import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { QuorumClient } from '../../support/cluster/quorum-client.js';
 import { refused } from '../../support/refusal.js';
-import { TokenSigner } from '../../support/token-signer.js';
-import { XksCaller } from '../../support/xks-caller.js';
+import { TokenSigner } from '../../support/hsm/token-signer.js';
+import { XksCaller } from '../../support/xks/xks-caller.js';
 
 /** These tests follow one cluster with two HSMs, so they run in order. */
 

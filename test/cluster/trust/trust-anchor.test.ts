@@ -3,7 +3,12 @@ import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkClaim } from '../../../src/cluster/trust/trust-anchor.js';
 import { isKeyspanError } from '../../../src/core/errors.js';
-import { CA, OpensslAuthorities, PSS, type KeyKind } from '../../support/openssl-authorities.js';
+import {
+  CA,
+  OpensslAuthorities,
+  PSS,
+  type KeyKind,
+} from '../../support/cryptography/openssl-authorities.js';
 
 const DAY_MS = 86_400_000;
 const CSR_SUBJECT = '/CN=HSM:hsm-abcdefghij2:PARTN:1, for FIPS mode';

@@ -6,7 +6,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { Channel } from '../../../src/hsm/supervision/channel.js';
 import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import type { HsmUser } from '../../../src/protocol/hsm/frames.js';
-import { HsmHost, PASSWORDS, type TestHsm } from '../../support/hsm-host.js';
+import { HsmHost, PASSWORDS, type TestHsm } from '../../support/hsm/hsm-host.js';
 import { refused } from '../../support/refusal.js';
 
 const user = (username: string, changes: Partial<HsmUser> = {}): HsmUser => ({

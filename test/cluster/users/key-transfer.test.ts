@@ -5,7 +5,7 @@ import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { createUser } from '../../../src/cluster/users/user-changes.js';
 import { UserKeys } from '../../../src/cluster/users/user-keys.js';
 import type { KeyView } from '../../../src/cluster/keys/key-views.js';
-import { PartsFixture, newCall } from '../../support/parts-fixture.js';
+import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
 
 const DATA = Buffer.from('data');
 const user = (username: string): { username: string; role: 'crypto-user'; password: string } => ({

@@ -7,8 +7,8 @@ import {
   newTokens,
 } from '../../../src/cluster/users/quorum.js';
 import type { HsmToken } from '../../../src/protocol/hsm/quorum-frames.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { newCall } from '../../support/parts-fixture.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { newCall } from '../../support/cluster/parts-fixture.js';
 
 const values = { user: 2, quorum: 2, cluster: 1 };
 const token = (changes: Partial<HsmToken> = {}): HsmToken => ({

@@ -1,7 +1,7 @@
 import { createPublicKey } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { readPublicPem } from '../../../src/cluster/users/user-factors.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const { publicKey, privateKey } = rsaPair();
 const refused = expect.objectContaining({ code: 'HsmFactorRefused' }) as unknown;

@@ -17,9 +17,9 @@ import { createUser } from '../../../src/cluster/users/user-changes.js';
 import { mergePages } from '../../../src/cluster/users/user-objects.js';
 import type { KeyInfo } from '../../../src/protocol/hsm/key-frames.js';
 import { hasFlag } from '../../../src/protocol/hsm/objects.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { PartsFixture, newCall } from '../../support/parts-fixture.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const REGION = 'us-east-1';
 const PASSWORD = 'a-password-of-it';

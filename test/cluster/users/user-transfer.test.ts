@@ -15,8 +15,8 @@ import type {
   HsmSessionResults,
   UnsignedToken,
 } from '../../../src/protocol/hsm/session-results.js';
-import { PartsFixture } from '../../support/parts-fixture.js';
-import { TokenSigner } from '../../support/token-signer.js';
+import { PartsFixture } from '../../support/cluster/parts-fixture.js';
+import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { refused } from '../../support/refusal.js';
 
 const PASSWORD = 'password-1';

@@ -8,7 +8,7 @@ import {
   hashOfKdf,
   hashOfMgf,
 } from '../../../src/core/cryptography/hashes.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const { privateKey, publicKey } = rsaPair();
 

@@ -2,7 +2,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { octetString } from '../../../src/core/cryptography/der.js';
 import { extractPublicKeyBits, extractRsaParts } from '../../../src/core/cryptography/spki.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const spki = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
 

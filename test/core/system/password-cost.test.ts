@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { readPasswordCost } from '../../../src/core/system/password-cost.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { HsmHost, PASSWORDS } from '../../support/hsm-host.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { HsmHost, PASSWORDS } from '../../support/hsm/hsm-host.js';
 
 const at = (cost: string): Record<string, string> => ({ KEYSPAN_PASSWORD_COST: cost });
 

@@ -10,8 +10,8 @@ import {
   type KeyInput,
 } from '../../../src/core/text/input-keys.js';
 import { InputError } from '../../../src/core/text/input-text.js';
-import { OpenSsl } from '../../support/openssl.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const openssl = new OpenSsl();
 afterAll(() => openssl[Symbol.dispose]());

@@ -6,8 +6,8 @@ import { checkServerIdentity, connect } from 'node:tls';
 import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { awsRequest, wire } from '../../support/aws-request.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { awsRequest, wire } from '../../support/aws/aws-request.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 
 /** Occupies a port, unless it is already in use. */
 async function occupy(port: number): Promise<Server> {

@@ -1,7 +1,7 @@
 import { DeleteCustomKeyStoreCommand } from '@aws-sdk/client-kms';
 import { expect, test } from 'vitest';
-import { KeyStoreScene } from '../../support/key-store-scene.js';
-import { query, type QueryAnswer } from '../../support/query-client.js';
+import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { query, type QueryAnswer } from '../../support/aws/query-client.js';
 
 const CLOUDHSM = 'AWSServiceRoleForCloudHSM';
 const KMS = 'AWSServiceRoleForKeyManagementServiceCustomKeyStores';

@@ -5,7 +5,7 @@ import {
   listClusterRecords,
 } from '../../../src/cluster/records/cluster-records.js';
 import { openStore } from '../../../src/store/open.js';
-import { CloudHsmAccount, REGION } from '../../support/cloudhsm-account.js';
+import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 
 /** These tests follow one home that begins without the default cluster, so they run in order. */
 

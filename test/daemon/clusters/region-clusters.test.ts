@@ -3,9 +3,9 @@ import { createPublicKey, verify } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { CloudHsmAccount, REGION } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { needsOneMachine, NO_FAULTS, NO_SNAPSHOTS } from '../../support/follower.js';
+import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS, NO_SNAPSHOTS } from '../../support/machines/follower.js';
 
 /**
  * The KMS keys of Ireland are in a cluster that was created from a backup of the installation's own

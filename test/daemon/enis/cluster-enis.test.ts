@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { DaemonFixture, eventually, signal } from '../../support/daemon-fixture.js';
+import { DaemonFixture, eventually, signal } from '../../support/daemon/daemon-fixture.js';
 
 let daemon: DaemonFixture;
 let KeyId: string;

@@ -2,8 +2,8 @@ import { createServer } from 'node:net';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { WEBSOCKET_PORT } from '../../../src/protocol/keyspan/client-frames.js';
-import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
-import { eventually } from '../../support/daemon-fixture.js';
+import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 
 /** Whether a cluster whose certificate was issued by `ca` accepts TLS connections at `host`. */
 function acceptsTls(host: string, ca: string): Promise<boolean> {

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { keyspan } from '../../support/command.js';
-import { startEtcd, type Etcd } from '../../support/etcd.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { startEtcd, type Etcd } from '../../support/machines/etcd.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const RELEASED = join(import.meta.dirname, '../../vectors/home-v1');

@@ -4,7 +4,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { Completions } from '../../../src/daemon/kms/completed-requests.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { KmsFixture, newCall, ROOT } from '../../support/kms-fixture.js';
+import { KmsFixture, newCall, ROOT } from '../../support/kms/kms-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const PRINCIPAL: string = ROOT.principal.arn;

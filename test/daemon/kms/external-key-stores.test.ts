@@ -18,12 +18,12 @@ import { callAdmin } from '../../../src/cli/admin-client.js';
 import { readConfig } from '../../../src/daemon/config.js';
 import { openExternalKeyStores } from '../../../src/daemon/kms/external-key-stores.js';
 import { MemoryStore } from '../../../src/store/memory.js';
-import { cloudhsmCli, keyspan, type Outcome } from '../../support/command.js';
-import { DaemonFixture, eventually } from '../../support/daemon-fixture.js';
-import { needsOneMachine, NO_SNAPSHOTS } from '../../support/follower.js';
-import { kmsClient } from '../../support/kms-client.js';
+import { cloudhsmCli, keyspan, type Outcome } from '../../support/daemon/command.js';
+import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
+import { kmsClient } from '../../support/kms/kms-client.js';
 import { silentLog } from '../../support/silent-log.js';
-import { SoftwareVault, SoftwareVaults } from '../../support/software-vault.js';
+import { SoftwareVault, SoftwareVaults } from '../../support/kms/software-vault.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const Plaintext = Buffer.from('a plaintext');

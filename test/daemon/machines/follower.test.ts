@@ -7,10 +7,10 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openPkcs11Stream } from '../../../src/client/pkcs11-stream.js';
 import { CKA, CKM } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { Machines, type Machine } from '../../support/machines.js';
-import { P11Client } from '../../support/p11-client.js';
-import { template } from '../../support/p11-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { Machines, type Machine } from '../../support/machines/machines.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { template } from '../../support/pkcs11/p11-fixture.js';
 
 /** Features of a single machine, used through a follower. */
 

@@ -12,14 +12,14 @@ import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { DirectApplication } from '../../support/direct-application.js';
-import { createExternalKey, createStoreKey } from '../../support/machine-key-store.js';
-import { Machines, ROOT_KEY, type Machine } from '../../support/machines.js';
-import { P11Client } from '../../support/p11-client.js';
-import { template } from '../../support/p11-fixture.js';
-import { query } from '../../support/query-client.js';
-import { METADATA, XksCaller } from '../../support/xks-caller.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { DirectApplication } from '../../support/pkcs11/direct-application.js';
+import { createExternalKey, createStoreKey } from '../../support/machines/machine-key-store.js';
+import { Machines, ROOT_KEY, type Machine } from '../../support/machines/machines.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { template } from '../../support/pkcs11/p11-fixture.js';
+import { query } from '../../support/aws/query-client.js';
+import { METADATA, XksCaller } from '../../support/xks/xks-caller.js';
 
 /** Three daemons over one etcd. The tests build on each other, and the last ones end machines. */
 

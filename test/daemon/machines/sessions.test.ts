@@ -8,14 +8,20 @@ import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { ConsolePage } from '../../support/console-page.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { DirectApplication } from '../../support/direct-application.js';
-import { Machines, type Machine } from '../../support/machines.js';
-import { P11Client } from '../../support/p11-client.js';
-import { refusal } from '../../support/p11-connection.js';
-import { template, type OpenedSession } from '../../support/p11-fixture.js';
-import { createAes, dataObject, listLabels, PIN, SO_PIN } from '../../support/softhsm-fixture.js';
+import { ConsolePage } from '../../support/daemon/console-page.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { DirectApplication } from '../../support/pkcs11/direct-application.js';
+import { Machines, type Machine } from '../../support/machines/machines.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template, type OpenedSession } from '../../support/pkcs11/p11-fixture.js';
+import {
+  createAes,
+  dataObject,
+  listLabels,
+  PIN,
+  SO_PIN,
+} from '../../support/pkcs11/softhsm-fixture.js';
 
 /** What clients keep open on a follower: `softhsm` sessions, HSM users' logins and the console. */
 

@@ -5,9 +5,9 @@ import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { Machines, type Machine } from '../../support/machines.js';
-import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { Machines, type Machine } from '../../support/machines/machines.js';
+import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 
 /** Two machines in the `softhsm` profile, which begin with one HSM, over a small etcd. */
 

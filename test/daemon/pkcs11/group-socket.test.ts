@@ -4,8 +4,8 @@ import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
 import { diagnose } from '../../../src/cli/pkcs11/doctor.js';
 import { formatSocketAddress, applicationSocket } from '../../../src/cli/pkcs11/module.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { P11Client } from '../../support/p11-client.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
 
 const isRoot = process.getuid?.() === 0;
 /** a group that the daemon is allowed to assign files to */

@@ -14,8 +14,8 @@ import {
   KmsFixture,
   OTHER_ACCOUNT,
   REGION,
-} from '../../support/kms-fixture.js';
-import { PrincipalsFixture } from '../../support/principals-fixture.js';
+} from '../../support/kms/kms-fixture.js';
+import { PrincipalsFixture } from '../../support/aws/principals-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const buildKeyId = (at: number): KmsKeyId =>

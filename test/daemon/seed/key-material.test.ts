@@ -2,7 +2,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { PairSpec, VaultKeySpec } from '../../../src/core/vault.js';
 import { materialSchema } from '../../../src/daemon/seed/key-material.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
 const KEYS: readonly (readonly [PairSpec, KeyObject])[] = [

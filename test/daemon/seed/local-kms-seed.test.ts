@@ -1,8 +1,8 @@
 import { createHmac, generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { parseSeed } from '../../../src/daemon/seed/seed-file.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { ACCOUNT, KmsFixture, newCall, REGION } from '../../support/kms-fixture.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { ACCOUNT, KmsFixture, newCall, REGION } from '../../support/kms/kms-fixture.js';
 
 const id = (last: number): string => `1234abcd-12ab-34cd-56ef-12345678900${last}`;
 const HEX = 'AB'.repeat(32);

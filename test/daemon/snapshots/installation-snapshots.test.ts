@@ -5,8 +5,8 @@ import {
 } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callLongRunning } from '../../../src/cli/admin-client.js';
-import { signal } from '../../support/daemon-fixture.js';
-import { KeyStoreScene } from '../../support/key-store-scene.js';
+import { signal } from '../../support/daemon/daemon-fixture.js';
+import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
 
 const EIGHT_DAYS_MS = 691_200_000;
 

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import type { StatusDocument, XksCredentialDocument } from '../../../src/protocol/keyspan/admin.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { needsOneMachine, NO_FAULTS } from '../../support/follower.js';
-import { quickKeyspan } from '../../support/quick-command.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-import { XksCaller, type XksResponse } from '../../support/xks-caller.js';
+import { XksCaller, type XksResponse } from '../../support/xks/xks-caller.js';
 
 const HEALTH = '/kms/xks/v1/health';
 const health = { requestMetadata: { kmsRequestId: 'a', kmsOperation: 'KmsHealthCheck' } };

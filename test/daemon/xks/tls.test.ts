@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { makeAuthority } from '../../../src/cluster/trust/certificates.js';
 import { loadXksTls } from '../../../src/daemon/xks/tls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-import { makeTlsFiles } from '../../support/tls-files.js';
+import { makeTlsFiles } from '../../support/cryptography/tls-files.js';
 
 const operator = makeAuthority('Operator');
 const secrets = {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { newKeyRecord } from '../../support/hsm-machine.js';
-import { makeSession, objectRecord } from '../../support/object-record.js';
+import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { makeSession, objectRecord } from '../../support/hsm/object-record.js';
 import {
   checkReplacement,
   changedRecord,

@@ -4,7 +4,7 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { Passwords } from '../../../src/hsm/authority/passwords.js';
 import type { UserRecord } from '../../../src/hsm/authority/records.js';
 import type { HsmRole } from '../../../src/protocol/hsm/frames.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 /** Counts the calls to the real scrypt. */
 const calls = vi.hoisted(() => ({ scrypt: 0 }));

@@ -23,8 +23,8 @@ import {
   type UserRecord,
 } from '../../../src/hsm/authority/records.js';
 import { encodeCbor } from '../../../src/protocol/hsm/frame-codec.js';
-import { newKeyRecord } from '../../support/hsm-machine.js';
-import { objectRecord } from '../../support/object-record.js';
+import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { objectRecord } from '../../support/hsm/object-record.js';
 
 const refused = expect.objectContaining({ code: 'HsmBadRecord' });
 const user: UserRecord = {

@@ -2,12 +2,12 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { readUserKey } from '../../../src/hsm/authority/user-factors.js';
-import { MachineFixture, PASSWORDS } from '../../support/hsm-machine.js';
-import { TokenSigner } from '../../support/token-signer.js';
+import { MachineFixture, PASSWORDS } from '../../support/hsm/hsm-machine.js';
+import { TokenSigner } from '../../support/hsm/token-signer.js';
 import type { SignedToken } from '../../../src/protocol/hsm/user-schemas.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
-import { useDefaultPasswordCost } from '../../support/password-cost.js';
+import { useDefaultPasswordCost } from '../../support/runner/password-cost.js';
 
 // a non-default cost would change the record version
 useDefaultPasswordCost();

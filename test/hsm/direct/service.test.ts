@@ -6,11 +6,11 @@ import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import type { HsmFields } from '../../../src/protocol/hsm/frames.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { CryptoFixture } from '../../support/crypto-fixture.js';
-import { DirectApplication, HANDLE } from '../../support/direct-application.js';
-import { initialPassword } from '../../support/hsm-machine.js';
-import { writeRequest } from '../../support/p11-client-codec.js';
-import { quietRequest } from '../../support/quiet-request.js';
+import { CryptoFixture } from '../../support/hsm/crypto-fixture.js';
+import { DirectApplication, HANDLE } from '../../support/pkcs11/direct-application.js';
+import { initialPassword } from '../../support/hsm/hsm-machine.js';
+import { writeRequest } from '../../support/pkcs11/p11-client-codec.js';
+import { quietRequest } from '../../support/pkcs11/quiet-request.js';
 
 const AES = randomBytes(32);
 const DATA = Buffer.from('an order of ten');

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
-import { refusal } from '../../support/p11-connection.js';
-import { template, type OpenedSession } from '../../support/p11-fixture.js';
-import { createAes, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template, type OpenedSession } from '../../support/pkcs11/p11-fixture.js';
+import { createAes, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 let opened: OpenedSession;

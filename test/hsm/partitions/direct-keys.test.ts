@@ -2,9 +2,9 @@ import { createCipheriv } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
-import { DirectApplication } from '../../support/direct-application.js';
-import { template, type OpenedSession } from '../../support/p11-fixture.js';
-import { createAes, SO_PIN, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import { DirectApplication } from '../../support/pkcs11/direct-application.js';
+import { template, type OpenedSession } from '../../support/pkcs11/p11-fixture.js';
+import { createAes, SO_PIN, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {

@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import { newClusterKey } from '../../../src/hsm/state/cluster-key.js';
-import { HsmHost, PASSWORDS } from '../../support/hsm-host.js';
+import { HsmHost, PASSWORDS } from '../../support/hsm/hsm-host.js';
 
 test('cluster keys are 2048-bit RSA keys, and each is different', async () => {
   const [one, two] = await Promise.all([newClusterKey(), newClusterKey()]);

@@ -12,10 +12,10 @@ import {
   type HsmAuditEntry,
 } from '../../../src/protocol/hsm/audit.js';
 import { HSM_OPERATIONS, type HsmOperation } from '../../../src/protocol/hsm/frames.js';
-import { smallDisk } from '../../support/full-disk.js';
-import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../../support/hsm-host.js';
-import { TokenSigner } from '../../support/token-signer.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { smallDisk } from '../../support/faults/full-disk.js';
+import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../../support/hsm/hsm-host.js';
+import { TokenSigner } from '../../support/hsm/token-signer.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
 
 const SUCCESS = '0:HSM Return: SUCCESS';

@@ -3,8 +3,8 @@ import { DataObjectStore } from '../../../src/hsm/state/data-object-store.js';
 import { packDataObject } from '../../../src/hsm/authority/records.js';
 import { encodeCbor } from '../../../src/protocol/hsm/frame-codec.js';
 import { createData } from '../../../src/token/objects.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { listData } from '../../support/token-state.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { listData } from '../../support/hsm/token-state.js';
 
 const APPLICATION = 'keyspan-test';
 

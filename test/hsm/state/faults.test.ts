@@ -3,7 +3,7 @@ import { deadlineIn, within } from '../../../src/core/deadline.js';
 import { FaultRules, type FaultAction } from '../../../src/core/fault-rules.js';
 import { monotonic } from '../../../src/core/clock.js';
 import { injectFault } from '../../../src/hsm/state/faults.js';
-import { expectCode } from '../../support/store-calls.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 function rulesWith(action: FaultAction): FaultRules {
   const faults = new FaultRules();

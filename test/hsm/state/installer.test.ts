@@ -2,8 +2,8 @@ import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { HsmResults } from '../../../src/protocol/hsm/frames.js';
-import { HsmHost, PASSWORDS, type FrameClient } from '../../support/hsm-host.js';
-import { expectCode } from '../../support/store-calls.js';
+import { HsmHost, PASSWORDS, type FrameClient } from '../../support/hsm/hsm-host.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 let host: HsmHost;
 let client: FrameClient;

@@ -11,10 +11,10 @@ import { findObjects } from '../../../src/token/objects.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
-import { newKeyRecord } from '../../support/hsm-machine.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { refused } from '../../support/refusal.js';
-import { listData, listKeys } from '../../support/token-state.js';
+import { listData, listKeys } from '../../support/hsm/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
 /** a limit low enough to reach, set only in this process */

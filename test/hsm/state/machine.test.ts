@@ -1,13 +1,13 @@
 import { copyFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CKO } from '../../../src/core/pkcs11.js';
-import { MachineFixture } from '../../support/hsm-machine.js';
+import { MachineFixture } from '../../support/hsm/hsm-machine.js';
 import {
   readObjectClass,
   exchangeValue,
   objectFiles,
   corruptPadding,
-} from '../../support/object-files.js';
+} from '../../support/hsm/object-files.js';
 
 test('an HSM with damaged masking keys is no member', async () => {
   using fixture = await MachineFixture.founded();

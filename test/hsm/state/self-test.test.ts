@@ -4,7 +4,7 @@ import { selfTest } from '../../../src/hsm/state/self-test.js';
 import type { Cryptoki } from '../../../src/token/cryptoki.js';
 import { findObjects } from '../../../src/token/objects.js';
 import type { Token } from '../../../src/token/token.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 const failed = (what: string): unknown =>
   expect.objectContaining({ code: 'HsmDeviceError', message: expect.stringContaining(what) });

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import { UnlistedKeys } from '../../../src/hsm/state/unlisted-keys.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 let fixture: TokenFixture;
 beforeAll(() => {

@@ -9,7 +9,7 @@ import { Channel } from '../../../src/hsm/supervision/channel.js';
 import { FrameReader } from '../../../src/protocol/hsm/frame-codec.js';
 import { WAKE_UP } from '../../../src/protocol/hsm/frames.js';
 import { FRAME_VERSION, RECORD_VERSION } from '../../../src/protocol/hsm/handshake.js';
-import { encodeFrame } from '../../support/hsm-frame.js';
+import { encodeFrame } from '../../support/hsm/hsm-frame.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { refused } from '../../support/refusal.js';
 

@@ -9,7 +9,7 @@ import { packageFile } from '../../../src/core/package-file.js';
 import { dismiss, takeProcess, warm } from '../../../src/hsm/supervision/process-pool.js';
 import { startTime } from '../../../src/core/system/process-identity.js';
 import { killLeftover } from '../../../src/hsm/supervision/process.js';
-import { HsmHost, soon, type TestHsm } from '../../support/hsm-host.js';
+import { HsmHost, soon, type TestHsm } from '../../support/hsm/hsm-host.js';
 
 const POLLING = { timeout: 30_000, interval: 20 };
 
@@ -146,7 +146,7 @@ describe('closing the pipe to the daemon', () => {
 describe('the leftover process of a killed daemon', () => {
   /** Starts a stand-in for the daemon in a separate process, with one HSM. */
   async function startParent(hsm: TestHsm): Promise<{ parent: ChildProcess; pid: number }> {
-    const script = packageFile('test/support/hsm-parent.mjs');
+    const script = packageFile('test/support/hsm/hsm-parent.mjs');
     const parent = spawn(process.execPath, [script, JSON.stringify(hsm.launch)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });

@@ -8,7 +8,7 @@ import type { Launch } from '../../../src/hsm/supervision/launch.js';
 import { startTime } from '../../../src/core/system/process-identity.js';
 import { Supervisor } from '../../../src/hsm/supervision/supervisor.js';
 import type { HsmState } from '../../../src/protocol/keyspan/admin.js';
-import { HsmHost, type TestHsm } from '../../support/hsm-host.js';
+import { HsmHost, type TestHsm } from '../../support/hsm/hsm-host.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const POLLING = { timeout: 40_000, interval: 10 };

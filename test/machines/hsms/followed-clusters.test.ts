@@ -15,9 +15,9 @@ import { CLUSTER_VIEW } from '../../../src/machines/records/records.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { currentRevision } from '../../../src/store/revision.js';
 import { waitForAllCaches } from '../../../src/store/watch-cache.js';
-import { ClusterFixture } from '../../support/cluster-fixture.js';
-import { BLOCK } from '../../support/empty-clusters.js';
-import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { BLOCK } from '../../support/cluster/empty-clusters.js';
+import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { silentLog } from '../../support/silent-log.js';
 
 /** A leader's cluster and a follower's in one process, over the same store and real HSMs. */

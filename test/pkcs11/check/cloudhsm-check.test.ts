@@ -6,9 +6,9 @@ import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
-import { P11Error } from '../../support/p11-connection.js';
-import { aesKey, template } from '../../support/p11-fixture.js';
-import { ProfileFixture, type UserSession } from '../../support/p11-profile.js';
+import { P11Error } from '../../support/pkcs11/p11-connection.js';
+import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
+import { ProfileFixture, type UserSession } from '../../support/pkcs11/p11-profile.js';
 
 const softhsm = new ProfileFixture();
 const cloudhsm = new ProfileFixture();

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { moduleFolder } from '../../../src/pkcs11/module/compile.js';
-import { ModulePrograms, RunningProgram } from '../../support/p11-module.js';
+import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 
 const programs = new ModulePrograms();
 afterAll(() => programs[Symbol.dispose]());

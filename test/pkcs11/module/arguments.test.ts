@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { CKM, ckrName } from '../../../src/core/pkcs11.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { ModulePrograms } from '../../support/p11-module.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { data, mechanism, named, template, type Template } from './comparison/arguments.js';
 import { Interpreter } from './comparison/interpreter.js';
 

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { ModulePrograms, RunningProgram } from '../../support/p11-module.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 
 const programs = new ModulePrograms();
 const daemon = DaemonFixture.prepare();

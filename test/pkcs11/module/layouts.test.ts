@@ -6,7 +6,7 @@ import { readRequest, writeReply } from '../../../src/protocol/p11/codec.js';
 import { P11FrameReader, type P11Frame } from '../../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { ModulePrograms, RunningProgram } from '../../support/p11-module.js';
+import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 
 const programs = new ModulePrograms();
 afterAll(() => programs[Symbol.dispose]());

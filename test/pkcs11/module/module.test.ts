@@ -9,9 +9,9 @@ import { CKA, CKF, CKM, CKU } from '../../../src/core/pkcs11.js';
 import type { P11Values } from '../../../src/protocol/p11/calls.js';
 import { writeReply } from '../../../src/protocol/p11/codec.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { signal } from '../../support/daemon-fixture.js';
-import { P11Fixture } from '../../support/p11-fixture.js';
-import { ModulePrograms, RunningProgram, type Ended } from '../../support/p11-module.js';
+import { signal } from '../../support/daemon/daemon-fixture.js';
+import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
+import { ModulePrograms, RunningProgram, type Ended } from '../../support/pkcs11/p11-module.js';
 
 const programs = new ModulePrograms();
 /** relative to the folder in which the applications run */

@@ -3,12 +3,12 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
-import { signal, type DaemonFixture } from '../../support/daemon-fixture.js';
-import type { P11Client } from '../../support/p11-client.js';
-import { refusal } from '../../support/p11-connection.js';
-import { P11Fixture } from '../../support/p11-fixture.js';
-import { ModulePrograms } from '../../support/p11-module.js';
-import { PIN, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import { signal, type DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import type { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
+import { PIN, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
 
 /** What an application can still do after a crash, a lost login or a call over a limit. */
 

@@ -1,8 +1,8 @@
 import { createCipheriv } from 'node:crypto';
 import ck from 'pkcs11js';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { ModulePrograms } from '../../support/p11-module.js';
-import { P256, PIN, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
+import { P256, PIN, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
 
 const programs = new ModulePrograms();
 const module = new ck.PKCS11();

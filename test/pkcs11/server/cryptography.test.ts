@@ -13,14 +13,14 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism, P11Parameter } from '../../../src/protocol/p11/mechanism.js';
-import { refusal } from '../../support/p11-connection.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {
   P11Fixture,
   aesKey,
   generateRsa,
   template,
   type OpenedSession,
-} from '../../support/p11-fixture.js';
+} from '../../support/pkcs11/p11-fixture.js';
 
 let fixture: P11Fixture;
 let opened: OpenedSession;

@@ -3,12 +3,17 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { signal } from '../../support/daemon-fixture.js';
-import { OpenSsl } from '../../support/openssl.js';
-import { KMS_PASSWORD, KeyStoreScene } from '../../support/key-store-scene.js';
-import { P11Client } from '../../support/p11-client.js';
-import { refusal } from '../../support/p11-connection.js';
-import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
+import { signal } from '../../support/daemon/daemon-fixture.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { KMS_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import {
+  P11Fixture,
+  aesKey,
+  template,
+  type OpenedSession,
+} from '../../support/pkcs11/p11-fixture.js';
 
 const OPEN = { [CKA.SENSITIVE]: false, [CKA.EXTRACTABLE]: true };
 const DES3 = { [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.DES3 };

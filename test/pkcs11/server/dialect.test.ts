@@ -3,9 +3,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import { P11FrameReader, type P11Frame } from '../../../src/protocol/p11/frames.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { readReply, writeRequest } from '../../support/p11-client-codec.js';
-import { aesKey, P11Fixture, template } from '../../support/p11-fixture.js';
-import { quietRequest } from '../../support/quiet-request.js';
+import { readReply, writeRequest } from '../../support/pkcs11/p11-client-codec.js';
+import { aesKey, P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';
+import { quietRequest } from '../../support/pkcs11/quiet-request.js';
 
 let fixture: P11Fixture;
 beforeAll(async () => {

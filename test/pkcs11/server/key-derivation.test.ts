@@ -3,7 +3,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { KdfInput, P11Mechanism, P11Parameter } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
+import {
+  P11Fixture,
+  aesKey,
+  template,
+  type OpenedSession,
+} from '../../support/pkcs11/p11-fixture.js';
 
 /**
  * Mechanisms that derive keys from secret keys. Only Keyspan's own PKCS #11 module supports them.

@@ -10,7 +10,7 @@ import {
   generateRsa,
   template,
   type OpenedSession,
-} from '../../support/p11-fixture.js';
+} from '../../support/pkcs11/p11-fixture.js';
 
 /** Lengths: too long, too short, or queried with a NULL buffer. */
 

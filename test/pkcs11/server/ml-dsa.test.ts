@@ -7,9 +7,14 @@ import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { signal } from '../../support/daemon-fixture.js';
-import { refusal } from '../../support/p11-connection.js';
-import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
+import { signal } from '../../support/daemon/daemon-fixture.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import {
+  P11Fixture,
+  aesKey,
+  template,
+  type OpenedSession,
+} from '../../support/pkcs11/p11-fixture.js';
 
 /** Deterministic signatures generated with OpenSSL 4. */
 const { message, mlDsa } = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {

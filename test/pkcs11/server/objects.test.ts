@@ -5,11 +5,16 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKF, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { OpenSsl } from '../../support/openssl.js';
-import { refusal } from '../../support/p11-connection.js';
-import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import {
+  P11Fixture,
+  aesKey,
+  template,
+  type OpenedSession,
+} from '../../support/pkcs11/p11-fixture.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 let fixture: P11Fixture;
 beforeAll(async () => {

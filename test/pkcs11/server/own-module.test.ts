@@ -10,14 +10,14 @@ import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { refusal } from '../../support/p11-connection.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {
   P11Fixture,
   aesKey,
   generateRsa,
   template,
   type OpenedSession,
-} from '../../support/p11-fixture.js';
+} from '../../support/pkcs11/p11-fixture.js';
 
 let fixture: P11Fixture;
 let opened: OpenedSession;

@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { P11Client } from '../../support/p11-client.js';
-import { aesKey, template } from '../../support/p11-fixture.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 
 let daemon: DaemonFixture;

@@ -6,9 +6,9 @@ import type { ClusterId, HsmId } from '../../../src/core/ids.js';
 import { CKF, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { Channel } from '../../../src/hsm/supervision/channel.js';
 import { getStockMechanisms } from '../../../src/protocol/p11/mechanism.js';
-import { eventually } from '../../support/daemon-fixture.js';
-import { P11Client } from '../../support/p11-client.js';
-import { P11Fixture } from '../../support/p11-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 
 let fixture: P11Fixture;
 beforeAll(async () => {

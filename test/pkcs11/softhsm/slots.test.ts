@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKF, CKR, CKU } from '../../../src/core/pkcs11.js';
-import type { P11Client } from '../../support/p11-client.js';
-import { refusal } from '../../support/p11-connection.js';
+import type { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {
   dataObject,
   listLabels,
   PIN,
   SO_PIN,
   SoftHsmFixture,
-} from '../../support/softhsm-fixture.js';
+} from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {

@@ -5,9 +5,9 @@ import { CKA, CKK, CKM, CKO, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { UNANSWERED_OPTION } from '../../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
-import { refusal } from '../../support/p11-connection.js';
-import { template, type OpenedSession } from '../../support/p11-fixture.js';
-import { quietRequest } from '../../support/quiet-request.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template, type OpenedSession } from '../../support/pkcs11/p11-fixture.js';
+import { quietRequest } from '../../support/pkcs11/quiet-request.js';
 import {
   createAes,
   dataObject,
@@ -15,7 +15,7 @@ import {
   listLabels,
   PIN,
   SoftHsmFixture,
-} from '../../support/softhsm-fixture.js';
+} from '../../support/pkcs11/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {

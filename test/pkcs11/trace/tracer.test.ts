@@ -3,8 +3,8 @@ import { callAdmin } from '../../../src/cli/admin-client.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../../src/core/pkcs11.js';
 import type { TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
-import { aesKey, template } from '../../support/p11-fixture.js';
-import { ProfileFixture, type UserSession } from '../../support/p11-profile.js';
+import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
+import { ProfileFixture, type UserSession } from '../../support/pkcs11/p11-profile.js';
 
 const SECRET = Buffer.from('0123456789abcdef0123456789ABCDEF');
 const PLAINTEXT = Buffer.from('attack at dawn!!');

@@ -14,7 +14,7 @@ import {
   parseCloudHsmRequest,
   type CloudHsmAction,
 } from '../../../src/protocol/aws/cloudhsm.js';
-import { serviceModel, type ModelShape } from '../../support/botocore-model.js';
+import { serviceModel, type ModelShape } from '../../support/aws/botocore-model.js';
 
 const ACTIONS = Object.keys(CLOUDHSM_REQUESTS) as CloudHsmAction[];
 const model = serviceModel('cloudhsmv2', '2017-04-28');

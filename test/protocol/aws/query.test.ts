@@ -4,7 +4,7 @@ import { queryFields, readQuery, toXml } from '../../../src/protocol/aws/query.j
 import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
 import { IAM_REQUESTS } from '../../../src/protocol/aws/iam.js';
 import { STS_REQUESTS } from '../../../src/protocol/aws/sts.js';
-import { serviceModel } from '../../support/botocore-model.js';
+import { serviceModel } from '../../support/aws/botocore-model.js';
 
 const body = (text: string): Uint8Array => Buffer.from(text);
 

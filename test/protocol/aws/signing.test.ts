@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { deriveSigningKey, signingHeaders } from '../../../src/protocol/aws/signing.js';
-import { signedHeaders } from '../../support/sigv4-signer.js';
+import { signedHeaders } from '../../support/aws/sigv4-signer.js';
 
 const date = new Date('2027-01-15T08:00:00Z');
 const region = 'eu-central-1';

@@ -7,7 +7,7 @@ import {
   decodeCbor,
   encodeCbor,
 } from '../../../src/protocol/hsm/frame-codec.js';
-import { encodeFrame } from '../../support/hsm-frame.js';
+import { encodeFrame } from '../../support/hsm/hsm-frame.js';
 
 const bad = expect.objectContaining({ code: 'HsmBadFrame' });
 const MAX = LIMITS.frame_size_max_bytes;

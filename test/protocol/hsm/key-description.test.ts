@@ -4,7 +4,7 @@ import { setSpki } from '../../../src/core/cryptography/post-quantum.js';
 import { keyObject, type KeyObject } from '../../../src/protocol/hsm/key-frames.js';
 import { describeAttributes, writeTemplate } from '../../../src/protocol/hsm/key-description.js';
 import { defaultFlags, combineFlags } from '../../../src/protocol/hsm/objects.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const secret: KeyObject = {
   class: 'secret-key',

@@ -17,8 +17,8 @@ import {
   P11Writer,
   type P11Version,
 } from '../../../src/protocol/p11/wire.js';
-import { attributes, P11_VERSIONS, capacities } from '../../support/p11-arbitraries.js';
-import { writeCapacities } from '../../support/p11-client-codec.js';
+import { attributes, P11_VERSIONS, capacities } from '../../support/pkcs11/p11-arbitraries.js';
+import { writeCapacities } from '../../support/pkcs11/p11-client-codec.js';
 
 const createReader = (hex: string): P11Reader =>
   new P11Reader(Buffer.from(hex.replaceAll(' ', ''), 'hex'));

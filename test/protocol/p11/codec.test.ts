@@ -17,8 +17,8 @@ import {
   P11_VERSIONS,
   replyValues,
   requestArgs,
-} from '../../support/p11-arbitraries.js';
-import { readReply, writeRequest } from '../../support/p11-client-codec.js';
+} from '../../support/pkcs11/p11-arbitraries.js';
+import { readReply, writeRequest } from '../../support/pkcs11/p11-client-codec.js';
 
 const CODE = 0x10;
 

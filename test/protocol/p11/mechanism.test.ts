@@ -16,8 +16,8 @@ import {
   P11Writer,
   type P11Version,
 } from '../../../src/protocol/p11/wire.js';
-import { mechanisms, P11_VERSIONS, STOCK_VERSIONS } from '../../support/p11-arbitraries.js';
-import { writeMechanism } from '../../support/p11-client-codec.js';
+import { mechanisms, P11_VERSIONS, STOCK_VERSIONS } from '../../support/pkcs11/p11-arbitraries.js';
+import { writeMechanism } from '../../support/pkcs11/p11-client-codec.js';
 
 function written(mechanism: P11Mechanism | null, version: P11Version): Buffer {
   const writer = new P11Writer(1);

@@ -7,7 +7,7 @@ import {
   type ParameterKind,
 } from '../../../src/protocol/p11/parameter.js';
 import { P11Reader, P11WireError, P11Writer } from '../../../src/protocol/p11/wire.js';
-import { writeParameter } from '../../support/p11-client-codec.js';
+import { writeParameter } from '../../support/pkcs11/p11-client-codec.js';
 
 const HEAD_BYTES = 12;
 

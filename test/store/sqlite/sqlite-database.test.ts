@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { SqliteDatabase } from '../../../src/store/sqlite/sqlite-database.js';
-import { putOp } from '../../support/store-calls.js';
+import { putOp } from '../../support/machines/store-calls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 function open(): SqliteDatabase {

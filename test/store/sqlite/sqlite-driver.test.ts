@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { hasBuiltInSqlite } from '../../../src/core/system/built-in-sqlite.js';
 import { packageFile } from '../../../src/core/package-file.js';
-import { otherNode } from '../../support/other-node.js';
+import { otherNode } from '../../support/programs/other-node.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const PATIENCE_MS = 600_000;

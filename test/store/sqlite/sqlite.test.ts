@@ -17,7 +17,7 @@ import {
   readThrough,
   text,
   write,
-} from '../../support/store-calls.js';
+} from '../../support/machines/store-calls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const fileMode = (path: string): number => statSync(path).mode & 0o777;

@@ -6,7 +6,7 @@ import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.j
 import { copyToSession } from '../../../src/token/objects.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey } from '../../../src/token/keys/wrapping.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 let fixture: TokenFixture;
 let key: Handle;

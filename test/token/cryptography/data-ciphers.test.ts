@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKM } from '../../../src/core/pkcs11.js';
 import { importKey } from '../../../src/token/keys/key-transport.js';
 import type { Handle } from '../../../src/token/token.js';
-import { OpenSsl } from '../../support/openssl.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import {
   rsaEncryptData,
   type RsaPadding,
@@ -16,7 +16,7 @@ import {
   aesDecrypt,
   aesEncrypt,
 } from '../../../src/token/cryptography/aes-cipher.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
 
 const openssl = new OpenSsl();

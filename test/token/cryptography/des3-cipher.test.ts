@@ -9,7 +9,7 @@ import {
 import { importDes3 } from '../../../src/token/keys/key-import.js';
 import type { Handle } from '../../../src/token/token.js';
 import { refused } from '../../support/refusal.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 const KEY = randomBytes(24);
 const iv = randomBytes(8);

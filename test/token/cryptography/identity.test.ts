@@ -7,8 +7,8 @@ import {
   createIdentity,
   signAsIdentity,
 } from '../../../src/token/cryptography/identity.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { listKeys } from '../../support/token-state.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { listKeys } from '../../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
 let publicKey: KeyObject;

@@ -3,7 +3,7 @@ import { CKA, CKK, CKO } from '../../../src/core/pkcs11.js';
 import { cmac, proveKey } from '../../../src/token/cryptography/mac.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey } from '../../../src/token/keys/wrapping.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 let fixture: TokenFixture;
 let known: Handle;

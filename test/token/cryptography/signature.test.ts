@@ -18,7 +18,7 @@ import { importSecret, importSeed } from '../../../src/token/keys/key-import.js'
 import type { KeyKind } from '../../../src/token/key-kind.js';
 import { importKey } from '../../../src/token/keys/key-transport.js';
 import type { Handle } from '../../../src/token/token.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import {
   isCmac,
   signatureKind,
@@ -27,8 +27,8 @@ import {
 } from '../../../src/token/cryptography/signature-mechanism.js';
 import { beginDigest, computeDigest } from '../../../src/token/cryptography/digest.js';
 import { beginMac } from '../../../src/token/cryptography/mac.js';
-import { verifyAs, signAs } from '../../support/token-signatures.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { verifyAs, signAs } from '../../support/hsm/token-signatures.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
 
 let fixture: TokenFixture;

@@ -1,11 +1,11 @@
 import { constants, generateKeyPairSync, randomBytes, sign, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKM } from '../../../src/core/pkcs11.js';
-import { OpenSsl } from '../../support/openssl.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { verifyAs } from '../../support/token-signatures.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { verifyAs } from '../../support/hsm/token-signatures.js';
 import type { SignatureMechanism } from '../../../src/token/cryptography/signature-mechanism.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const openssl = new OpenSsl();
 let fixture: TokenFixture;

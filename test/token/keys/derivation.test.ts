@@ -6,7 +6,7 @@ import type { EcCurve } from '../../../src/core/cryptography/curves.js';
 import { deriveEcdh, type EcdhParameters } from '../../../src/token/keys/derivation.js';
 import { importKey } from '../../../src/token/keys/key-transport.js';
 import type { Handle } from '../../../src/token/token.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { refused } from '../../support/refusal.js';
 
 let fixture: TokenFixture;

@@ -17,9 +17,9 @@ import { exportKeyBytes, importKey } from '../../../src/token/keys/key-transport
 import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
 import type { Handle } from '../../../src/token/token.js';
 import { unwrapToSession, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { rsaPair } from '../../support/rsa-pair.js';
-import { listKeys } from '../../support/token-state.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
+import { listKeys } from '../../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
 let masking: Handle;

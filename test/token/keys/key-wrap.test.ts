@@ -16,9 +16,9 @@ import {
   type WrappingKey,
 } from '../../../src/token/keys/key-wrap.js';
 import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
-import { OpenSsl } from '../../support/openssl.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { OpenSsl } from '../../support/programs/openssl.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const openssl = new OpenSsl();
 let fixture: TokenFixture;

@@ -4,7 +4,7 @@ import { CKA } from '../../../src/core/pkcs11.js';
 import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.js';
 import { importKnownKey } from '../../../src/token/keys/known-answer-key.js';
 import { findObjects, readAttributes } from '../../../src/token/objects.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 describe('a known-answer key', () => {
   let fixture: TokenFixture;

@@ -29,10 +29,10 @@ import { findObjects, readAttributes } from '../../../src/token/objects.js';
 import { withAes256Length, storedAesKey } from '../../../src/token/template.js';
 import type { Handle, Token } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { rsaPair } from '../../support/rsa-pair.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
-import { listKeys, isLoggedIn } from '../../support/token-state.js';
+import { listKeys, isLoggedIn } from '../../support/hsm/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
 

@@ -9,7 +9,7 @@ import { tornReason } from '../../../src/token/keys/object-file.js';
 import { createData } from '../../../src/token/objects.js';
 import { createIdentity } from '../../../src/token/cryptography/identity.js';
 import { withAes256Length, storedAesKey } from '../../../src/token/template.js';
-import { TokenFixture } from '../../support/token-fixture.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 let fixture: TokenFixture;
 const files: Buffer[] = [];

@@ -10,8 +10,8 @@ import { readAttributes } from '../../../src/token/objects.js';
 import { withAes256Length, storedAesKey } from '../../../src/token/template.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
-import { TokenFixture } from '../../support/token-fixture.js';
-import { listKeys } from '../../support/token-state.js';
+import { TokenFixture } from '../../support/hsm/token-fixture.js';
+import { listKeys } from '../../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
 let masking: Handle;

@@ -4,7 +4,7 @@ import {
   type AccessDetails,
 } from '../../../../src/aws/kms/access/access-context.js';
 import type { KmsContext } from '../../../../src/aws/kms/requests/request.js';
-import { ALICE } from '../../../support/kms-fixture.js';
+import { ALICE } from '../../../support/kms/kms-fixture.js';
 
 const kms = {
   clock: { simulated: () => 0 },

@@ -8,7 +8,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const alice = ALICE.principal.arn;
 const forRoot = allow(ROOT.principal.arn);

@@ -3,7 +3,7 @@ import type { Identity } from '../../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../../src/auth/policies/policy-document.js';
 import { isKmsAction } from '../../../../src/protocol/aws/kms.js';
 import type { PolicyExplanation } from '../../../../src/protocol/aws/policy-explanation.js';
-import { EXAMPLES, exampleRequest, setScene } from '../../../support/key-scene.js';
+import { EXAMPLES, exampleRequest, setScene } from '../../../support/kms/key-scene.js';
 import {
   ACCOUNT,
   ALICE,
@@ -15,7 +15,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const alice = ALICE.principal.arn;
 const root = ROOT.principal.arn;

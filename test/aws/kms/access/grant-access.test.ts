@@ -13,7 +13,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const iam = (name: string, account = ACCOUNT): string => `arn:aws:iam::${account}:${name}`;
 const session = (role: string, account = ACCOUNT): KmsCaller =>

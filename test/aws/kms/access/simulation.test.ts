@@ -6,7 +6,12 @@ import { parsePrincipal } from '../../../../src/auth/principal.js';
 import { defaultPolicy } from '../../../../src/aws/kms/actions/policies.js';
 import { isKmsAction, type KmsAction } from '../../../../src/protocol/aws/kms.js';
 import type { KmsCaller } from '../../../../src/aws/kms/requests/request.js';
-import { EXAMPLES, exampleRequest, setScene, type KeyScene } from '../../../support/key-scene.js';
+import {
+  EXAMPLES,
+  exampleRequest,
+  setScene,
+  type KeyScene,
+} from '../../../support/kms/key-scene.js';
 import {
   ACCOUNT,
   KmsFixture,
@@ -14,7 +19,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const origin = { sourceIp: '127.0.0.1', isSecure: false };
 const createCaller = (arn: string, session?: object): KmsCaller => ({

@@ -11,7 +11,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const arn = (name: string): string => `arn:aws:kms:${REGION}:${ACCOUNT}:${name}`;
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { KmsFixture } from '../../../support/kms-fixture.js';
+import { KmsFixture } from '../../../support/kms/kms-fixture.js';
 
 describe('GenerateDataKey', () => {
   test.each<[object, number]>([

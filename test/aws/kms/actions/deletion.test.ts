@@ -7,7 +7,7 @@ import {
   makePolicy,
   ROOT,
   undisclosed,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');

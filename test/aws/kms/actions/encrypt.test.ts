@@ -9,8 +9,8 @@ import {
   ROOT,
   text,
   undisclosed,
-} from '../../../support/kms-fixture.js';
-import { SoftwareVault, SoftwareVaults } from '../../../support/software-vault.js';
+} from '../../../support/kms/kms-fixture.js';
+import { SoftwareVault, SoftwareVaults } from '../../../support/kms/software-vault.js';
 
 const DRY_RUN =
   'DryRunOperationException: The request would have succeeded, but the DryRun option is set.';

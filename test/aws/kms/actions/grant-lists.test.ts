@@ -10,7 +10,7 @@ import {
   OTHER_ROOT,
   makePolicy,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const iam = (name: string, account = ACCOUNT): string => `arn:aws:iam::${account}:${name}`;
 const alice = ALICE.principal.arn;

@@ -16,7 +16,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const iam = (name: string): string => `arn:aws:iam::${ACCOUNT}:${name}`;
 const BOB = makeCaller(iam('user/bob'));

@@ -15,7 +15,7 @@ import {
   REGION,
   ROOT,
   text,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 import {
   emptyKey,
   expiresIn,
@@ -25,7 +25,7 @@ import {
   fetchMetadata,
   wrapped,
   WRAPPING,
-} from '../../../support/imported-key.js';
+} from '../../../support/kms/imported-key.js';
 
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');

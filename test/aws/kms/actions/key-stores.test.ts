@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { KeyspanError } from '../../../../src/core/errors.js';
-import { eventually } from '../../../support/daemon-fixture.js';
-import { ALICE, inRegion, KmsFixture, OTHER_ROOT, ROOT } from '../../../support/kms-fixture.js';
-import { SoftwareKeyStores } from '../../../support/software-key-stores.js';
-import { connectionEnd } from '../../../support/key-store-scene.js';
+import { eventually } from '../../../support/daemon/daemon-fixture.js';
+import { ALICE, inRegion, KmsFixture, OTHER_ROOT, ROOT } from '../../../support/kms/kms-fixture.js';
+import { SoftwareKeyStores } from '../../../support/kms/software-key-stores.js';
+import { connectionEnd } from '../../../support/kms/key-store-scene.js';
 
 const CLUSTER = {
   CustomKeyStoreName: 'ours',

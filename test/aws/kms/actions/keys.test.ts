@@ -11,7 +11,7 @@ import {
   REGION,
   ROOT,
   undisclosed,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const ABSENT = '00000000-0000-4000-8000-000000000000';
 const ABSENT_ARN = `arn:aws:kms:${REGION}:${ACCOUNT}:key/${ABSENT}`;

@@ -8,7 +8,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 import { parsePolicy } from '../../../../src/auth/policies/policy-document.js';
 import type { KmsCaller } from '../../../../src/aws/kms/requests/request.js';
 

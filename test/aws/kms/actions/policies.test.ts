@@ -10,7 +10,7 @@ import {
   OTHER_ROOT,
   makePolicy,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const OWN = makePolicy(allow(ROOT.principal.arn));
 const FOR_ALICE = makePolicy(

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ALICE, KmsFixture } from '../../../support/kms-fixture.js';
+import { ALICE, KmsFixture } from '../../../support/kms/kms-fixture.js';
 
 test('GenerateRandom returns the requested number of bytes', async () => {
   await using at = await KmsFixture.open();

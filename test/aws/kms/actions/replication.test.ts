@@ -11,7 +11,7 @@ import {
   REGION,
   ROOT,
   text,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const DAY_MS = 86_400_000;
 const [OHIO, TOKYO] = ['us-east-2', 'ap-northeast-1'] as const;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { ACCOUNT, KmsFixture, text } from '../../../support/kms-fixture.js';
+import { ACCOUNT, KmsFixture, text } from '../../../support/kms/kms-fixture.js';
 
 const Plaintext = (): Buffer => Buffer.from('secret');
 

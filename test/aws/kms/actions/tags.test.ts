@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { KmsFixture, OTHER_ROOT, undisclosed } from '../../../support/kms-fixture.js';
+import { KmsFixture, OTHER_ROOT, undisclosed } from '../../../support/kms/kms-fixture.js';
 
 const toTags = (pairs: Readonly<Record<string, string>>): object[] =>
   Object.entries(pairs).map(([TagKey, TagValue]) => ({ TagKey, TagValue }));

@@ -11,7 +11,7 @@ import {
   makePolicy,
   REGION,
   ROOT,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ALICE, allow, KmsFixture, makePolicy, ROOT } from '../../../support/kms-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, ROOT } from '../../../support/kms/kms-fixture.js';
 
 const OWN = allow(ROOT.principal.arn);
 const ALICES = allow(ALICE.principal.arn, ['kms:Encrypt', 'kms:DescribeKey']);

@@ -2,7 +2,7 @@ import { createHmac, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { VaultDirectory } from '../../../../src/core/vault.js';
 import { ID_TAG, MATERIAL_TAG } from '../../../../src/aws/kms/formats/custom-tags.js';
-import { ClusterFixture } from '../../../support/cluster-fixture.js';
+import { ClusterFixture } from '../../../support/cluster/cluster-fixture.js';
 import {
   ALICE,
   inRegion,
@@ -10,7 +10,7 @@ import {
   OTHER_ROOT,
   ROOT,
   text,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const ID = '00000000-0000-0000-0000-000000000001';
 const MULTI_REGION_ID = `mrk-${'1'.repeat(32)}`;

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { KEYSPACE } from '../../../../src/store/keyspace.js';
 import type { Store } from '../../../../src/store/store.js';
-import { ACCOUNT, ALICE, KmsFixture, REGION } from '../../../support/kms-fixture.js';
+import { ACCOUNT, ALICE, KmsFixture, REGION } from '../../../support/kms/kms-fixture.js';
 
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');

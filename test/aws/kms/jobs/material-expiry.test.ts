@@ -7,8 +7,8 @@ import {
   importInto,
   ledgerSize,
   fetchMetadata,
-} from '../../../support/imported-key.js';
-import { KmsFixture, text } from '../../../support/kms-fixture.js';
+} from '../../../support/kms/imported-key.js';
+import { KmsFixture, text } from '../../../support/kms/kms-fixture.js';
 
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');

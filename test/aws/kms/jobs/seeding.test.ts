@@ -14,7 +14,7 @@ import {
   makePolicy,
   REGION,
   text,
-} from '../../../support/kms-fixture.js';
+} from '../../../support/kms/kms-fixture.js';
 
 const ID = '1234abcd-12ab-34cd-56ef-1234567890ab' as KmsKeyId;
 const ARN = `arn:aws:kms:${REGION}:${ACCOUNT}:key/${ID}`;

@@ -1,6 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { allow, KmsFixture, OTHER_ROOT, makePolicy, ROOT } from '../../../support/kms-fixture.js';
+import {
+  allow,
+  KmsFixture,
+  OTHER_ROOT,
+  makePolicy,
+  ROOT,
+} from '../../../support/kms/kms-fixture.js';
 
 const INVALID = 'InvalidCiphertextException: ';
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'));

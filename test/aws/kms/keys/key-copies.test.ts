@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { KeyspanError } from '../../../../src/core/errors.js';
-import { ACCOUNT, inRegion, KmsFixture, ROOT, text } from '../../../support/kms-fixture.js';
-import { SoftwareVault, SoftwareVaults } from '../../../support/software-vault.js';
+import { ACCOUNT, inRegion, KmsFixture, ROOT, text } from '../../../support/kms/kms-fixture.js';
+import { SoftwareVault, SoftwareVaults } from '../../../support/kms/software-vault.js';
 
 const DAY_MS = 86_400_000;
 const [OHIO, TOKYO] = ['us-east-2', 'ap-northeast-1'] as const;

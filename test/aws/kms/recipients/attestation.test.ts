@@ -3,8 +3,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decodeCborItem } from '../../../../src/core/cbor/decode.js';
 import { encodeCborItem } from '../../../../src/core/cbor/encode.js';
 import { verifyAttestation } from '../../../../src/aws/kms/recipients/attestation.js';
-import { Enclave } from '../../../support/enclave.js';
-import { rsaPair } from '../../../support/rsa-pair.js';
+import { Enclave } from '../../../support/kms/enclave.js';
+import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 
 const HOUR_MS = 3_600_000;
 let enclave: Enclave;

@@ -1,7 +1,7 @@
 import { createPublicKey, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { envelop } from '../../../../src/aws/kms/recipients/enveloped-data.js';
-import { Enclave } from '../../../support/enclave.js';
+import { Enclave } from '../../../support/kms/enclave.js';
 
 let enclave: Enclave;
 beforeAll(async () => {

@@ -19,7 +19,7 @@ import { defaultPolicy } from '../../../../src/aws/kms/actions/policies.js';
 import { KEYSPACE } from '../../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../../src/store/memory.js';
 import type { Store } from '../../../../src/store/store.js';
-import { ACCOUNT, REGION } from '../../../support/kms-fixture.js';
+import { ACCOUNT, REGION } from '../../../support/kms/kms-fixture.js';
 
 const numberedKeyId = (n: number): KmsKeyId =>
   `00000000-0000-4000-8000-${String(n).padStart(12, '0')}` as KmsKeyId;

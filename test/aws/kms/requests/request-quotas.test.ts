@@ -4,7 +4,7 @@ import {
   RequestQuotas,
   type QuotaSettings,
 } from '../../../../src/aws/kms/requests/request-quotas.js';
-import { KmsFixture } from '../../../support/kms-fixture.js';
+import { KmsFixture } from '../../../support/kms/kms-fixture.js';
 
 const LOCATION = { account: '111122223333', region: 'eu-central-1' };
 const MESSAGE =

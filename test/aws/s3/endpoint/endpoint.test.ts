@@ -9,10 +9,17 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { OPERATIONS } from '../../../../src/aws/s3/operation-table.js';
-import { wire } from '../../../support/aws-request.js';
-import { serviceModel } from '../../../support/botocore-model.js';
-import { query } from '../../../support/query-client.js';
-import { customerKey, md5, outcome, S3Scene, textOf, withKms } from '../../../support/s3-scene.js';
+import { wire } from '../../../support/aws/aws-request.js';
+import { serviceModel } from '../../../support/aws/botocore-model.js';
+import { query } from '../../../support/aws/query-client.js';
+import {
+  customerKey,
+  md5,
+  outcome,
+  S3Scene,
+  textOf,
+  withKms,
+} from '../../../support/aws/s3-scene.js';
 
 let scene: S3Scene;
 let s3: S3Scene['s3'];

@@ -3,7 +3,7 @@ import { AllowedAddresses } from '../../../../src/aws/xks/client/allowed-address
 import { examine, type Finding } from '../../../../src/aws/xks/check/examination.js';
 import { measureLatency } from '../../../../src/aws/xks/check/latency.js';
 import { ProxyClient } from '../../../../src/aws/xks/client/proxy-client.js';
-import { sendJson, XksProxy, type Fault } from '../../../support/xks-proxy.js';
+import { sendJson, XksProxy, type Fault } from '../../../support/xks/xks-proxy.js';
 
 let proxy: XksProxy;
 beforeAll(async () => {

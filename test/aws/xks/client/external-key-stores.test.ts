@@ -7,10 +7,10 @@ import type {
 import { MemoryStore } from '../../../../src/store/memory.js';
 import { AllowedAddresses } from '../../../../src/aws/xks/client/allowed-addresses.js';
 import type { ExternalKeyStores } from '../../../../src/aws/xks/client/external-key-stores.js';
-import { connectorTo, keyStoreAt } from '../../../support/external-key-stores.js';
-import { SoftwareVault, SoftwareVaults } from '../../../support/software-vault.js';
-import { expectCode } from '../../../support/store-calls.js';
-import { sendJson, XksProxy, type Fault } from '../../../support/xks-proxy.js';
+import { connectorTo, keyStoreAt } from '../../../support/xks/external-key-stores.js';
+import { SoftwareVault, SoftwareVaults } from '../../../support/kms/software-vault.js';
+import { expectCode } from '../../../support/machines/store-calls.js';
+import { sendJson, XksProxy, type Fault } from '../../../support/xks/xks-proxy.js';
 
 let proxy: XksProxy;
 let store: MemoryStore;

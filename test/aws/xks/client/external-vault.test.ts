@@ -11,10 +11,10 @@ import {
 } from '../../../../src/core/vault.js';
 import { MemoryStore } from '../../../../src/store/memory.js';
 import type { ExternalKeyStores } from '../../../../src/aws/xks/client/external-key-stores.js';
-import { connectorTo, keyStoreAt } from '../../../support/external-key-stores.js';
-import { SoftwareVault, SoftwareVaults } from '../../../support/software-vault.js';
-import { expectCode } from '../../../support/store-calls.js';
-import { sendJson, XksProxy } from '../../../support/xks-proxy.js';
+import { connectorTo, keyStoreAt } from '../../../support/xks/external-key-stores.js';
+import { SoftwareVault, SoftwareVaults } from '../../../support/kms/software-vault.js';
+import { expectCode } from '../../../support/machines/store-calls.js';
+import { sendJson, XksProxy } from '../../../support/xks/xks-proxy.js';
 
 const ARN = 'arn:aws:kms:eu-central-1:123456789012:key/1';
 const ALICE = 'arn:aws:iam::123456789012:user/Alice';

@@ -3,7 +3,7 @@ import type { Logger } from '../../../../src/core/system/log.js';
 import type { XksResponses } from '../../../../src/protocol/xks/responses.js';
 import { XksFailure } from '../../../../src/aws/xks/client/failure.js';
 import { HealthWatch } from '../../../../src/aws/xks/client/health-watch.js';
-import { eventually } from '../../../support/daemon-fixture.js';
+import { eventually } from '../../../support/daemon/daemon-fixture.js';
 
 type Health = XksResponses['GetHealthStatus'];
 

@@ -5,9 +5,9 @@ import { monotonic } from '../../../../src/core/clock.js';
 import { AllowedAddresses } from '../../../../src/aws/xks/client/allowed-addresses.js';
 import type { XksFault } from '../../../../src/aws/xks/client/failure.js';
 import { ProxyClient, type ProxySettings } from '../../../../src/aws/xks/client/proxy-client.js';
-import { eventually } from '../../../support/daemon-fixture.js';
-import { ANSWER_MS } from '../../../support/external-key-stores.js';
-import { sendJson, XksProxy, type Fault } from '../../../support/xks-proxy.js';
+import { eventually } from '../../../support/daemon/daemon-fixture.js';
+import { ANSWER_MS } from '../../../support/xks/external-key-stores.js';
+import { sendJson, XksProxy, type Fault } from '../../../support/xks/xks-proxy.js';
 
 const requestMetadata = {
   kmsRequestId: 'a-request',

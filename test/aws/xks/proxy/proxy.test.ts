@@ -5,10 +5,10 @@ import type { ClusterSession } from '../../../../src/cluster/sessions/cluster-se
 import { changePassword } from '../../../../src/cluster/users/user-changes.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { KeyUser } from '../../../../src/aws/xks/proxy/key-user.js';
-import { eventually } from '../../../support/daemon-fixture.js';
-import { newCall } from '../../../support/parts-fixture.js';
-import { METADATA, type XksCaller, type XksResponse } from '../../../support/xks-caller.js';
-import { PASSWORD, XksFixture } from '../../../support/xks-fixture.js';
+import { eventually } from '../../../support/daemon/daemon-fixture.js';
+import { newCall } from '../../../support/cluster/parts-fixture.js';
+import { METADATA, type XksCaller, type XksResponse } from '../../../support/xks/xks-caller.js';
+import { PASSWORD, XksFixture } from '../../../support/xks/xks-fixture.js';
 
 let fixture: XksFixture;
 let kms: XksCaller;

@@ -5,9 +5,9 @@ import {
   type XksTls,
 } from '../../../../src/aws/xks/proxy/server.js';
 import type { ReceivedRequest } from '../../../../src/aws/xks/proxy/proxy.js';
-import { OpensslAuthorities, CA } from '../../../support/openssl-authorities.js';
+import { OpensslAuthorities, CA } from '../../../support/cryptography/openssl-authorities.js';
 import { silentLog } from '../../../support/silent-log.js';
-import { XksCaller } from '../../../support/xks-caller.js';
+import { XksCaller } from '../../../support/xks/xks-caller.js';
 
 const NAME = 'cks.kms.eu-west-1.amazonaws.com';
 const ANYBODY = { id: 'A'.repeat(20), secret: 'x'.repeat(43) };

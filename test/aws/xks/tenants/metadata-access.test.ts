@@ -4,7 +4,7 @@ import {
   isAllowedBy,
   type RequestMetadata,
 } from '../../../../src/aws/xks/tenants/metadata-access.js';
-import { METADATA } from '../../../support/xks-caller.js';
+import { METADATA } from '../../../support/xks/xks-caller.js';
 
 const buildPolicy = (...Statement: object[]): ReturnType<typeof parsePolicy> =>
   parsePolicy(JSON.stringify({ Version: '2012-10-17', Statement }), 'identity');

@@ -2,7 +2,7 @@ import { createHmac, hkdfSync, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HsmKeyId } from '../../../../src/core/ids.js';
 import { CKM } from '../../../../src/core/pkcs11.js';
-import { CryptoFixture } from '../../../support/crypto-fixture.js';
+import { CryptoFixture } from '../../../support/hsm/crypto-fixture.js';
 import { refusedWith } from '../../../support/refusal.js';
 
 let desk: CryptoFixture;

@@ -14,8 +14,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { CKM } from '../../../../src/core/pkcs11.js';
-import { MachineFixture, initialPassword } from '../../../support/hsm-machine.js';
-import { rsaPair } from '../../../support/rsa-pair.js';
+import { MachineFixture, initialPassword } from '../../../support/hsm/hsm-machine.js';
+import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 import { refusedWith } from '../../../support/refusal.js';
 
 let fixture: MachineFixture;

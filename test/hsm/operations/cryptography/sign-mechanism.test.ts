@@ -7,8 +7,8 @@ import {
   generateRsa,
   type KeyPair,
 } from '../../../../src/token/keys/key-generation.js';
-import { OpenSsl, ecdsaDer } from '../../../support/openssl.js';
-import { TokenFixture } from '../../../support/token-fixture.js';
+import { OpenSsl, ecdsaDer } from '../../../support/programs/openssl.js';
+import { TokenFixture } from '../../../support/hsm/token-fixture.js';
 import { sign, verify } from '../../../../src/token/cryptography/signature.js';
 import {
   checkKey,
@@ -17,7 +17,7 @@ import {
 } from '../../../../src/hsm/operations/cryptography/sign-mechanism.js';
 import type { KeyObject } from '../../../../src/hsm/authority/records.js';
 import { readPublic } from '../../../../src/hsm/operations/objects/object-content.js';
-import { objectRecord } from '../../../support/object-record.js';
+import { objectRecord } from '../../../support/hsm/object-record.js';
 import type { HsmFields } from '../../../../src/protocol/hsm/frames.js';
 import { SIGN_MECHANISMS } from '../../../../src/protocol/hsm/mechanisms.js';
 

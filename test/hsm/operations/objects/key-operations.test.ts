@@ -1,7 +1,7 @@
 import { createDecipheriv, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../../src/core/ids.js';
-import { HsmHost, PASSWORDS, type FrameClient } from '../../../support/hsm-host.js';
+import { HsmHost, PASSWORDS, type FrameClient } from '../../../support/hsm/hsm-host.js';
 import { refused } from '../../../support/refusal.js';
 
 let host: HsmHost;

@@ -14,8 +14,8 @@ import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { KeyInfo } from '../../../../src/protocol/hsm/key-frames.js';
 import { hasFlag, type FlagName } from '../../../../src/protocol/hsm/objects.js';
-import { MachineFixture } from '../../../support/hsm-machine.js';
-import { rsaPair } from '../../../support/rsa-pair.js';
+import { MachineFixture } from '../../../support/hsm/hsm-machine.js';
+import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 import { refusedWith, refused } from '../../../support/refusal.js';
 
 let fixture: MachineFixture;

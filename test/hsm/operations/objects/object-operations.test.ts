@@ -13,10 +13,10 @@ import { getKeyKind, proveSecret } from '../../../../src/hsm/state/proofs.js';
 import { SessionKeys } from '../../../../src/hsm/state/session-keys.js';
 import type { CreatedKey } from '../../../../src/protocol/hsm/key-frames.js';
 import { HSM_ROLES } from '../../../../src/protocol/hsm/frames.js';
-import { encodeFrame } from '../../../support/hsm-frame.js';
-import { MachineFixture, newKeyRecord, initialPassword } from '../../../support/hsm-machine.js';
+import { encodeFrame } from '../../../support/hsm/hsm-frame.js';
+import { MachineFixture, newKeyRecord, initialPassword } from '../../../support/hsm/hsm-machine.js';
 import { refused } from '../../../support/refusal.js';
-import { rsaPair } from '../../../support/rsa-pair.js';
+import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 
 let fixture: MachineFixture;
 beforeAll(async () => {

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { HsmResults } from '../../../../src/protocol/hsm/frames.js';
-import { HsmHost, PASSWORDS, type FrameClient } from '../../../support/hsm-host.js';
+import { HsmHost, PASSWORDS, type FrameClient } from '../../../support/hsm/hsm-host.js';
 
 /** Uses frames only, because the HSM itself decides who can find which objects. */
 let host: HsmHost;

@@ -1,7 +1,12 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../../src/core/ids.js';
 import type { HsmResults } from '../../../../src/protocol/hsm/frames.js';
-import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../../../support/hsm-host.js';
+import {
+  HsmHost,
+  PASSWORDS,
+  type FrameClient,
+  type TestHsm,
+} from '../../../support/hsm/hsm-host.js';
 import { refused } from '../../../support/refusal.js';
 
 /** Talks to a real HSM process directly, without any daemon code in between. */

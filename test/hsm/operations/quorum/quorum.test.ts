@@ -8,8 +8,8 @@ import {
 } from '../../../../src/hsm/operations/quorum/quorum.js';
 import { QuorumTokens } from '../../../../src/hsm/authority/quorum-tokens.js';
 import { quorumValueError, replacePolicies } from '../../../../src/hsm/state/policies.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm-machine.js';
-import { TokenSigner } from '../../../support/token-signer.js';
+import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
+import { TokenSigner } from '../../../support/hsm/token-signer.js';
 import type { SignedToken, Approval } from '../../../../src/protocol/hsm/user-schemas.js';
 import { refused } from '../../../support/refusal.js';
 

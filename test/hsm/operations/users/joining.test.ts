@@ -3,9 +3,9 @@ import { newMaskingKeyId } from '../../../../src/core/ids.js';
 import { CKA } from '../../../../src/core/pkcs11.js';
 import { createMaskingKeys } from '../../../../src/token/keys/masking-keys.js';
 import { findObjects } from '../../../../src/token/objects.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm-machine.js';
+import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
 import { refused } from '../../../support/refusal.js';
-import { listData, isLoggedIn } from '../../../support/token-state.js';
+import { listData, isLoggedIn } from '../../../support/hsm/token-state.js';
 
 const founding = (maskingKeyId = newMaskingKeyId()): Record<string, unknown> => ({
   maskingKeyId,

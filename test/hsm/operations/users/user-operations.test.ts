@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm-machine.js';
+import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
 import { refused } from '../../../support/refusal.js';
-import { useDefaultPasswordCost } from '../../../support/password-cost.js';
+import { useDefaultPasswordCost } from '../../../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { HsmResults } from '../../../../src/protocol/hsm/frames.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm-machine.js';
-import { expectCode } from '../../../support/store-calls.js';
+import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
+import { expectCode } from '../../../support/machines/store-calls.js';
 
 const OLD = 'password-1';
 const NEW = 'password-2';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newClusterId } from '../../../../src/core/ids.js';
 import type { HsmUser } from '../../../../src/protocol/hsm/frames.js';
-import { HsmHost, PASSWORDS, type FrameClient } from '../../../support/hsm-host.js';
-import { TokenSigner } from '../../../support/token-signer.js';
+import { HsmHost, PASSWORDS, type FrameClient } from '../../../support/hsm/hsm-host.js';
+import { TokenSigner } from '../../../support/hsm/token-signer.js';
 import { refused } from '../../../support/refusal.js';
 
 const alice = { username: 'alice', role: 'crypto-user' };

@@ -4,8 +4,8 @@ import { callAdmin } from '../../../../src/cli/admin-client.js';
 import { pause } from '../../../../src/core/deadline.js';
 import { CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { loadModuleProfile } from '../../../../src/token/softhsm.js';
-import { DaemonFixture, eventually, signal } from '../../../support/daemon-fixture.js';
-import { ModulePrograms } from '../../../support/p11-module.js';
+import { DaemonFixture, eventually, signal } from '../../../support/daemon/daemon-fixture.js';
+import { ModulePrograms } from '../../../support/pkcs11/p11-module.js';
 import { Interpreter } from './interpreter.js';
 import type { Call, Script } from './script.js';
 

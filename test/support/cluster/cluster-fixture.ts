@@ -1,0 +1,130 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createCluster } from '../../../src/cluster/records/new-cluster.js';
+import { freeEni } from '../../../src/cluster/records/eni-addresses.js';
+import { Reservations } from '../../../src/cluster/records/address-reservations.js';
+import { RunningCluster } from '../../../src/cluster/running-cluster.js';
+import { Secrets } from '../../../src/cluster/records/secrets.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
+import type { HsmKeyId } from '../../../src/core/ids.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { SYMMETRIC } from '../../../src/core/vault.js';
+import type { Home } from '../../../src/core/system/home.js';
+import { readConfig } from '../../../src/daemon/config.js';
+import {
+  loadAddressBlock,
+  ensureAuthorities,
+  prepareHome,
+} from '../../../src/daemon/home/installation.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/admin.js';
+import { MemoryStore } from '../../../src/store/memory.js';
+import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
+import { eventually } from '../daemon/daemon-fixture.js';
+import { silentLog } from '../silent-log.js';
+
+/**
+ * A cluster that runs in the test's own process, with real HSM processes but without any endpoint.
+ */
+export class ClusterFixture implements AsyncDisposable {
+  readonly store: MemoryStore;
+  readonly cluster: RunningCluster;
+  readonly home: Home;
+  readonly secrets: Secrets;
+
+  private constructor(parts: {
+    store: MemoryStore;
+    cluster: RunningCluster;
+    home: Home;
+    secrets: Secrets;
+  }) {
+    this.store = parts.store;
+    this.cluster = parts.cluster;
+    this.home = parts.home;
+    this.secrets = parts.secrets;
+  }
+
+  static async start(hsms: number): Promise<ClusterFixture> {
+    const root = mkdtempSync(join(tmpdir(), 'keyspan-cluster-'));
+    const config = await readConfig(['--home', root, '--hsms', String(hsms)]);
+    const { home, region, account } = config;
+    await prepareHome(config);
+    const store = new MemoryStore();
+    const secrets = new Secrets(store, new Sealer(new InstallationKey(randomBytes(32))));
+    await ensureAuthorities(store, secrets, config);
+    const block = await loadAddressBlock(store, config, new Reservations(home.secrets));
+    const id = await createCluster(store, secrets, {
+      account,
+      region,
+      hsms,
+      block,
+      nowMs: Date.now(),
+    });
+    const cluster = await RunningCluster.open(
+      {
+        home,
+        store,
+        secrets,
+        log: silentLog(),
+        changed: () => undefined,
+        repaired: () => undefined,
+        membersChanged: () => undefined,
+        openBackup: () => Promise.reject(new Error('there are no backups')),
+        faults: false,
+        freeEni: (taken) => freeEni(block, taken),
+      },
+      id,
+    );
+    const fixture = new ClusterFixture({ store, cluster, home, secrets });
+    try {
+      await cluster.start();
+      const { signal } = new AbortController();
+      await cluster.ready({ timeoutMs: 60_000, settleMs: 60_000, signal });
+      return fixture;
+    } catch (error) {
+      await fixture[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** Creates an HSM key for KMS. */
+  async makeKey(): Promise<HsmKeyId> {
+    const call = { requestId: 'a-key', deadline: deadlineIn(LIMITS.request_timeout_ms) };
+    const prepared = await this.cluster.vault.createKey(SYMMETRIC, call);
+    await this.store.commit(prepared.part);
+    prepared.committed();
+    return prepared.id;
+  }
+
+  /** Creates an HSM key for KMS, and waits until all HSMs have it. */
+  async makeKeyEverywhere(): Promise<HsmKeyId> {
+    const id = await this.makeKey();
+    await this.clean();
+    return id;
+  }
+
+  /**
+   * Waits until all copies are in place and routing skips no HSM. The check alone is not enough: it
+   * can see a copy or a record before the HSM's acknowledgement arrives.
+   */
+  async clean(): Promise<ClusterCheck> {
+    return await eventually(async () => {
+      const check = await this.cluster.check(false);
+      const { members, missingCopies } = this.cluster;
+      const isPassedOver = members.some(
+        ({ id, supervisor }) => supervisor.isLate || missingCopies.keysMissingOn(id).length > 0,
+      );
+      const isClean = check.clean && check.hsms.every(({ answered }) => answered);
+      return isClean && !isPassedOver ? check : undefined;
+    }, 'a clean cluster');
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cluster[Symbol.asyncDispose]();
+    await this.store[Symbol.asyncDispose]();
+    for (const path of [this.home.root, this.home.runtime]) {
+      rmSync(path, { recursive: true, force: true });
+    }
+  }
+}

@@ -1,0 +1,16 @@
+import { isKeyReference } from '../../../src/protocol/hsm/objects.js';
+
+/** The marker that precedes the key reference in the private number of a key file. */
+const MAGIC = Buffer.from('KSREF1\0', 'latin1');
+const REFERENCE_BYTES = 8;
+
+/** The key reference in a key file, or undefined if it is not a reference file. */
+export function referenceIn(text: string): string | undefined {
+  const body = /-----BEGIN [A-Z ]+-----([\s\S]*?)-----END /.exec(text)?.[1];
+  const der = Buffer.from(body ?? '', 'base64');
+  const at = der.indexOf(MAGIC);
+  if (at < 0) return undefined;
+  const begin = at + MAGIC.length;
+  const reference = `0x${der.subarray(begin, begin + REFERENCE_BYTES).toString('hex')}`;
+  return isKeyReference(reference) ? reference : undefined;
+}

@@ -1,0 +1,146 @@
+import { createPublicKey } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runOpenssl } from '../programs/openssl.js';
+import { rsaPair } from './rsa-pair.js';
+
+const EC = ['EC', '-pkeyopt'];
+
+/** The openssl arguments that generate each kind of key. */
+const KEYS = {
+  'P-256': [...EC, 'ec_paramgen_curve:P-256'],
+  'P-384': [...EC, 'ec_paramgen_curve:P-384'],
+  'P-521': [...EC, 'ec_paramgen_curve:P-521'],
+  secp256k1: [...EC, 'ec_paramgen_curve:secp256k1'],
+  'P-256 in numbers': [...EC, 'ec_paramgen_curve:P-256', '-pkeyopt', 'ec_param_enc:explicit'],
+  'RSA-PSS-2048': ['RSA-PSS', '-pkeyopt', 'rsa_keygen_bits:2048'],
+  Ed25519: ['ED25519'],
+} as const;
+
+/** Keys of these kinds are not generated, but come from the cache of `rsaPair`. */
+const RSA_BITS = { 'RSA-1024': 1_024, 'RSA-2048': 2_048, 'RSA-3072': 3_072, 'RSA-4096': 4_096 };
+
+export type KeyKind = keyof typeof KEYS | keyof typeof RSA_BITS;
+
+export const CA = ['basicConstraints=critical,CA:TRUE'];
+export const PSS = ['-sigopt', 'rsa_padding_mode:pss'];
+
+export interface CertificateOptions {
+  /** the kind of key to generate, unless an existing key is named for reuse */
+  readonly key?: KeyKind;
+  readonly keyOf?: string;
+  /** if absent, the certificate is self-signed */
+  readonly issuer?: string;
+  readonly subject?: string;
+  /** if absent, the certificate is X.509 v1 */
+  readonly extensions?: readonly string[];
+  readonly days?: number;
+  /** more arguments of `openssl x509` */
+  readonly more?: readonly string[];
+}
+
+/** Creates keys and certificates with openssl, as an operator would, in a temporary folder. */
+export class OpensslAuthorities implements Disposable {
+  readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-openssl-'));
+  #serial = 1;
+  #rsaKeys = 0;
+  /** certificate requests, by private key and subject */
+  readonly #requests = new Map<string, string>();
+
+  newKey(name: string, kind: KeyKind): void {
+    if (kind in KEYS) {
+      const key = KEYS[kind as keyof typeof KEYS];
+      this.openssl('genpkey', '-algorithm', ...key, '-out', `${name}.key`);
+      return;
+    }
+    const { privateKey } = rsaPair(RSA_BITS[kind as keyof typeof RSA_BITS], this.#rsaKeys);
+    this.#rsaKeys += 1;
+    const pem = privateKey.export({ format: 'pem', type: 'pkcs8' });
+    writeFileSync(this.#path(`${name}.key`), pem);
+  }
+
+  /** SubjectPublicKeyInfo. */
+  publicKey(name: string): Buffer {
+    return createPublicKey(this.#read(`${name}.key`)).export({ format: 'der', type: 'spki' });
+  }
+
+  /** PKCS #8 in PEM. */
+  privateKey(name: string): string {
+    return this.#read(`${name}.key`);
+  }
+
+  /** Issues a certificate in PEM. It can later issue others under `name`. */
+  certify(name: string, wanted: CertificateOptions = {}): string {
+    const { key = 'P-256', keyOf, issuer, subject = `/CN=${name}`, extensions } = wanted;
+    const request = keyOf === undefined ? this.#newRequest(name, key, subject) : undefined;
+    if (keyOf !== undefined) writeFileSync(this.#path(`${name}.key`), this.#read(`${keyOf}.key`));
+    const csr = request ?? this.#getRequest(keyOf ?? name, subject);
+    const { days = 3652, more = [] } = wanted;
+    const signer =
+      issuer === undefined
+        ? ['-signkey', `${name}.key`]
+        : ['-CA', `${issuer}.crt`, '-CAkey', `${issuer}.key`];
+    const serial = ['-set_serial', String((this.#serial += 1))];
+    const extra = extensions ? ['-extfile', this.#write(`${name}.ext`, extensions)] : [];
+    const args = ['-days', String(days), ...signer, ...serial, ...extra, ...more];
+    this.openssl('x509', '-req', '-in', csr, ...args, '-out', `${name}.crt`);
+    return this.#read(`${name}.crt`);
+  }
+
+  /**
+   * Creates a key and its certificate request, in a single process if openssl generates the key.
+   */
+  #newRequest(name: string, kind: KeyKind, subject: string): string {
+    if (!(kind in KEYS)) {
+      this.newKey(name, kind);
+      return this.#getRequest(name, subject);
+    }
+    const key = ['-newkey', ...KEYS[kind as keyof typeof KEYS], '-noenc', '-keyout', `${name}.key`];
+    this.openssl('req', '-new', ...key, '-subj', subject, '-out', `${name}.csr`);
+    return `${name}.csr`;
+  }
+
+  /** Returns the request for this key and subject, creating it on first use. */
+  #getRequest(key: string, subject: string): string {
+    const id = this.privateKey(key) + subject;
+    const made = this.#requests.get(id);
+    if (made !== undefined) return made;
+    const csr = `request-${this.#requests.size}.csr`;
+    this.openssl('req', '-new', '-key', `${key}.key`, '-subj', subject, '-out', csr);
+    this.#requests.set(id, csr);
+    return csr;
+  }
+
+  /**
+   * Signs a certificate request (PEM) with `openssl x509 -req`, which produces an X.509 v1
+   * certificate.
+   */
+  signRequest(request: string, issuer: string): string {
+    writeFileSync(this.#path('request.csr'), request);
+    const signer = ['-CA', `${issuer}.crt`, '-CAkey', `${issuer}.key`];
+    const serial = ['-set_serial', String((this.#serial += 1))];
+    return this.openssl('x509', '-req', '-in', 'request.csr', ...signer, ...serial);
+  }
+
+  openssl(...args: readonly string[]): string {
+    return runOpenssl(args, this.#folder).toString();
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, name);
+  }
+
+  #read(name: string): string {
+    return readFileSync(this.#path(name), 'utf8');
+  }
+
+  #write(name: string, lines: readonly string[]): string {
+    writeFileSync(this.#path(name), `${lines.join('\n')}\n`);
+    return name;
+  }
+}

@@ -1,0 +1,20 @@
+import {
+  iterateKeys,
+  listAllData,
+  type ListedData,
+  type ListedKey,
+} from '../../../src/token/objects.js';
+import type { Token } from '../../../src/token/token.js';
+
+const CKS_RW_USER_FUNCTIONS = 3;
+
+export const listKeys = (token: Token): ListedKey[] => [...iterateKeys(token)];
+
+/** The data objects of one application. */
+export const listData = (token: Token, application: string): readonly ListedData[] =>
+  listAllData(token).get(application) ?? [];
+
+/** Whether the module says that this process is logged in as the token's user. */
+export const isLoggedIn = (token: Token): boolean =>
+  token.info.initialized &&
+  token.cryptoki.C_GetSessionInfo(token.anchor).state === CKS_RW_USER_FUNCTIONS;

@@ -1,0 +1,22 @@
+import { userInfo } from 'node:os';
+import { blocksByHeading } from '../manual/recipes.js';
+
+export const NGINX = '/usr/sbin/nginx';
+
+/** without these settings, nginx would use system-wide folders */
+const FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+  (what) => `${what}_temp_path temporary;`,
+);
+
+/**
+ * The nginx configuration from a documentation page, adapted to the current user and the given
+ * port.
+ */
+export function nginxSettings(page: string, port: number): string {
+  const [settings = ''] = blocksByHeading(page, 'nginx').get('nginx') ?? [];
+  const own = settings
+    .replace('www-data', userInfo().username)
+    .replace('8443', String(port))
+    .replace('http {', ['http {', 'access_log off;', ...FOLDERS].join('\n'));
+  return `pid nginx.pid;\nerror_log nginx.log;\n${own}`;
+}

@@ -1,0 +1,29 @@
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { packageFile } from '../../../src/core/package-file.js';
+import { outputIn } from './installed-project.js';
+
+const INSTALL = ['npm', 'install', '--prefer-offline', '--ignore-scripts', '--no-audit'];
+
+/**
+ * The path of a program from npm that only one test needs. It stays in `node_modules/.cache` for
+ * the next run.
+ * @param spec the package and its version
+ * @throws Error with what npm said, if it could not install it
+ */
+export async function installTool(spec: string, command: string): Promise<string> {
+  const place = packageFile(`node_modules/.cache/keyspan/${spec.replaceAll(/[@/]/g, '-')}`);
+  const program = join(place, 'node_modules', '.bin', command);
+  if (existsSync(program)) return program;
+  mkdirSync(dirname(place), { recursive: true });
+  const unfinished = mkdtempSync(`${place}-`);
+  try {
+    writeFileSync(join(unfinished, 'package.json'), '{"private": true}');
+    const NODE_EXTRA_CA_CERTS = process.env['TESTS_CA_CERTS'];
+    await outputIn(unfinished, [...INSTALL, '--no-fund', spec], { NODE_EXTRA_CA_CERTS });
+    renameSync(unfinished, place);
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+  return program;
+}

@@ -1,0 +1,41 @@
+import type { KeyStoreId } from '../../../src/core/ids.js';
+import type { KeyStore, ProxyLocation } from '../../../src/core/key-stores/connector.js';
+import type { VaultDirectory } from '../../../src/core/vault.js';
+import type { Store } from '../../../src/store/store.js';
+import { AllowedAddresses } from '../../../src/aws/xks/client/allowed-addresses.js';
+import { ExternalKeyStores } from '../../../src/aws/xks/client/external-key-stores.js';
+import { silentLog } from '../silent-log.js';
+import type { XksProxy } from './xks-proxy.js';
+
+/** A busy test machine needs more than the 250 ms that KMS gives a proxy. */
+export const ANSWER_MS = 3_000;
+
+/** Creates KMS's connector for a test proxy. */
+export const connectorTo = (
+  proxy: XksProxy,
+  parts: { readonly store: Store; readonly vaults: VaultDirectory },
+  addresses = new AllowedAddresses(),
+): ExternalKeyStores =>
+  new ExternalKeyStores({
+    ...parts,
+    log: silentLog(),
+    settings: { addresses, ca: proxy.ca, answerMs: ANSWER_MS },
+  });
+
+export const proxyLocation = ({ access }: XksProxy): ProxyLocation => ({
+  type: 'EXTERNAL_KEY_STORE',
+  connectivity: 'PUBLIC_ENDPOINT',
+  endpoint: access.endpoint,
+  path: access.uriPath,
+  accessKeyId: access.accessKeyId,
+});
+
+export const keyStoreAt = (
+  proxy: XksProxy,
+  id = 'cks-0123456789abcdef0',
+): KeyStore<ProxyLocation> => ({
+  id: id as KeyStoreId,
+  account: '123456789012',
+  region: proxy.region,
+  place: proxyLocation(proxy),
+});
