@@ -16,7 +16,7 @@ const { NODE_EXTRA_CA_CERTS } = process.env;
 if (NODE_EXTRA_CA_CERTS) process.env['TESTS_CA_CERTS'] = NODE_EXTRA_CA_CERTS;
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
-/** Temporary files are in memory (test/support/runner/in-memory.ts), unless TMPDIR names their place. */
+/** Temporary files are in memory (test/support/runner/in-memory.ts), unless TMPDIR is set. */
 const MEMORY = '/dev/shm';
 if (!process.env['TMPDIR'] && isUsable(MEMORY)) process.env['TESTS_MEMORY'] = MEMORY;
 

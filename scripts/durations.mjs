@@ -14,5 +14,5 @@ const long = testResults
   ])
   .filter(([, seconds]) => seconds >= LONG_SECONDS)
   .sort(([, a], [, b]) => b - a);
-const path = `${root}/test/support/durations.json`;
+const path = `${root}/test/support/runner/durations.json`;
 writeFileSync(path, `${JSON.stringify(Object.fromEntries(long), null, 2)}\n`);

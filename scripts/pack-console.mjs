@@ -1,8 +1,8 @@
-// Bundles the web console into the four files that the daemon serves from dist/console.
+// Bundles the web console into the four files that the daemon serves.
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { rolldown } from 'rolldown';
 
-const [SOURCE, TARGET] = ['src/console/pages', 'dist/console'];
+const [SOURCE, TARGET] = ['src/console/pages', 'dist/console/pages'];
 
 /** @returns the modules that were read */
 export async function packConsole() {

@@ -21,7 +21,7 @@ const PROGRAMS = [
   ['dist/hsm', 'program.js', 'program', PROLOGUE],
   ['dist/hsm', 'install-worker.js', 'install-worker'],
   ['dist/hsm', 'heartbeat-worker.js', 'heartbeat-worker'],
-  ['dist/store', 'sqlite-worker.js', 'sqlite-worker'],
+  ['dist/store/sqlite', 'sqlite-worker.js', 'sqlite-worker'],
   ['dist/cli', 'main.js', 'keyspan'],
   ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
 ];

@@ -48,7 +48,7 @@ beforeAll(async () => {
 afterAll(() => installation?.[Symbol.asyncDispose]());
 
 test('the console is under 100 kB compressed, and not part of what the daemon starts with', () => {
-  const folder = packageFile('dist/console');
+  const folder = packageFile('dist/console/pages');
   const sizes = readdirSync(folder).map(
     (file) => gzipSync(readFileSync(join(folder, file))).length,
   );

@@ -262,7 +262,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'faults/backups': ['when the daemon is killed at %s while a new HSM is restored'],
   },
   'a backup file is damaged': {
-    'front/cloudhsm/backups': ['create nothing if they are damaged'],
+    'aws/cloudhsm/backups': ['create nothing if they are damaged'],
   },
   'the daemon is killed during a put, a copy or a completion': {
     'faults/s3': ['when the daemon is killed in a %s at %s'],
@@ -274,7 +274,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'faults/s3': ['killing an HSM fails no transfer'],
   },
   "an object's file is changed, swapped or deleted": {
-    's3/encryption': ['if %s', 'in the place of another, even under the same data key'],
+    'aws/s3/encryption': ['if %s', 'in the place of another, even under the same data key'],
   },
 };
 

@@ -17,7 +17,7 @@ const FILES = [
 /** Reads all files at once, so that no request ever names a file. */
 export async function readAssets(): Promise<ReadonlyMap<string, Asset>> {
   const assets = FILES.map(async ([path, file, type]) => {
-    const content = await readFile(packageFile(`dist/console/${file}`));
+    const content = await readFile(packageFile(`dist/console/pages/${file}`));
     return [path, { type, content }] as const;
   });
   return new Map(await Promise.all(assets));

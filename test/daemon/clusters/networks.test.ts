@@ -9,7 +9,7 @@ test("a daemon starts without loading EC2's code", () => {
     path,
     text: text.replaceAll(/\bimport\('.*?'\)/g, ''),
   }));
-  const isEc2 = (path: string): boolean => /^src\/(?:cluster\/vpc|front\/ec2)\//.test(path);
+  const isEc2 = (path: string): boolean => /^src\/(?:cluster\/vpc|aws\/ec2)\//.test(path);
   const listEc2 = (graph: ImportGraph): string[] =>
     [...graph.loadedWith('src/daemon/daemon.ts')].filter(isEc2);
   expect(listEc2(new ImportGraph(files))).toContain('src/aws/ec2/ec2.ts');

@@ -3,6 +3,7 @@ import type { SourceFile } from './tidy.js';
 
 /** Where the tests of the AWS services, key stores, HSM users and PKCS #11 are. */
 const PLACES = [
+  'test/aws/',
   'test/cli/cloudhsm',
   'test/cli/pkcs11',
   'test/client/',
@@ -14,20 +15,11 @@ const PLACES = [
   'test/daemon/aws/',
   'test/daemon/clusters/',
   'test/daemon/kms/',
+  'test/daemon/kms-endpoints',
   'test/daemon/xks/',
-  'test/aws/endpoint/',
-  'test/aws/cloudhsm/',
-  'test/aws/ec2/',
   'test/hsm-users/',
-  'test/aws/iam/',
-  'test/front/kms-endpoints',
-  'test/front/p11-',
-  'test/aws/s3/endpoint/',
+  'test/pkcs11/',
   'test/websocket/',
-  'test/aws/xks/proxy/',
-  'test/aws/kms/',
-  'test/pkcs11/module/',
-  'test/aws/s3/',
 ];
 
 /** The part that every run of the suite repeats through a follower. Keep it under a minute. */

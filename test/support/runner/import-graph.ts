@@ -7,7 +7,7 @@ const TYPES = /^\s*(?:import|export)\s+type\s[^;]*;/gm;
  * Matches the path by which a file starts a program or a worker. `MODULES` maps bundle names to
  * their source modules.
  */
-const STARTED = /\bdist\/(\w+)\/([\w-]+)\.c?js\b/g;
+const STARTED = /\bdist\/([\w/]+)\/([\w-]+)\.c?js\b/g;
 const MODULES: Readonly<Record<string, string>> = { program: 'main', keyspan: 'main' };
 
 /** Matches the pages that a test reads. */

@@ -7,7 +7,7 @@ import { waitFor } from './request-body.js';
 
 /**
  * An object's content is chosen by whoever wrote it. In a browser it must not run as a page of this
- * machine, which may call Keyspan (front/aws/web-page.ts).
+ * machine, which may call Keyspan (aws/endpoint/web-page.ts).
  */
 const UNTRUSTED = { 'Content-Security-Policy': 'sandbox' };
 
