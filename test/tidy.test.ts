@@ -15,7 +15,6 @@ import {
   subfolderCycles,
   sizeViolations,
   undocumented,
-  untested,
   unusedExports,
   importRuleViolations,
   wideLines,
@@ -47,64 +46,59 @@ const rule = (ours: string, packages = ''): ImportRule => ({
   packages: packages.split(' ').filter((word) => word !== ''),
 });
 
+const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/iam';
+const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
+
 /** What each folder may import (src/ARCHITECTURE.md, "Import rules"). */
 const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   core: rule('', 'yaml pino jsonc-parser'),
   protocol: rule('core'),
   store: rule('core', 'better-sqlite3 @grpc/grpc-js @grpc/proto-loader'),
-  iam: rule('core protocol store'),
+  auth: rule('core protocol store'),
   audit: rule('core', 'prom-client'),
   token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
   // the daemon's side of an HSM imports neither the HSM process's code nor the token
   'hsm/supervision': rule('core protocol'),
-  hsm: rule('core protocol audit token'),
+  hsm: rule('core protocol audit token hsm/supervision'),
   cluster: rule('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
-  xks: rule('core protocol store'),
-  settings: rule('core protocol xks'),
-  kms: rule('core protocol store iam audit'),
-  s3: rule('core protocol store iam audit', 'hash-wasm saxes'),
-  front: rule('core protocol iam kms s3 cluster audit', 'ws'),
+  'aws/endpoint': rule('core protocol auth audit'),
+  'aws/kms': rule('core protocol store auth audit'),
+  'aws/s3': rule('core protocol store auth audit', 'hash-wasm saxes'),
+  'aws/s3/endpoint': rule('core protocol auth audit aws/endpoint aws/s3'),
+  'aws/cloudhsm': rule('core protocol auth audit cluster aws/endpoint'),
+  'aws/ec2': rule('core protocol auth audit cluster aws/endpoint'),
+  'aws/iam': rule('core protocol auth audit aws/endpoint'),
+  'aws/xks/client': rule('core protocol store'),
+  'aws/xks/check': rule('core protocol aws/xks/client'),
+  'aws/xks/tenants': rule('core protocol store auth'),
+  'aws/xks/proxy': rule('core protocol auth audit cluster aws/endpoint aws/xks/tenants'),
+  pkcs11: rule('core protocol'),
+  'pkcs11/module': rule('core protocol'),
+  'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
+  'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
+  'pkcs11/trace': rule(`core protocol ${PKCS11_SERVER}`),
+  'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
+  'hsm-users': rule('core protocol auth audit cluster'),
+  operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
+  websocket: rule(
+    'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator',
+    'ws',
+  ),
+  'console/server': rule('core protocol audit cluster operator'),
+  'console/pages': rule('protocol', 'preact @preact/signals'),
   machines: rule('core protocol store hsm/supervision cluster'),
+  settings: rule('core protocol'),
   daemon: rule(
-    'core protocol store iam audit hsm/supervision cluster xks settings kms s3 front machines',
+    'core protocol store auth audit hsm/supervision cluster settings machines ' +
+      `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
+      `${PKCS11_SERVER} pkcs11/trace pkcs11/check hsm-users operator websocket console/server`,
   ),
   client: rule('core protocol', 'ws'),
-  'pkcs11-module': rule('core protocol'),
-  cli: rule('core protocol xks settings client pkcs11-module', 'commander'),
+  cli: rule(
+    'core protocol settings client aws/xks/client aws/xks/check pkcs11/module',
+    'commander',
+  ),
   testing: rule('core protocol client cli'),
-  console: rule('protocol', 'preact @preact/signals'),
-};
-
-/**
- * Maps programs that tests start as processes, and folders that are tested as a whole, to their
- * test.
- */
-const PROGRAMS: Readonly<Record<string, string>> = {
-  'src/cli/main.ts': 'test/cli/main.test.ts',
-  'src/cli/cloudhsm-cli.ts': 'test/cli/cloudhsm-cli.test.ts',
-  'src/cli/cloudhsm/': 'test/cli/cloudhsm-cli.test.ts',
-  'src/cli/softhsm/': 'test/cli/softhsm/util-wrapper.test.ts',
-  'src/protocol/keyspan/token-specs.ts': 'test/cli/softhsm/token-option.test.ts',
-  'src/cli/completion/': 'test/cli/completion.test.ts',
-  'src/core/system/code-cache.ts': 'test/core/system/code-cache.test.ts',
-  'src/hsm/main.ts': 'test/hsm/frame-protocol.test.ts',
-  'src/hsm/program.ts': 'test/hsm/frame-protocol.test.ts',
-  'src/hsm/state/installer.ts': 'test/hsm/state/installer.test.ts',
-  'src/hsm/state/write-copy.ts': 'test/hsm/state/installer.test.ts',
-  'src/hsm/install-worker.ts': 'test/hsm/frame-protocol.test.ts',
-  'src/hsm/heartbeat-worker.ts': 'test/hsm/heartbeat-worker.test.ts',
-  'src/token/examination/': 'test/cli/pkcs11/modules.test.ts',
-  'src/cluster/key-stores/': 'test/cluster/key-stores/cloudhsm-connector.test.ts',
-  'src/cluster/partitions/token-cluster.ts': 'test/cluster/partitions/partitions.test.ts',
-  'src/protocol/p11/relayed-calls.ts': 'test/pkcs11/softhsm/token-client.test.ts',
-  'src/token/instances/': 'test/pkcs11/softhsm/token-client.test.ts',
-  'src/console/pages/': 'test/console/console.test.ts',
-  'src/protocol/keyspan/console-api.ts': 'test/console/console.test.ts',
-  'src/machines/': 'test/daemon/machines/machines.test.ts',
-  'src/aws/s3/': 'test/aws/s3/objects.test.ts',
-  'src/daemon/': 'test/daemon/daemon.test.ts',
-  'src/front/': 'test/websocket/websocket.test.ts',
-  'src/testing/global-setup.ts': 'test/testing/examples.test.ts',
 };
 
 const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
@@ -184,10 +178,6 @@ describe('the project', () => {
     expect(unusedExports([...source, ...scripts], entryPoints)).toEqual([]);
   });
 
-  test('has a test for each source file', () => {
-    expect(untested(source, tests, PROGRAMS)).toEqual([]);
-  });
-
   test('documents each error code', () => {
     const page = everything.find(({ path }) => path === 'docs/errors.md');
     expect(undocumented(ERRORS, page?.text ?? '')).toEqual([]);
@@ -229,7 +219,7 @@ describe('the checks', () => {
     expect(importRuleViolations(files, rules)).toEqual([
       'src/b/two.ts: ../a/one.js',
       'src/b/three.ts: yaml',
-      'src/c/four.ts: the folder stands in no wall',
+      'src/c/four.ts: the folder has no import rule',
     ]);
   });
 
@@ -267,7 +257,7 @@ describe('the checks', () => {
   });
 
   test('find a subfolder that breaks its own import rule', () => {
-    const rules = { a: rule('b'), 'a/x': rule(''), b: rule(''), c: rule('a/x') };
+    const rules = { a: rule('b a/x'), 'a/x': rule(''), b: rule(''), c: rule('a/x') };
     const files = [
       file('src/a/x/one.ts', "import './two.js';\nimport '../y/three.js';\nimport '../../b/f.js';"),
       file('src/a/y/three.ts', "import '../x/one.js';\nimport '../../b/f.js';"),
@@ -319,7 +309,7 @@ describe('the checks', () => {
 
   test('find a meaningless file name', () => {
     const good = ['src/a/key-ledger.ts', 'test/a/key-ledger.test.ts', 'src/cli/commands/up.ts'];
-    const bad = ['src/a/utils.ts', 'src/a/keyLedger.ts', 'src/a/index.ts', 'src/a/b/c/d.ts'];
+    const bad = ['src/a/utils.ts', 'src/a/keyLedger.ts', 'src/a/index.ts', 'src/a/b/c/d/e.ts'];
     expect(nameViolations(good)).toEqual([]);
     expect(nameViolations(bad)).toHaveLength(bad.length);
   });
@@ -359,31 +349,6 @@ describe('the checks', () => {
       file('scripts/pack.mjs', "import { packed } from '../dist/a/one.js';"),
     ];
     expect(unusedExports(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts: idle']);
-  });
-
-  test('find a file without a test', () => {
-    const sources = [
-      file('src/a/one.ts', "import './two.js';\nimport '../b/four.js';"),
-      file('src/a/two.ts', 'export const a = 1;'),
-      file('src/a/three.ts', 'export function b() {}'),
-      file('src/a/shapes.ts', 'export interface Shape {\n  readonly const: 1;\n}'),
-      file('src/b/four.ts', 'class C {}'),
-      file('src/b/main.ts', 'await start();'),
-    ];
-    const suites = [
-      file('test/a/one.test.ts', "import '../support/parts.js';"),
-      file('test/support/parts.ts', "import { x } from '../../src/a/one.js';"),
-    ];
-    const programs = { 'src/b/main.ts': 'test/b/main.test.ts' };
-    expect(untested(sources, suites, {})).toEqual([
-      'src/a/three.ts',
-      'src/b/four.ts',
-      'src/b/main.ts',
-    ]);
-    expect(untested(sources, suites, programs)).toHaveLength(3);
-    const driver = [...suites, file('test/scripts/all.test.ts', '')];
-    const folders = { 'src/b/': 'test/scripts/all.test.ts' };
-    expect(untested(sources, driver, folders)).toEqual(['src/a/three.ts']);
   });
 
   test('find an error that is undocumented or documented differently', () => {

@@ -3,7 +3,7 @@ import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { int, mapOf, number, object, optional, SchemaError } from '../protocol/schema.js';
 import { XKS_BOUNDS } from '../protocol/xks/limits.js';
-import { isAddressRange, LOOPBACK } from '../aws/xks/client/allowed-addresses.js';
+import { isAddressRange, LOOPBACK } from '../core/text/address-range.js';
 import * as types from './setting-types.js';
 
 /** One row of the table below. Its name is the key in `keyspan.yaml`. */

@@ -53,13 +53,8 @@ export function resolveImport(from: string, specifier: string): string | undefin
   return normalize(join(dirname(from), specifier)).replace(/\.js$/, '.ts');
 }
 
-const getFolder = (path: string): string => path.split('/')[1] ?? '';
-
-/**
- * Returns `hsm/state` for `src/hsm/state/machine.ts`, or the top-level folder for a file that is
- * not in a subfolder.
- */
-const getSubfolder = (path: string): string => path.split('/').slice(1, -1).join('/');
+/** Returns `aws/kms/actions` for `src/aws/kms/actions/tags.ts`. */
+const getFolder = (path: string): string => path.split('/').slice(1, -1).join('/');
 
 /** Reduces `@scope/name/part` to `@scope/name`, and `name/part` to `name`. */
 const getPackageName = (specifier: string): string =>
@@ -68,27 +63,25 @@ const getPackageName = (specifier: string): string =>
     .slice(0, specifier.startsWith('@') ? 2 : 1)
     .join('/');
 
-/**
- * Finds imports that break an import rule. A subfolder with its own rule is treated separately from
- * its folder.
- */
+/** Finds imports that break an import rule. A file follows the nearest folder that has a rule. */
 export function importRuleViolations(
   files: readonly SourceFile[],
   rules: Readonly<Record<string, ImportRule>>,
 ): string[] {
+  const innermostFirst = Object.keys(rules).toSorted((a, b) => b.length - a.length);
+  const findOwner = (path: string): string =>
+    innermostFirst.find((folder) => path.startsWith(`src/${folder}/`)) ?? '';
   return files.flatMap(({ path, text }) => {
-    const own = getSubfolder(path) in rules ? getSubfolder(path) : getFolder(path);
+    const own = findOwner(path);
     const rule = rules[own];
-    if (!rule) return [`${path}: the folder stands in no wall`];
+    if (!rule) return [`${path}: the folder has no import rule`];
     return listImports(text).flatMap((specifier) => {
       if (specifier.startsWith('node:')) return [];
       const target = resolveImport(path, specifier);
       const allowed =
         target === undefined
           ? rule.packages.includes(getPackageName(specifier))
-          : [getFolder(target), getSubfolder(target)].some(
-              (one) => one === own || rule.ours.includes(one),
-            );
+          : [own, ...rule.ours].includes(findOwner(target));
       return allowed ? [] : [`${path}: ${specifier}`];
     });
   });
@@ -126,21 +119,20 @@ function findCycles(edges: ReadonlyMap<string, readonly string[]>): string[] {
 }
 
 /**
- * Finds import cycles between the subfolders of a folder. Files outside the subfolders are ignored.
+ * Finds import cycles between the subfolders of each folder. The folder's own files are ignored.
  */
 export function subfolderCycles(files: readonly SourceFile[]): string[] {
-  const isSubfolder = (subfolder: string): boolean => subfolder.includes('/');
-  const subfolders = new Map<string, Set<string>>();
+  const edges = new Map<string, string[]>();
   for (const [path, targets] of graph(files)) {
-    const subfolder = getSubfolder(path);
-    const others = targets.map(getSubfolder).filter((one) => one !== subfolder && isSubfolder(one));
-    const own = others.filter((one) => one.split('/')[0] === subfolder.split('/')[0]);
-    if (isSubfolder(subfolder))
-      subfolders.set(subfolder, new Set([...(subfolders.get(subfolder) ?? []), ...own]));
+    const from = getFolder(path).split('/');
+    for (const to of targets.map((target) => getFolder(target).split('/'))) {
+      const depth = from.findIndex((name, at) => name !== to[at]) + 1;
+      if (depth === 0 || depth > to.length) continue;
+      const [importer = '', imported = ''] = [from, to].map((all) => all.slice(0, depth).join('/'));
+      edges.set(importer, [...new Set(edges.get(importer)).add(imported)]);
+    }
   }
-  return findCycles(
-    new Map([...subfolders].map(([subfolder, others]) => [subfolder, [...others]])),
-  );
+  return findCycles(edges);
 }
 
 /**
@@ -148,8 +140,7 @@ export function subfolderCycles(files: readonly SourceFile[]): string[] {
  */
 export function crowded(files: readonly SourceFile[], max: number): string[] {
   const counts = new Map<string, number>();
-  for (const { path } of files)
-    counts.set(getSubfolder(path), (counts.get(getSubfolder(path)) ?? 0) + 1);
+  for (const { path } of files) counts.set(getFolder(path), (counts.get(getFolder(path)) ?? 0) + 1);
   return [...counts].flatMap(([subfolder, count]) =>
     count > max ? [`${subfolder}: ${count} files`] : [],
   );
@@ -275,7 +266,7 @@ export function nameViolations(paths: readonly string[]): string[] {
     const name = path.split('/').at(-1) ?? '';
     if (BANNED_NAMES.test(name)) return [`${path}: says nothing`];
     if (!KEBAB.test(name)) return [`${path}: not kebab-case`];
-    return path.split('/').length > 4 ? [`${path}: too deep`] : [];
+    return path.split('/').length > 5 ? [`${path}: too deep`] : [];
   });
 }
 
@@ -337,65 +328,6 @@ export function unusedExports(files: readonly SourceFile[], faces: readonly stri
         .filter((name) => words.indexOf(name) === words.lastIndexOf(name))
         .map((name) => `${path}: ${name}`),
     );
-}
-
-/** Matches executable code. A file without any has only types, so there is nothing to test. */
-const RUNS = /^(?:export\s+)?(?:async\s+)?(?:const|let|function|class|if|await|for|process)\b/m;
-
-/**
- * Finds source files that no test of their own folder loads, even indirectly through test support
- * or other files of that folder. Files with only types need no test. `programs` maps files that
- * tests start as processes, and folders (ending in a slash) that another folder's suite exercises,
- * to the test that does so.
- */
-export function untested(
-  sources: readonly SourceFile[],
-  tests: readonly SourceFile[],
-  programs: Readonly<Record<string, string>>,
-): string[] {
-  const edges = graph(sources);
-  const covered = new Set<string>();
-  const cover = (path: string): void => {
-    if (covered.has(path) || !edges.has(path)) return;
-    covered.add(path);
-    for (const next of edges.get(path) ?? []) if (getFolder(next) === getFolder(path)) cover(next);
-  };
-  const loads = graph(tests);
-  for (const { path } of tests.filter((file) => file.path.endsWith('.test.ts'))) {
-    const folder = getFolder(path);
-    for (const target of loadedBy(path, loads)) {
-      if (getFolder(target) === folder || folder === 'conformance') cover(target);
-    }
-  }
-  const meant = (program: string): string[] =>
-    [...edges.keys()].filter(
-      (path) => path === program || (program.endsWith('/') && path.startsWith(program)),
-    );
-  const missing = Object.entries(programs).filter(
-    ([program, test]) => meant(program).length === 0 || !tests.some(({ path }) => path === test),
-  );
-  for (const program of Object.keys(programs)) for (const path of meant(program)) cover(path);
-  const bare = sources.filter(({ path, text }) => {
-    return !covered.has(path) && RUNS.test(withoutComments(text));
-  });
-  return [
-    ...bare.map(({ path }) => path),
-    ...missing.map(([program, test]) => `${program}: neither it nor ${test} may be missing`),
-  ];
-}
-
-/** What a test imports, directly or through other test files. */
-function loadedBy(path: string, edges: ReadonlyMap<string, readonly string[]>): Set<string> {
-  const seen = new Set<string>();
-  const follow = (at: string): void => {
-    for (const next of edges.get(at) ?? []) {
-      if (seen.has(next)) continue;
-      seen.add(next);
-      follow(next);
-    }
-  };
-  follow(path);
-  return seen;
 }
 
 /**

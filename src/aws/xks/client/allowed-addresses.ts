@@ -1,8 +1,7 @@
 import { lookup as resolveName, type LookupAddress } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { LOOPBACK } from '../../../core/text/address-range.js';
 import { XksFailure } from './failure.js';
-
-export const LOOPBACK: readonly string[] = ['127.0.0.0/8', '::1'];
 
 /** The addresses at which KMS may connect to proxies. Only loopback is allowed by default. */
 export class AllowedAddresses {
@@ -52,12 +51,3 @@ const refused = (host: string, addresses: readonly string[]): XksFailure =>
     'AddressRefused',
     `${host} resolves to ${addresses.join(', ')}, which is not allowed`,
   );
-
-/** Whether a string is an IP address, or a CIDR block such as 10.0.0.0/8. */
-export function isAddressRange(text: string): boolean {
-  const [address = '', prefix, ...more] = text.split('/');
-  const family = isIP(address);
-  if (family === 0 || more.length > 0) return false;
-  if (prefix === undefined) return true;
-  return /^\d{1,3}$/.test(prefix) && Number(prefix) <= (family === 4 ? 32 : 128);
-}

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  AllowedAddresses,
-  isAddressRange,
-} from '../../../../src/aws/xks/client/allowed-addresses.js';
+import { AllowedAddresses } from '../../../../src/aws/xks/client/allowed-addresses.js';
+import { isAddressRange } from '../../../../src/core/text/address-range.js';
 
 test('only this machine is allowed unless other addresses are named', () => {
   const own = new AllowedAddresses();
