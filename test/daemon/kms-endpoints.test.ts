@@ -136,7 +136,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** Expected decisions for a key with the console's default policy. test/aws/kms covers all actions. */
+/** Decisions for a key with the console's default policy. test/aws/kms covers all actions. */
 const DECISIONS = `
 action              root keyadmin keyuser nobody delegate foreigner
 DescribeKey         ok   ok       ok      no     ok       no

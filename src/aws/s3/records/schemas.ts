@@ -16,7 +16,7 @@ import {
 } from '../../../protocol/schema.js';
 import { ALGORITHMS, CHECKSUM_TYPES } from '../formats/checksums.js';
 
-/** S3's records in the store (src/aws/s3/DESIGN.md, "Records"). Times are simulated milliseconds. */
+/** S3's stored records (src/aws/s3/DESIGN.md, "Records"). Times are simulated milliseconds. */
 
 const v = oneOf(1);
 const string = text({ min: 0, max: LIMITS.store_value_max_bytes });
