@@ -5,7 +5,11 @@ import { existsSync } from 'node:fs';
 
 const compiler = new URL('../dist/pkcs11/module/compile.js', import.meta.url);
 if (existsSync(compiler)) {
-  const { compileModule, findModule } = await import(compiler.href);
+  const { compileModule, compileSoftHsmModule, findModule, SOFTHSM_MODULE_NAME } =
+    await import(compiler.href);
   // npx also runs this script in a checkout
-  if (findModule() === undefined) await compileModule().catch(() => undefined);
+  await Promise.allSettled([
+    findModule() ?? compileModule(),
+    findModule(undefined, SOFTHSM_MODULE_NAME) ?? compileSoftHsmModule(),
+  ]);
 }

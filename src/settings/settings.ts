@@ -244,6 +244,12 @@ export const SETTINGS = {
     flag: '--pkcs11-profile <name>',
     help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
   },
+  softhsm: {
+    type: types.boolean,
+    default: false,
+    flag: '--softhsm',
+    help: 'answer the programs that load SoftHSM2, on their own token directories',
+  },
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
     type: types.group,

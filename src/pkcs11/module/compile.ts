@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -12,11 +12,17 @@ import { isOnPath, readVariable } from '../../core/system/environment.js';
 /** The module's file name. */
 export const MODULE_NAME = 'libkeyspan_pkcs11.so';
 
+/** The file name of the build that is loaded in SoftHSM2's place. */
+export const SOFTHSM_MODULE_NAME = 'libkeyspan_softhsm.so';
+
 /** The folder that holds the C sources and the most recently compiled module. */
 export const moduleFolder = (): string => packageFile('dist/pkcs11-module');
 
 /** Finds the compiled module, unless its sources are newer. */
-export function findModule(among: readonly string[] = [moduleFolder()]): string | undefined {
+export function findModule(
+  among: readonly string[] = [moduleFolder()],
+  file: string = MODULE_NAME,
+): string | undefined {
   const sources = moduleFolder();
   if (!existsSync(sources)) return undefined;
   const changedMs = Math.max(
@@ -25,7 +31,7 @@ export function findModule(among: readonly string[] = [moduleFolder()]): string 
       .map((name) => statSync(join(sources, name)).mtimeMs),
   );
   return among
-    .map((folder) => join(folder, MODULE_NAME))
+    .map((folder) => join(folder, file))
     .find((path) => (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > changedMs);
 }
 
@@ -58,15 +64,22 @@ function compiler(): string {
  * @returns the module's path
  * @throws KeyspanError KeyspanConfig if there is no C compiler, or if it fails
  */
-export async function compileModule(
+export const compileModule = (
   directory: string = moduleFolder(),
   flags: readonly string[] = [],
-): Promise<string> {
+): Promise<string> => compile(join(directory, MODULE_NAME), flags);
+
+/** Like `compileModule`, for `libkeyspan_softhsm.so`. */
+export const compileSoftHsmModule = (
+  directory: string = moduleFolder(),
+  flags: readonly string[] = [],
+): Promise<string> => compile(join(directory, SOFTHSM_MODULE_NAME), ['-DAS_SOFTHSM', ...flags]);
+
+async function compile(path: string, flags: readonly string[]): Promise<string> {
   const program = compiler();
   const folder = moduleFolder();
   const sources = (await readdir(folder)).filter((name) => name.endsWith('.c')).sort();
-  await mkdir(directory, { recursive: true });
-  const path = join(directory, MODULE_NAME);
+  await mkdir(dirname(path), { recursive: true });
   const temporary = `${path}.${randomBytes(4).toString('hex')}`;
   const paths = sources.map((name) => join(folder, name));
   try {
