@@ -7,6 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { waitWhileExpected } from './wait-for-hsm.js';
+import { sendToCurrentFirst } from './outdated-hsms.js';
 import { Member } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
@@ -307,7 +308,7 @@ export class ClusterSession extends SessionLogins {
     if (operation === 'user-change-quorum') affected.username = this.username;
     const logins = this.serving();
     const hung = new Set<MemberLogin>();
-    const requests = logins.map(async (login) => {
+    const send = async (login: MemberLogin): Promise<HsmResults[Op]> => {
       const fields =
         typeof fieldsOrFactory === 'function' ? fieldsOrFactory(login.id) : fieldsOrFactory;
       if ('username' in fields) affected.username = fields.username.toLowerCase();
@@ -317,8 +318,10 @@ export class ClusterSession extends SessionLogins {
         if (!renewed) throw error;
         return await renewed.request(operation, fields, { deadline });
       });
-    });
-    const outcomes = await Promise.allSettled(requests);
+    };
+    const isOutdated = ({ id }: MemberLogin): boolean =>
+      USER_CHANGES.has(operation) && this.#options.users?.lacksPolicies(id) === true;
+    const outcomes = await sendToCurrentFirst(logins, isOutdated, send);
     const done = outcomes.find((outcome) => outcome.status === 'fulfilled');
     // the request names the user only in encrypted form
     if (done && operation === 'user-insert') {

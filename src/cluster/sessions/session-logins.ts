@@ -21,7 +21,7 @@ export interface SessionLoginsOptions {
    */
   readonly mfa?: readonly SignedToken[] | undefined;
   /** distributes user changes to offline HSMs, which would otherwise miss them */
-  readonly users?: Pick<UserTable, 'change' | 'missedBy'> | undefined;
+  readonly users?: Pick<UserTable, 'change' | 'missedBy' | 'lacksPolicies'> | undefined;
   /** whether an earlier login has shown that the password was once correct */
   readonly isRepeated?: boolean | undefined;
 }

@@ -104,15 +104,15 @@ export class UserTable {
     return this.#table?.hsms[hsm]?.missedPolicies ?? false;
   }
 
-  /** Tables of version 1 list no such HSM, but an outdated policy of mutual TLS reveals it. */
-  #lacksPolicies(hsm: HsmId): boolean {
+  /** Like `hasMissedPolicies`, but also for tables of version 1, which list no such HSM. */
+  lacksPolicies(hsm: HsmId): boolean {
     return this.hasMissedPolicies(hsm) || this.#options.mtls.isOutdatedOn(hsm);
   }
 
   /** @throws KeyspanError KeyspanRefused if only the leaving HSM has the current policies */
   requirePoliciesOn(staying: readonly Member[], leaving: Member): void {
-    if (this.#lacksPolicies(leaving.id)) return;
-    if (staying.length === 0 || staying.some(({ id }) => !this.#lacksPolicies(id))) return;
+    if (this.lacksPolicies(leaving.id)) return;
+    if (staying.length === 0 || staying.some(({ id }) => !this.lacksPolicies(id))) return;
     const message =
       'The other HSMs lack a change to the quorum values or mutual TLS. ' +
       'Repeat the command that changed them, or start or add an HSM.';
@@ -153,7 +153,7 @@ export class UserTable {
     changed?: string,
   ): Omit<HsmFields<'users-extract'>, 'stamp'> | undefined {
     const missed = this.missedOn(source).filter((user) => user !== changed);
-    const missedPolicies = this.#lacksPolicies(source);
+    const missedPolicies = this.lacksPolicies(source);
     if (!table || (missed.length === 0 && !missedPolicies)) return undefined;
     return { earlier: table.sealed, missed, missedPolicies };
   }
@@ -211,7 +211,7 @@ export class UserTable {
 
   #requireCurrentPolicies(): void {
     const serving = this.#serving();
-    if (serving.length === 0 || serving.some((id) => !this.#lacksPolicies(id))) return;
+    if (serving.length === 0 || serving.some((id) => !this.lacksPolicies(id))) return;
     const message =
       'The HSMs in service missed a change to the quorum values or mutual TLS. ' +
       'Start an HSM that has it, or add an HSM.';
@@ -260,7 +260,7 @@ export class UserTable {
   #rank(hsms: readonly HsmId[]): HsmId[] {
     return hsms
       .toSorted((a, b) => this.missedOn(a).length - this.missedOn(b).length)
-      .sort((a, b) => Number(this.#lacksPolicies(a)) - Number(this.#lacksPolicies(b)));
+      .sort((a, b) => Number(this.lacksPolicies(a)) - Number(this.lacksPolicies(b)));
   }
 
   #serving(): HsmId[] {
@@ -387,10 +387,10 @@ export class UserTable {
   /** Whether an HSM's policies differ from those that a change is about to store. */
   async #differsAfter(change: Change, member: Member, stored: Policies): Promise<boolean> {
     const { having, isPolicy = false } = change;
-    const didDiffer = this.#lacksPolicies(member.id);
+    const didDiffer = this.lacksPolicies(member.id);
     if (having.includes(member.id)) return didDiffer && !(await hasPolicies(member, stored));
     // a change that only outdated HSMs have made is not stored
-    return didDiffer || (isPolicy && having.some((id) => !this.#lacksPolicies(id)));
+    return didDiffer || (isPolicy && having.some((id) => !this.lacksPolicies(id)));
   }
 
   async #seal(

@@ -169,9 +169,9 @@ test('an HSM that missed a quorum value cannot change users on its own', async (
   });
 });
 
-test('a change that only such an HSM accepts does not reach new HSMs', async () => {
+test('such an HSM gets no change for which the others require approvals', async () => {
   const lowering = scene.asAdmin('QuorumSetValue', { service: 'quorum', value: 1 });
-  await expect(lowering).rejects.toThrow('failed on 1 of 2');
+  await expect(lowering).rejects.toMatchObject({ code: 'HsmQuorumRequired' });
   await scene.operate('HsmWipe', { id: current });
   await scene.operate('HsmRemove', { id: stale });
   const values = await scene.operate('QuorumListValues', { cluster: scene.cluster });
