@@ -150,6 +150,24 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'every token is gone': {
     'daemon/daemon': ['does not start, and creates nothing, when every token is gone'],
   },
+  'a file in the working directory is lost, changed or added': {
+    'cluster/partitions/damage': [
+      'is not committed with a change',
+      '`cluster check` reports damage, and a repair restarts no HSM',
+    ],
+  },
+  'the HSM is killed, with or without the daemon': {
+    'cluster/partitions/damage': [
+      'when its HSM is killed and stays down',
+      'when its HSM and the daemon are killed together',
+    ],
+  },
+  'an [old store](#an-old-store) lists an object that was changed or destroyed since': {
+    'cluster/partitions/damage': ['an object that no HSM has leaves the others working'],
+  },
+  'an old store dates from before a PIN was changed': {
+    'cluster/partitions/damage': ['a store from before a PIN change loses only that token'],
+  },
   'the daemon is killed': {
     'faults/daemon': ['times, at any instant'],
     'faults/repeated-requests': ['changes to KMS keys are applied once'],

@@ -1,5 +1,5 @@
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
-import { rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKR } from '../../../src/core/pkcs11.js';
@@ -148,23 +148,33 @@ test("a wrong PIN and the loss of SoftHSM2's other files are no damage", async (
   expect(await countObjects(scene)).toBe(0);
 });
 
-test('an object that no HSM has leaves the others working', async () => {
+/** Puts back a copy of the store from before a change. */
+async function forgetChange(change: () => Promise<unknown>): Promise<void> {
   const { daemon, options } = fixture;
-  const { client, session, slot } = await prepare();
-  await client.create(session, dataObject('scratch'));
   await daemon.down();
   const copy = join(daemon.home.root, 'old-store');
   cpSync(daemon.home.store, copy, { recursive: true });
   await daemon.up(options);
-  const user = await fixture.open(slot);
-  const [scratch = 0] = await user.client.find(user.session, template({ [CKA.LABEL]: 'scratch' }));
-  await user.client.call('C_DestroyObject', [user.session, scratch]);
+  await change();
   await daemon.allActive();
   await fixture.operate('ClusterCheck', { repair: true });
   await daemon.down();
   rmSync(daemon.home.store, { recursive: true });
-  cpSync(copy, daemon.home.store, { recursive: true });
+  renameSync(copy, daemon.home.store);
   await daemon.up(options);
+}
+
+test('an object that no HSM has leaves the others working', async () => {
+  const { client, session, slot } = await prepare();
+  await client.create(session, dataObject('scratch'));
+  await forgetChange(async () => {
+    const user = await fixture.open(slot);
+    const [scratch = 0] = await user.client.find(
+      user.session,
+      template({ [CKA.LABEL]: 'scratch' }),
+    );
+    await user.client.call('C_DestroyObject', [user.session, scratch]);
+  });
 
   const later = await fixture.open(slot);
   expect(await listLabels(later)).toEqual(['kept']);
@@ -175,6 +185,17 @@ test('an object that no HSM has leaves the others working', async () => {
   await fixture.operate('HsmStop', { id });
   expect(await listLabels(later)).toEqual(['kept', 'new']);
   await fixture.operate('HsmStart', { id });
+});
+
+test('a store from before a PIN change loses only that token', async () => {
+  const [changed, other] = [await prepare(), await prepare()];
+  await forgetChange(async () => {
+    const { client, session } = await fixture.open(changed.slot);
+    await client.call('C_SetPIN', [session, Buffer.from(PIN), Buffer.from('4321')]);
+  });
+  await expect(fixture.open(changed.slot)).rejects.toThrow('DEVICE_REMOVED');
+  await fixture.operate('StoreAdopt');
+  expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
 });
 
 describe('a working directory is wiped', () => {
