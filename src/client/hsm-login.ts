@@ -8,7 +8,7 @@ import {
   type HsmSessionParams,
   type SignedToken,
 } from '../protocol/hsm/session.js';
-import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
+import type { ChangedUser, HsmSessionResults } from '../protocol/hsm/session-results.js';
 import { decodeBlob } from './kms-actions.js';
 import type { Answer, CallOptions } from './requests.js';
 import { isTransient } from './retry.js';
@@ -97,11 +97,17 @@ export class HsmLogin {
     this.role = options.role ?? 'crypto-user';
   }
 
-  /** Follows a request that changes this user's own password, to log in with the new one later. */
-  async followPasswordChange<T>(change: Promise<T>, password: string): Promise<T> {
+  /** Changes this user's own password, and logs in with the new one from then on. */
+  async changeOwnPassword(
+    request: { readonly password: string },
+    options?: CallOptions,
+  ): Promise<ChangedUser> {
+    // a daemon of 0.3.0 gives no receipts, and would refuse the field
+    const params = this.#receipt ? { ...request, withReceipt: true } : request;
     try {
-      const changed = await change;
-      this.#password = password;
+      const { receipt, ...changed } = await this.call('UserChangePassword', params, options);
+      this.#password = request.password;
+      this.#receipt = receipt;
       return changed;
     } catch (error) {
       // some HSMs may already have the new password, so do not log in automatically with either one

@@ -29,7 +29,7 @@ export type SetAttributeRequest = ActionParams<'KeySetAttribute'>;
 export type ShareRequest = ActionParams<'KeyShare'>;
 export type CreateUserRequest = ActionParams<'UserCreate'>;
 export type DeleteUserRequest = ActionParams<'UserDelete'>;
-export type ChangePasswordRequest = ActionParams<'UserChangePassword'>;
+export type ChangePasswordRequest = Omit<ActionParams<'UserChangePassword'>, 'withReceipt'>;
 export type ChangeMfaRequest = ActionParams<'UserChangeMfa'>;
 export type ChangeQuorumRequest = ActionParams<'UserChangeQuorum'>;
 
@@ -193,8 +193,8 @@ export class HsmSession implements AsyncDisposable {
     options?: CallOptions,
   ): Promise<ChangedUser> {
     const isOwn = request.username.toLowerCase() === this.username;
-    const change = this.#login.call('UserChangePassword', request, options);
-    return await (isOwn ? this.#login.followPasswordChange(change, request.password) : change);
+    if (isOwn) return await this.#login.changeOwnPassword(request, options);
+    return await this.#login.call('UserChangePassword', request, options);
   }
 
   /**

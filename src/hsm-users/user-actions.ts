@@ -89,12 +89,19 @@ function userChanges(
         refuseKmsUser(cluster, username);
         await deleteUser(session, { username, role, approval });
       }),
-    UserChangePassword: (user) =>
-      change('user change-password', user, async ({ cluster, session }) => {
+    UserChangePassword: async ({ withReceipt, ...user }) => {
+      let receipt: string | undefined;
+      const changed = await change('user change-password', user, async ({ cluster, session }) => {
         const { session: _, ...fields } = user;
-        refuseKmsUser(cluster, user.username);
+        const { password } = user;
+        const username = user.username.toLowerCase();
+        refuseKmsUser(cluster, username);
         await changePassword(session, fields);
-        await storeShownPassword({ cluster, secrets }, user.username, user.password);
-      }),
+        await storeShownPassword({ cluster, secrets }, username, password);
+        if (withReceipt)
+          receipt = secrets.issueReceipt({ cluster: cluster.id, username, password });
+      });
+      return { ...changed, ...(receipt && { receipt }) };
+    },
   };
 }

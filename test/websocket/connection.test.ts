@@ -184,6 +184,22 @@ describe('a login that a client repeats', () => {
     await login(socket, { ...user, password: 'new-password' });
   });
 
+  test('does not lock a user who has set each of the outdated passwords', async () => {
+    const { user, session } = await createUser('frank');
+    await using client = await KeyspanClient.connect({ endpoints: urls, ...daemon.pems() });
+    const sessions = [];
+    let { password }: { password: string } = user;
+    for (let count = 0; count < GUESSES; count += 1) {
+      const own = await client.session({ ...user, password });
+      password = `password-${count}`;
+      await own.changePassword({ ...user, password });
+      sessions.push(own);
+    }
+    await socket.call('UserChangePassword', { session, ...user, password: 'new-password' });
+    for (const one of sessions) await expect(one.find()).rejects.toThrow();
+    await login(socket, { ...user, password: 'new-password' });
+  });
+
   test("counts as a guess if the receipt is another password's", async () => {
     const { user } = await createUser('erin');
     const receipt = (await socket.call('UserLogin', user)).result?.['receipt'];

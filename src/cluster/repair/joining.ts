@@ -224,7 +224,8 @@ export class Joining {
   ): Promise<{ channel: Channel; session: number }> {
     const { id, secrets } = this.#options;
     const password = await secrets.getPassword(id, secret);
-    return await Member.login(channel, { username, password }, deadlineIn(STEP_MS));
+    const user = { username, password, isRepeated: true };
+    return await Member.login(channel, user, deadlineIn(STEP_MS));
   }
 
   async #createUser(admin: { channel: Channel; session: number }, username: string): Promise<void> {

@@ -130,7 +130,7 @@ export interface HsmSessionResults {
   UserLogout: Empty;
   UserCreate: ChangedUser;
   UserDelete: ChangedUser;
-  UserChangePassword: ChangedUser;
+  UserChangePassword: ChangedUser & { readonly receipt?: string };
   UserChangeMfa: ChangedUser;
   UserChangeQuorum: CliUser;
   UserReplicate: { readonly user: ListedUser };

@@ -136,6 +136,8 @@ export const HSM_SESSION_ACTIONS = {
     approval: approved,
     deregisterMfa: optional(flag),
     deregisterQuorum: optional(flag),
+    /** asks for a receipt for the new password, like the one that `UserLogin` returns */
+    withReceipt: optional(flag),
   }),
   /** registers a key as second factor; without `publicKey`, removes it */
   UserChangeMfa: object({
