@@ -308,7 +308,7 @@ describe('the checks', () => {
   });
 
   test('find a meaningless file name', () => {
-    const good = ['src/a/key-ledger.ts', 'test/a/key-ledger.test.ts', 'src/cli/commands/up.ts'];
+    const good = ['src/a/key-ledger.ts', 'test/a/key-ledger.test.ts', 'src/cli/run/run.ts'];
     const bad = ['src/a/utils.ts', 'src/a/keyLedger.ts', 'src/a/index.ts', 'src/a/b/c/d/e.ts'];
     expect(nameViolations(good)).toEqual([]);
     expect(nameViolations(bad)).toHaveLength(bad.length);

@@ -10,7 +10,7 @@ import {
   credentialVariables,
   endpointVariables,
   LEFTOVER_VARIABLES,
-} from './commands/env.js';
+} from './client-variables.js';
 import { routeServices, type RoutingOptions } from './service-endpoints.js';
 
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);

@@ -19,7 +19,7 @@ import { addKeys } from './definitions/keys.js';
 import { addMachines } from './definitions/machines.js';
 import { addPkcs11 } from './definitions/pkcs11.js';
 import { addPolicy } from './definitions/policy.js';
-import { withShared, type Act } from './definitions/shared-options.js';
+import { withShared, type Act } from './shared-options.js';
 import { addSignatures } from './definitions/signatures.js';
 import { addSnapshots } from './definitions/snapshots.js';
 import { addRun, addUp } from './definitions/start.js';

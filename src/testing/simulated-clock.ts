@@ -1,5 +1,5 @@
 import { callAdmin, callLongRunning } from '../cli/admin-client.js';
-import { durationMs } from '../cli/commands/clock.js';
+import { durationMs } from '../cli/simulation/clock.js';
 import type { Home } from '../core/system/home.js';
 import type { ClockStatus } from '../protocol/keyspan/admin.js';
 

@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { computeFrame, frameText } from '../../src/cli/top-frame.js';
+import { computeFrame, frameText } from '../../src/cli/installation/top-frame.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
 import { useFakeInstallation } from '../support/daemon/fake-installation.js';
 

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { orderEndpoints } from '../../src/cli/cluster-client.js';
-import { clientVariables, formatVariables, VARIABLES } from '../../src/cli/commands/env.js';
-import { formatLine } from '../../src/cli/commands/logs.js';
+import { clientVariables, formatVariables, VARIABLES } from '../../src/cli/client-variables.js';
+import { formatLine } from '../../src/cli/installation/logs.js';
 import { findHome } from '../../src/core/system/home.js';
 import type { InstallationStatus } from '../../src/protocol/keyspan/admin.js';
 import { keyspan } from '../support/daemon/command.js';

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
-import { VARIABLES } from '../../src/cli/commands/env.js';
+import { VARIABLES } from '../../src/cli/client-variables.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { anchorsIn, readFiles } from '../support/runner/tidy.js';
 

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { AttestOptions } from '../kms/attest.js';
 import { onePair } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 /** `keyspan attest` */
 export function addAttest(program: Command, act: Act): void {

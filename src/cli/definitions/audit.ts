@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { LIMITS } from '../../core/limits.js';
 import type { TailOptions } from '../audit/audit.js';
 import { integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 export function addAudit(program: Command, act: Act): void {
   const audit = withShared(program.command('audit')).description("the daemon's audit log");

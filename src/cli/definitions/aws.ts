@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { caller, withShared, type Act } from './shared-options.js';
+import { caller, withShared, type Act } from '../shared-options.js';
 
 /** All remaining arguments go to the AWS CLI, including options and `help`. */
 export function addAws(program: Command, act: Act): void {
@@ -15,7 +15,7 @@ export function addAws(program: Command, act: Act): void {
     .allowUnknownOption()
     .passThroughOptions()
     .action(async (args: string[], _: unknown, command: Command) => {
-      const { aws } = await import('../commands/aws.js');
+      const { aws } = await import('../run/aws.js');
       await act(() => aws({ ...command.optsWithGlobals(), args }));
     });
 }

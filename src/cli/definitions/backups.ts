@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { isRegion } from '../../core/arn.js';
 import { checked } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 export function addBackups(program: Command, act: Act): void {
   const backup = withShared(program.command('backup')).description('backups of clusters');

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 export function addCertificates(program: Command, act: Act): void {
   const cert = withShared(program.command('cert')).description(
@@ -15,7 +15,7 @@ export function addCertificates(program: Command, act: Act): void {
     )
     .option('--days <n>', 'days of validity', integer(1, 3650))
     .action(async (_: unknown, command: Command) => {
-      const { issueCertificate } = await import('../commands/cert.js');
+      const { issueCertificate } = await import('../clusters/cert.js');
       await act(() => issueCertificate(command.optsWithGlobals<{ principal: string }>()));
     });
   withShared(cert.command('sign'))
@@ -23,7 +23,7 @@ export function addCertificates(program: Command, act: Act): void {
     .requiredOption('--cluster <id>', 'cluster-…')
     .option('--out <dir>', 'directory for the certificate and customerCA.crt', '.')
     .action(async (_: unknown, command: Command) => {
-      const { signCsr } = await import('../commands/cert.js');
+      const { signCsr } = await import('../clusters/cert.js');
       await act(() => signCsr(command.optsWithGlobals<{ cluster: string; out: string }>()));
     });
 }

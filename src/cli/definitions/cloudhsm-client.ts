@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 const withPrefix = (command: Command): Command =>
   withShared(command).option('--prefix <path>', "the client's folder", '/opt/cloudhsm');

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { clusterOption, withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from '../shared-options.js';
 
 export function addCluster(program: Command, act: Act): void {
   const cluster = withShared(program.command('cluster')).description('the cluster as a whole');
@@ -36,14 +36,14 @@ export function addStore(program: Command, act: Act): void {
     .description('accept a store that is older than its tokens')
     .addOption(clusterOption())
     .action(async (_: unknown, command: Command) => {
-      const { adoptStore } = await import('../commands/store.js');
+      const { adoptStore } = await import('../installation/store.js');
       await act(() => adoptStore(command.optsWithGlobals()));
     });
   withShared(store.command('move'))
     .description("move a stopped home's records to etcd, or back")
     .requiredOption('--to <store>', 'etcd://HOST:PORT,... or sqlite')
     .action(async (_: unknown, command: Command) => {
-      const { moveStore } = await import('../commands/store.js');
+      const { moveStore } = await import('../installation/store.js');
       await act(() => moveStore(command.optsWithGlobals()));
     });
 }

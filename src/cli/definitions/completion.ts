@@ -1,7 +1,7 @@
 import { Argument, type Command } from 'commander';
 import type { Shell } from '../completion/scripts.js';
 import { EXIT, printRaw } from '../terminal/output.js';
-import type { Act } from './shared-options.js';
+import type { Act } from '../shared-options.js';
 
 const SHELLS: readonly Shell[] = ['bash', 'zsh', 'fish'];
 

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { LIMITS } from '../../core/limits.js';
 import { integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 export function addConsole(program: Command, act: Act): void {
   withShared(program.command('console'))
@@ -17,7 +17,7 @@ export function addConsole(program: Command, act: Act): void {
       ]),
     )
     .action(async (_: unknown, command: Command) => {
-      const { runConsole } = await import('../commands/console.js');
+      const { runConsole } = await import('../installation/console.js');
       await act(() => runConsole(command.optsWithGlobals()));
     });
 }
@@ -40,13 +40,13 @@ export function addLoad(program: Command, act: Act): void {
     )
     .option('--key <key>', 'call Encrypt with this key, instead of GenerateRandom')
     .action(async (_: unknown, command: Command) => {
-      const { startLoad } = await import('../commands/load.js');
+      const { startLoad } = await import('../simulation/load.js');
       await act(() => startLoad(command.optsWithGlobals()));
     });
   withShared(load.command('stop'))
     .description('stop the requests, and show how many failed')
     .action(async (_: unknown, command: Command) => {
-      const { stopLoad } = await import('../commands/load.js');
+      const { stopLoad } = await import('../simulation/load.js');
       await act(() => stopLoad(command.optsWithGlobals()));
     });
 }

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander';
 import { isRegion } from '../../core/arn.js';
 import { formatActionHelp } from '../kms/action-help.js';
 import { checked, onePair } from '../terminal/option-values.js';
-import { caller, entryOption, keyOption, withShared, type Act } from './shared-options.js';
+import { caller, entryOption, keyOption, withShared, type Act } from '../shared-options.js';
 
 export function addCryptography(program: Command, act: Act): void {
   withShared(program.command('call'))

@@ -1,8 +1,8 @@
 import { Option, type Command } from 'commander';
 import { LIMITS } from '../../core/limits.js';
-import type { FaultOptions } from '../commands/fault.js';
+import type { FaultOptions } from '../simulation/fault.js';
 import { integer } from '../terminal/option-values.js';
-import { clusterOption, withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from '../shared-options.js';
 
 export function addFaults(program: Command, act: Act): void {
   const fault = withShared(program.command('fault')).description(
@@ -25,19 +25,19 @@ export function addFaults(program: Command, act: Act): void {
     .option('--drop', 'never reply')
     .option('--crash', 'kill -9 the process')
     .action(async (_: unknown, command: Command) => {
-      const { addFault } = await import('../commands/fault.js');
+      const { addFault } = await import('../simulation/fault.js');
       await act(() => addFault(command.optsWithGlobals<FaultOptions>()));
     });
   withShared(fault.command('list'))
     .description('list pending faults')
     .action(async (_: unknown, command: Command) => {
-      const { listFaults } = await import('../commands/fault.js');
+      const { listFaults } = await import('../simulation/fault.js');
       await act(() => listFaults(command.optsWithGlobals()));
     });
   withShared(fault.command('clear'))
     .description('remove all faults')
     .action(async (_: unknown, command: Command) => {
-      const { clearFaults } = await import('../commands/fault.js');
+      const { clearFaults } = await import('../simulation/fault.js');
       await act(() => clearFaults(command.optsWithGlobals()));
     });
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { HsmVerb } from '../clusters/hsm.js';
-import { clusterOption, withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from '../shared-options.js';
 
 const HSM_VERBS: Readonly<Record<HsmVerb, string>> = {
   start: 'start an HSM that was stopped or killed',

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander';
 import { readVersion } from '../../core/package-file.js';
 import { integer } from '../terminal/option-values.js';
 import { printResult } from '../terminal/output.js';
-import { clusterOption, withRouting, withShared, type Act } from './shared-options.js';
+import { clusterOption, withRouting, withShared, type Act } from '../shared-options.js';
 
 export function addLifecycle(program: Command, act: Act): void {
   withShared(program.command('down').alias('stop'))
@@ -15,13 +15,13 @@ export function addLifecycle(program: Command, act: Act): void {
       integer(1, 3600),
     )
     .action(async (_: unknown, command: Command) => {
-      await act(async () => (await import('../commands/down.js')).down(command.optsWithGlobals()));
+      await act(async () => (await import('../installation/down.js')).down(command.optsWithGlobals()));
     });
   withShared(program.command('status'))
     .description('show what is running; exit code 3 if nothing is')
     .action(async (_: unknown, command: Command) => {
       await act(async () =>
-        (await import('../commands/status.js')).status(command.optsWithGlobals()),
+        (await import('../installation/status.js')).status(command.optsWithGlobals()),
       );
     });
   withShared(program.command('version'))
@@ -38,7 +38,7 @@ export function addInformation(program: Command, act: Act): void {
     .addOption(clusterOption())
     .action(async (_: unknown, command: Command) => {
       await act(async () =>
-        (await import('../commands/credentials.js')).credentials(command.optsWithGlobals()),
+        (await import('../installation/credentials.js')).credentials(command.optsWithGlobals()),
       );
     });
   withRouting(withShared(program.command('env')))
@@ -53,14 +53,14 @@ export function addInformation(program: Command, act: Act): void {
       ),
     )
     .action(async (_: unknown, command: Command) => {
-      await act(async () => (await import('../commands/env.js')).env(command.optsWithGlobals()));
+      await act(async () => (await import('../client-variables.js')).env(command.optsWithGlobals()));
     });
   withShared(program.command('top'))
     .description('show HSMs, rates and latencies live; q quits')
     .addOption(clusterOption())
     .option('--once', 'print a single frame (the default without a terminal)')
     .action(async (_: unknown, command: Command) => {
-      await act(async () => (await import('../commands/top.js')).top(command.optsWithGlobals()));
+      await act(async () => (await import('../installation/top.js')).top(command.optsWithGlobals()));
     });
   withShared(program.command('logs'))
     .description('print the logs of the daemon and all HSMs, merged by time')
@@ -68,6 +68,6 @@ export function addInformation(program: Command, act: Act): void {
     .option('--hsm <id>', 'only lines about this HSM')
     .option('--request <id>', 'only lines about this request, from all processes')
     .action(async (_: unknown, command: Command) => {
-      await act(async () => (await import('../commands/logs.js')).logs(command.optsWithGlobals()));
+      await act(async () => (await import('../installation/logs.js')).logs(command.optsWithGlobals()));
     });
 }

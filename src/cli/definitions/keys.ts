@@ -3,11 +3,11 @@ import { isAccount, isRegion } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEY_SPECS } from '../../protocol/aws/kms-fields.js';
 import { formatUsage, USAGES } from '../kms/key-kinds.js';
-import type { KeyOptions } from '../kms/keys.js';
+import type { KeyOptions } from '../kms/key-verbs.js';
 import { checked, each, integer, onePair } from '../terminal/option-values.js';
-import { caller, withShared, type Act } from './shared-options.js';
+import { caller, withShared, type Act } from '../shared-options.js';
 
-const load = (): Promise<typeof import('../kms/keys.js')> => import('../kms/keys.js');
+const load = (): Promise<typeof import('../kms/key-verbs.js')> => import('../kms/key-verbs.js');
 
 type Handler = 'showKey' | 'enableKey' | 'disableKey' | 'rotateKey' | 'deleteKey';
 

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
-const load = (): Promise<typeof import('../commands/machines.js')> =>
-  import('../commands/machines.js');
+const load = (): Promise<typeof import('../installation/machine.js')> =>
+  import('../installation/machine.js');
 
 export function addMachines(program: Command, act: Act): void {
   withShared(program.command('invite'))

@@ -1,5 +1,5 @@
 import { Argument, Option, type Command } from 'commander';
-import { clusterOption, withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from '../shared-options.js';
 
 const TOOLS = [
   'p11-kit',
@@ -12,7 +12,7 @@ const TOOLS = [
   'module',
 ] as const;
 
-const load = (): Promise<typeof import('../commands/pkcs11.js')> => import('../commands/pkcs11.js');
+const load = (): Promise<typeof import('../pkcs11/pkcs11.js')> => import('../pkcs11/pkcs11.js');
 
 const loadModules = (): Promise<typeof import('../pkcs11/module-commands.js')> =>
   import('../pkcs11/module-commands.js');

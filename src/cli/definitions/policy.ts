@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ExplainOptions } from '../kms/policy.js';
-import { keyOption, withShared, type Act } from './shared-options.js';
+import { keyOption, withShared, type Act } from '../shared-options.js';
 import { onePair, severalPairs } from '../terminal/option-values.js';
 
 /** `keyspan policy …` */

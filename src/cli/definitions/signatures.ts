@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { SIGNING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
-import type { SignOptions, VerifyOptions } from '../kms/signatures.js';
-import { entryOption, keyOption, withCaller, type Act } from './shared-options.js';
+import type { SignOptions, VerifyOptions } from '../kms/sign.js';
+import { entryOption, keyOption, withCaller, type Act } from '../shared-options.js';
 
 const DEFAULTS = `
 The algorithm follows from the key: RSASSA_PSS_SHA_256 for RSA, else the key's own. An Ed25519 key
@@ -19,7 +19,7 @@ export function addSignatures(program: Command, act: Act): void {
     .addOption(entryOption())
     .addHelpText('after', DEFAULTS)
     .action(async (file: string, _: unknown, command: Command) => {
-      const { sign } = await import('../kms/signatures.js');
+      const { sign } = await import('../kms/sign.js');
       await act(() => sign({ ...command.optsWithGlobals<SignOptions>(), file }));
     });
   withCaller(program.command('verify'))
@@ -31,7 +31,7 @@ export function addSignatures(program: Command, act: Act): void {
     .addOption(entryOption())
     .addHelpText('after', DEFAULTS)
     .action(async (file: string, _: unknown, command: Command) => {
-      const { verify } = await import('../kms/signatures.js');
+      const { verify } = await import('../kms/sign.js');
       await act(() => verify({ ...command.optsWithGlobals<VerifyOptions>(), file }));
     });
 }

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { withShared, type Act } from './shared-options.js';
+import { withShared, type Act } from '../shared-options.js';
 
 /** `keyspan snapshot …` */
 export function addSnapshots(program: Command, act: Act): void {
-  const load = (): Promise<typeof import('../snapshots/snapshots.js')> =>
-    import('../snapshots/snapshots.js');
+  const load = (): Promise<typeof import('../simulation/snapshot.js')> =>
+    import('../simulation/snapshot.js');
   const snapshot = withShared(program.command('snapshot')).description(
     'undo what a test changed: keys, policies, users and the simulated time',
   );

@@ -4,7 +4,7 @@ import { FLAGS } from '../../settings/flags.js';
 import type { SettingType } from '../../settings/setting-types.js';
 import type { RunOptions } from '../run/run.js';
 import { each, integer } from '../terminal/option-values.js';
-import { withRouting, withShared, type Act } from './shared-options.js';
+import { withRouting, withShared, type Act } from '../shared-options.js';
 
 /** `keyspan up` */
 export function addUp(program: Command, act: Act): void {
@@ -12,7 +12,7 @@ export function addUp(program: Command, act: Act): void {
     .description('start the installation, or print its status if it is already running')
     .option('-d, --detach', 'return when it is ready, and leave it running');
   withStartOptions(up, FLAGS).action(async (_: unknown, command: Command) => {
-    await act(async () => (await import('../commands/up.js')).up(command.optsWithGlobals()));
+    await act(async () => (await import('../installation/up.js')).up(command.optsWithGlobals()));
   });
 }
 

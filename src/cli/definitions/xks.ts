@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { integer } from '../terminal/option-values.js';
-import { clusterOption, withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from '../shared-options.js';
 
 const PREFIX = '--prefix <path>';
 const prefixText = 'the URI path prefix, such as /team-a; none by default';
@@ -27,20 +27,20 @@ export function addXks(program: Command, act: Act): void {
       'JSON policy that says which requests are allowed (docs/external-key-stores.md)',
     )
     .action(async (_: unknown, command: Command) => {
-      const { createCredential } = await import('../xks/credentials.js');
+      const { createCredential } = await import('../xks/xks.js');
       await act(() => createCredential(command.optsWithGlobals()));
     });
   withShared(credential.command('list'))
     .description('list the credentials, without their secrets')
     .action(async (_: unknown, command: Command) => {
-      const { listCredentials } = await import('../xks/credentials.js');
+      const { listCredentials } = await import('../xks/xks.js');
       await act(() => listCredentials(command.optsWithGlobals()));
     });
   withShared(credential.command('delete'))
     .description('delete a credential, effective immediately')
     .argument('<id>', 'its access key id')
     .action(async (id: string, _: unknown, command: Command) => {
-      const { deleteCredential } = await import('../xks/credentials.js');
+      const { deleteCredential } = await import('../xks/xks.js');
       await act(() => deleteCredential({ ...command.optsWithGlobals(), id }));
     });
   withShared(xks.command('policy'))
@@ -48,7 +48,7 @@ export function addXks(program: Command, act: Act): void {
     .argument('[file]', 'a policy in JSON (docs/external-key-stores.md)')
     .option(PREFIX, prefixText)
     .action(async (file: string | undefined, _: unknown, command: Command) => {
-      const { setPolicy } = await import('../xks/credentials.js');
+      const { setPolicy } = await import('../xks/xks.js');
       await act(() => setPolicy({ ...command.optsWithGlobals(), file }));
     });
 }

@@ -7,7 +7,7 @@ import { withHint } from '../terminal/error-text.js';
 import { EXIT, note, printJson } from '../terminal/output.js';
 import type { CallerOptions } from '../caller.js';
 import { suggestAction } from './action-help.js';
-import { callKms } from './keys.js';
+import { callKms } from './key-verbs.js';
 
 interface CallOptions extends CallerOptions {
   readonly action: string;

@@ -10,7 +10,7 @@ import { withHint } from '../terminal/error-text.js';
 import { printResult } from '../terminal/output.js';
 import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
 import { nameKey } from './key-text.js';
-import { callKms, findKey, type PlaceOptions } from './keys.js';
+import { callKms, findKey, type PlaceOptions } from './key-verbs.js';
 
 export interface CreateOptions extends PlaceOptions {
   readonly spec?: KeySpec;

@@ -8,7 +8,7 @@ import { isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
 import { findRunning, readIdentity } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
-import { readVariables } from '../commands/env.js';
+import { readVariables } from '../client-variables.js';
 import {
   checkEphemeral,
   openSeed,

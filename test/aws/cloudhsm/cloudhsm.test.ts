@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { credentialVariables, endpointVariables } from '../../../src/cli/commands/env.js';
+import { credentialVariables, endpointVariables } from '../../../src/cli/client-variables.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import { CLOUDHSM_RESPONSES, type CloudHsmAction } from '../../../src/protocol/aws/cloudhsm.js';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { readVariables } from '../../../src/cli/commands/env.js';
+import { readVariables } from '../../../src/cli/client-variables.js';
 import { formatTraceLine } from '../../../src/cli/pkcs11/trace-text.js';
 import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { formatVariables } from '../../../src/cli/commands/env.js';
+import { formatVariables } from '../../../src/cli/client-variables.js';
 import { parseTokens } from '../../../src/cli/softhsm/token-option.js';
 import { parseSeed } from '../../../src/daemon/seed/seed-file.js';
 import type { InstallationStatus } from '../../../src/protocol/keyspan/admin.js';

@@ -11,7 +11,7 @@ const FREE_MIN_BYTES = 512 << 20;
 export const DISK_TESTS = [
   'test/audit/',
   'test/cli/audit',
-  'test/cli/up.test.ts',
+  'test/cli/installation/up.test.ts',
   'test/conformance/released-home.test.ts',
   'test/core/system/',
   'test/faults/token-files.test.ts',

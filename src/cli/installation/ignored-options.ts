@@ -1,0 +1,99 @@
+import { isDeepStrictEqual } from 'node:util';
+import { isKeyspanError } from '../../core/errors.js';
+import type { Home } from '../../core/system/home.js';
+import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import { FLAGS, formatFlag, type DaemonOptions } from '../../settings/flags.js';
+import { port } from '../../settings/setting-types.js';
+import { ALL_SETTINGS } from '../../settings/settings.js';
+
+type Setting = (typeof ALL_SETTINGS)[number];
+/** The value in use for each setting: null if it is unset, undefined if the daemon is too old. */
+type Running = Readonly<Record<string, unknown>>;
+
+function findRunningValues(status: InstallationStatus): Running {
+  const { cluster, endpoints, settings, ephemeral, region, account } = status;
+  const toPort = (url: string | undefined): number | null =>
+    url ? Number(new URL(url).port || (url.startsWith('https:') ? 443 : 80)) : null;
+  const reported = settings && ALL_SETTINGS.map(({ name }) => [name, settings[name] ?? null]);
+  return {
+    ...(Object.fromEntries(reported ?? []) as Running),
+    ephemeral,
+    region,
+    account,
+    hsms: cluster?.hsms.length ?? 0,
+    ownCluster: cluster !== undefined,
+    port: toPort(endpoints.aws),
+    metricsPort: toPort(endpoints.metrics),
+    xksPort: toPort(endpoints.xks),
+  };
+}
+
+/** One warning for each flag of `up` that differs from what the installation uses. */
+export function describeIgnoredFlags(given: DaemonOptions, status: InstallationStatus): string[] {
+  const running = findRunningValues(status);
+  // a seed is applied to a running installation too, and a member needs no invitation
+  const isUsed = (name: string): boolean =>
+    name === 'seed' || (name === 'join' && !!status.machine);
+  return FLAGS.filter(({ name }) => !isUsed(name)).flatMap((flag) => {
+    const format = (value: unknown): string => formatFlag(flag, value).join(' ');
+    const actual = running[flag.name];
+    return [given[flag.option]]
+      .flat()
+      .filter((wanted) => format(wanted) !== '')
+      .filter((wanted) => ![actual].flat().some((value) => isSatisfied(flag, wanted, value)))
+      .map((wanted) => warn(format(wanted), explain(flag, actual, format)));
+  });
+}
+
+/**
+ * One warning for each environment variable and each value in `keyspan.yaml` that differs from what
+ * a running installation uses, unless a flag overrides it.
+ */
+export async function describeIgnoredSettings(
+  home: Home,
+  given: DaemonOptions,
+  status: InstallationStatus,
+): Promise<string[]> {
+  const { readSettings } = await import('../../settings/read-settings.js');
+  const { callAdmin } = await import('../admin-client.js');
+  const flags = Object.fromEntries(FLAGS.map(({ name, option }) => [name, given[option]]));
+  try {
+    const { settings, sources } = await readSettings(home, flags);
+    const credentials = settings.accessKeyId ? await callAdmin(home, 'Credentials') : undefined;
+    const running: Running = { ...findRunningValues(status), ...credentials?.rootAccessKey };
+    return ALL_SETTINGS.flatMap((setting) => {
+      const { name, variable } = setting;
+      if (sources[name] !== 'variable' && sources[name] !== 'file') return [];
+      if (isSatisfied(setting, settings[name], running[name])) return [];
+      const what = (sources[name] === 'variable' && variable) || `${name} in ${home.config}`;
+      const format = (value: unknown): string => `${name}: ${JSON.stringify(value)}`;
+      return [warn(what, explain(setting, running[name], format))];
+    });
+  } catch (error) {
+    if (!isKeyspanError(error)) throw error;
+    return [`Warning: the settings cannot be compared with those in use. ${error.message}`];
+  }
+}
+
+const warn = (what: string, why: string): string => `Warning: ${what} is ignored: ${why}`;
+
+/** Port 0 asks for any port. */
+const isSatisfied = ({ type }: Setting, wanted: unknown, actual: unknown): boolean =>
+  type === port && wanted === 0 ? actual !== null : isDeepStrictEqual(wanted, actual);
+
+/** A restart changes most settings, but not those of the cluster or the home. */
+function explain(setting: Setting, actual: unknown, format: (value: unknown) => string): string {
+  const { name, secret } = setting;
+  const restart = 'To change that, run `keyspan down` first.';
+  if (actual === undefined) return `an older version is running, which may differ. ${restart}`;
+  if (secret) return `the installation is running with another value. ${restart}`;
+  if (name === 'ephemeral') return 'the installation is persistent.';
+  if (name === 'ownCluster') return 'the installation already has a cluster.';
+  if (name === 'hsms') {
+    if (actual === 0) return 'the installation has no cluster of its own.';
+    return `the cluster has ${Number(actual)}. Use \`keyspan hsm add\` or \`keyspan hsm remove\`.`;
+  }
+  const shown = actual === null ? '' : format(actual);
+  if (['region', 'account', 'eniMode'].includes(name)) return `the installation has ${shown}.`;
+  return `the installation is running ${shown ? `with ${shown}` : 'without it'}. ${restart}`;
+}

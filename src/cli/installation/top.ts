@@ -1,0 +1,61 @@
+import { monotonic } from '../../core/clock.js';
+import { pause } from '../../core/deadline.js';
+import { findHome } from '../../core/system/home.js';
+import { callAdmin, fetchMetrics } from '../admin-client.js';
+import { findCluster } from '../clusters/selection.js';
+import { readMetrics } from './metrics-text.js';
+import { EXIT, print } from '../terminal/output.js';
+import { Screen } from '../terminal/screen.js';
+import type { ClusterOptions } from '../global-options.js';
+import { computeFrame, frameText, type Frame, type Observation } from './top-frame.js';
+
+const INTERVAL_MS = 1_000;
+
+/** Shows a live view of the cluster: a screen or a line of JSON every second, or a single frame. */
+export async function top(options: ClusterOptions & { readonly once?: boolean }): Promise<number> {
+  if (options.json) {
+    for await (const frame of frames(options, new AbortController().signal)) {
+      print(JSON.stringify(frame));
+      if (options.once) break;
+    }
+  } else if (options.once || !process.stdout.isTTY) {
+    for await (const frame of frames(options, new AbortController().signal)) {
+      print(frameText(frame));
+      break;
+    }
+  } else {
+    await watch(options);
+  }
+  return EXIT.ok;
+}
+
+async function watch(options: ClusterOptions): Promise<void> {
+  const { stdin, stdout } = process;
+  using screen = new Screen(stdout, stdin.isTTY ? stdin : undefined);
+  screen.draw('…');
+  for await (const frame of frames(options, screen.ended)) {
+    screen.draw(`${frameText(frame)}\n\nq quits`);
+  }
+}
+
+/**
+ * Yields one frame per interval until the signal aborts.
+ * @throws the same errors as `callAdmin` if the daemon is gone
+ */
+async function* frames(options: ClusterOptions, signal: AbortSignal): AsyncGenerator<Frame> {
+  let before = await observe(options);
+  for (;;) {
+    await pause(INTERVAL_MS, signal);
+    if (signal.aborted) return;
+    const after = await observe(options);
+    yield computeFrame(before, after);
+    before = after;
+  }
+}
+
+async function observe(options: ClusterOptions): Promise<Observation> {
+  const home = findHome(options.home);
+  const [status, text] = await Promise.all([callAdmin(home, 'Status'), fetchMetrics(home)]);
+  const cluster = options.cluster === undefined ? undefined : findCluster(status, options.cluster);
+  return { at: monotonic(), status, cluster, samples: readMetrics(text) };
+}

@@ -1,0 +1,221 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import { findRunning } from '../../core/system/process-identity.js';
+import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import {
+  checkEphemeral,
+  openSeed,
+  startDaemon,
+  startTimeoutMs,
+  startWithin,
+  stopDaemon,
+  type StartOptions,
+} from '../daemon-process.js';
+import {
+  printError,
+  EXIT,
+  note,
+  ignoreOutputErrors,
+  print,
+  printJson,
+} from '../terminal/output.js';
+import { ownCommand, shellWord } from '../own-command.js';
+import { checkRequirements } from '../requirements.js';
+import { describeIgnoredFlags, describeIgnoredSettings } from './ignored-options.js';
+import type { DaemonFile } from '../files/daemon-file.js';
+import type { SharedOptions } from '../global-options.js';
+import { parseTokens, selectProfile } from '../softhsm/token-option.js';
+import { statusText } from '../status-text.js';
+
+const LOG_LINES = 20;
+const POLL_MS = 100;
+/** how often to try starting while the store is locked by a daemon that has not registered yet */
+const TRIES_MAX = 5;
+
+export interface UpOptions extends SharedOptions, StartOptions {
+  readonly detach?: boolean;
+}
+
+/**
+ * Starts the installation. If it is already running or another process is starting it, prints its
+ * status instead.
+ */
+export async function up(given: UpOptions): Promise<number> {
+  const tokens = parseTokens(given);
+  const profile = await selectProfile(tokens, findHome(given.home), given);
+  using seed = openSeed(given);
+  const options = { ...given, ...profile, ...(seed && { seed: seed.path }) };
+  const timeoutMs = startTimeoutMs(options);
+  const deadline = deadlineIn(timeoutMs);
+  for (let tries = 1; ; tries += 1) {
+    // a running daemon records where its sockets are
+    const home = findHome(options.home);
+    const running = await awaitRunning(home, deadline);
+    if (running) {
+      if (seed) await applySeed(home, seed);
+      for (const warning of await describeIgnoredSettings(home, options, running)) note(warning);
+      announce(home, await addTokens(tokens, home, running), { ...options, already: true });
+      return EXIT.ok;
+    }
+    if (options.ephemeral) await checkEphemeral(home);
+    checkRequirements(home);
+    const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
+    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens });
+    if (code !== undefined) return code;
+    await pause(POLL_MS * tries);
+  }
+}
+
+/** Applies a seed to a running daemon, which creates what is missing. */
+async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
+  const { callLongRunning } = await import('../admin-client.js');
+  const { tokens, ...keys } = await seed.during(callLongRunning(home, 'Seed', { path: seed.path }));
+  const count = ({ made, present }: typeof keys): string =>
+    `${made} created, ${present} already present.`;
+  note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
+  const { warnOfOtherPins } = await import('../softhsm/create-tokens.js');
+  warnOfOtherPins(tokens?.withOtherPin ?? []);
+}
+
+/**
+ * Creates the tokens of `--token`.
+ * @returns the status with all tokens that exist now
+ */
+async function addTokens(
+  tokens: readonly TokenSpec[],
+  home: Home,
+  status: InstallationStatus,
+): Promise<InstallationStatus> {
+  if (tokens.length === 0 && !status.tokens) return status;
+  const { createTokens } = await import('../softhsm/create-tokens.js');
+  await createTokens(tokens, home);
+  const { callAdmin } = await import('../admin-client.js');
+  return { ...status, ...(await callAdmin(home, 'TokenList')) };
+}
+
+/**
+ * Returns the status of a running daemon, waiting for it to finish starting.
+ * @throws KeyspanError KeyspanConnection if its sockets are gone
+ */
+async function awaitRunning(
+  home: Home,
+  deadline: Deadline,
+): Promise<InstallationStatus | undefined> {
+  while (!existsSync(home.adminSocket)) {
+    // the admin client is loaded lazily, because it is not needed when no daemon is running
+    if (!findRunning(home.daemonRecord) || hasPassed(deadline)) return undefined;
+    const { whyUnreachable } = await import('../admin-client.js');
+    const obstacle = whyUnreachable(home);
+    if (obstacle !== undefined) throw new KeyspanError('KeyspanConnection', obstacle);
+    await pause(POLL_MS);
+  }
+  const { findStatus } = await import('../admin-client.js');
+  let status = await findStatus(home);
+  while (status?.state === 'STARTING' && !hasPassed(deadline)) {
+    await pause(POLL_MS);
+    status = await findStatus(home);
+  }
+  return status;
+}
+
+interface Attempt {
+  readonly timeoutMs: number;
+  readonly mayWait: boolean;
+  readonly seed: DaemonFile | undefined;
+  readonly tokens: readonly TokenSpec[];
+}
+
+/** @returns the exit code, or undefined if another daemon started first and the caller may retry */
+async function start(
+  home: Home,
+  options: UpOptions,
+  { timeoutMs, mayWait, seed, tokens }: Attempt,
+): Promise<number | undefined> {
+  const detached = options.detach ?? false;
+  const { child, ready } = startDaemon(home, options, { detached });
+  const ended = new Promise<number>((resolve) => {
+    child.once('exit', (code) => resolve(code ?? EXIT.failed));
+  });
+  const release = forwardSignals(child, { detached });
+  // the foreground process must keep running with the daemon even if its output is closed
+  if (!detached) ignoreOutputErrors();
+  try {
+    const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
+    // in the foreground, this function returns only when the daemon stops
+    seed?.[Symbol.dispose]();
+    // the daemon has recorded where its sockets are
+    announce(home, await addTokens(tokens, findHome(options.home), status), options);
+  } catch (error) {
+    await stopDaemon(child);
+    release();
+    if (mayWait && isKeyspanError(error) && error.code === 'StoreInUse') return undefined;
+    for (const line of lastLines(home, LOG_LINES)) note(line);
+    printError(error);
+    return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
+  }
+  if (detached) {
+    release();
+    child.unref();
+    return EXIT.ok;
+  }
+  const code = await ended;
+  release();
+  return code;
+}
+
+/** Forwards signals to the daemon, which then stops gracefully. */
+function forwardSignals(
+  child: { kill(signal: NodeJS.Signals): boolean },
+  settings: { readonly detached: boolean },
+): () => void {
+  // a terminal also sends Ctrl-C to a daemon in the same foreground group
+  const daemonGetsCtrlC = process.stdin.isTTY && !settings.detached;
+  const forward = (signal: NodeJS.Signals): void => {
+    if (signal === 'SIGINT' && daemonGetsCtrlC) return;
+    // a closed terminal should also stop the daemon gracefully
+    child.kill(signal === 'SIGHUP' ? 'SIGTERM' : signal);
+  };
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+  for (const signal of signals) process.on(signal, forward);
+  return () => {
+    for (const signal of signals) process.off(signal, forward);
+  };
+}
+
+function lastLines(home: Home, count: number): string[] {
+  try {
+    return readFileSync(home.daemonLog, 'utf8').trimEnd().split('\n').slice(-count);
+  } catch {
+    return [];
+  }
+}
+
+function announce(
+  home: Home,
+  status: InstallationStatus,
+  options: UpOptions & { readonly already?: boolean },
+): void {
+  for (const warning of describeIgnoredFlags(options, status)) note(warning);
+  if (options.json) {
+    printJson(status);
+    return;
+  }
+  print(options.already ? `Already running.\n${statusText(status)}` : statusText(status));
+  if (options.already) return;
+  const named = options.home === undefined ? '' : ` --home ${shellWord(home.root)}`;
+  const keyspan = ownCommand();
+  const end = options.detach ? `${keyspan} down${named}` : 'Ctrl-C';
+  if (!status.cluster) {
+    print(`\nNext:\n  ${keyspan} aws cloudhsmv2 describe-clusters${named}`);
+    return;
+  }
+  print(`
+Next:
+  ${keyspan} key create --alias app${named}
+  ${keyspan} encrypt FILE -o FILE.enc --key app${named}
+  ${keyspan} console${named}
+Stop it with ${end}.`);
+}

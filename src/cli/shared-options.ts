@@ -1,0 +1,51 @@
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import { OPTIONAL_SERVICES } from './service-endpoints.js';
+import { toKeyReference } from '../protocol/keyspan/key-actions.js';
+
+/** Runs a command after its module is loaded, and records its exit code. */
+export type Act = (run: () => Promise<number>) => Promise<void>;
+
+/** `--home` and `--json` are accepted before or after the verb. */
+export function withShared(command: Command): Command {
+  return command
+    .option('--home <path>', 'the installation; by default $KEYSPAN_HOME or ~/.keyspan')
+    .option('--json', 'print JSON');
+}
+
+/** The `--as` option of commands that call AWS APIs. */
+export const caller = (): Option =>
+  new Option(
+    '--as <who>',
+    'call as a user, role/NAME or ARN instead of the root; env uses the access key in the ' +
+      'environment',
+  );
+
+export const withCaller = (command: Command): Command => withShared(command).addOption(caller());
+
+/** The `--cluster` option of commands that would otherwise use the installation's own cluster. */
+export const clusterOption = (help = "the cluster; by default the installation's own"): Option =>
+  new Option('--cluster <id>', help);
+
+/** The `--cluster` option of commands that call KMS through a cluster's HSMs. */
+export const entryOption = (): Option =>
+  clusterOption("connect to this cluster's HSMs, and use its region");
+
+/** The `--key` option of commands that use a KMS key, where `app` means `alias/app`. */
+export const keyOption = (help = 'key id, ARN or alias, with or without alias/'): Option =>
+  new Option('--key <id>', help).argParser(toKeyReference);
+
+/** The options of `env` and `run` for working beside another emulator. */
+export const withRouting = (command: Command): Command =>
+  command
+    .option('--per-service', 'set AWS_ENDPOINT_URL_KMS and its siblings, not AWS_ENDPOINT_URL')
+    .addOption(
+      new Option('--except <services>', 'like --per-service, without these services: s3,ec2')
+        .argParser(parseServices)
+        .implies({ perService: true }),
+    );
+
+function parseServices(text: string, earlier: readonly string[] = []): string[] {
+  const names = text.split(',').map((name) => name.trim().toLowerCase());
+  if (names.every((name) => OPTIONAL_SERVICES.includes(name))) return [...earlier, ...names];
+  throw new InvalidArgumentError(`The choices are ${OPTIONAL_SERVICES.join(', ')}.`);
+}

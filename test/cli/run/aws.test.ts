@@ -1,0 +1,122 @@
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { keyspan, type Outcome } from '../../support/daemon/command.js';
+import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const rootAccessKey = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };
+const installation = useFakeInstallation(() => ({ rootAccessKey }));
+
+/**
+ * Runs `keyspan` with `script` standing in for the `aws` program, or with no `aws` on the PATH if
+ * `script` is undefined.
+ */
+async function run(script: string | undefined, args: string[], input = ''): Promise<Outcome> {
+  const folder = join(temporaryDirectory(), 'bin');
+  mkdirSync(folder);
+  if (script !== undefined) {
+    writeFileSync(join(folder, 'aws'), `#!/bin/sh\n${script}\n`);
+    chmodSync(join(folder, 'aws'), 0o755);
+  }
+  const foreign = { AWS_PROFILE: 'work', AWS_SESSION_TOKEN: 'token', AWS_REGION: 'eu-west-1' };
+  const env = { ...foreign, PATH: `${folder}:/bin` };
+  return await keyspan(args, {
+    home: installation.home.root,
+    input: Buffer.from(input),
+    env: script === undefined ? { ...foreign, PATH: folder } : env,
+  });
+}
+
+/** Prints each argument on its own line. */
+const ARGUMENTS = String.raw`for one in "$@"; do printf '%s\n' "$one"; done`;
+const splitLines = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd().split('\n');
+
+describe('keyspan aws', () => {
+  test.each<[string[], string[]]>([
+    [
+      ['aws', 'cloudhsmv2', 'describe-clusters', '--output', 'text'],
+      ['cloudhsmv2', 'describe-clusters', '--output', 'text'],
+    ],
+    [
+      ['aws', '--region', 'us-west-2', 'kms', 'help'],
+      ['--region', 'us-west-2', 'kms', 'help'],
+    ],
+    [
+      ['aws', 'kms', 'x', '--json', '--home', 'y', '-h'],
+      ['kms', 'x', '--json', '--home', 'y', '-h'],
+    ],
+    [
+      ['aws', 'kms', '--', 'a b', ''],
+      ['kms', '--', 'a b', ''],
+    ],
+    [['aws', '--version'], ['--version']],
+    [['aws', '--help'], ['--help']],
+  ])('%j passes its arguments on', async (args, given) => {
+    const outcome = await run(ARGUMENTS, args);
+    expect(outcome.code, outcome.stderr).toBe(0);
+    const shown = outcome.stdout.toString().split('\n').slice(0, -1);
+    expect(shown).toEqual(['--endpoint-url', 'http://127.0.0.1:1', ...given]);
+  });
+
+  test('accepts --home before the arguments', async () => {
+    const outcome = await run(ARGUMENTS, ['aws', '--home', installation.home.root, 'kms', 'x']);
+    expect(splitLines(outcome).slice(2)).toEqual(['kms', 'x']);
+  });
+
+  test.each(['--endpoint-url=http://127.0.0.1:2', '--endpoint-url'])(
+    'lets the user choose another endpoint with %s',
+    async (option) => {
+      const args = [option, 'http://127.0.0.1:3', 'kms'];
+      expect(splitLines(await run(ARGUMENTS, ['aws', ...args]))).toEqual(args);
+    },
+  );
+
+  test("signs as this installation's root, whatever the environment contains", async () => {
+    const outcome = await run('/usr/bin/env | /usr/bin/grep ^AWS_ | /usr/bin/sort', ['aws']);
+    // the machine's other AWS variables do not affect the caller's identity
+    expect(splitLines(outcome).filter((line) => !/^AWS_(?:CA|SDK)_/.test(line))).toEqual([
+      'AWS_ACCESS_KEY_ID=AKIDEXAMPLE',
+      'AWS_DEFAULT_REGION=us-east-1',
+      'AWS_ENDPOINT_URL=http://127.0.0.1:1',
+      'AWS_REGION=us-east-1',
+      'AWS_SECRET_ACCESS_KEY=secret',
+    ]);
+  });
+
+  test("signs as the caller given by --as, and with the environment's credentials for --as env", async () => {
+    const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
+    installation.admin = (action, params) => (action === 'IssueCredentials' ? issued : { params });
+    const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
+    const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
+    expect(splitLines(named)).toEqual([
+      'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
+      'AWS_SECRET_ACCESS_KEY=own',
+      'AWS_SESSION_TOKEN=sealed',
+    ]);
+    expect(installation.calls.at(-1)).toEqual({
+      action: 'IssueCredentials',
+      params: { principal: 'alice' },
+    });
+    const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
+    expect(splitLines(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
+  });
+
+  test('passes streams and the exit code through', async () => {
+    const outcome = await run('cat; echo wrong >&2; exit 254', ['aws', 'x'], 'input');
+    expect(outcome).toMatchObject({ code: 254, stderr: 'wrong\n' });
+    expect(outcome.stdout.toString()).toBe('input');
+    expect((await run('kill -TERM $$', ['aws', 'x'])).code).toBe(143);
+  });
+
+  test('reports a missing AWS CLI', async () => {
+    const { code, stderr } = await run(undefined, ['aws', 'x']);
+    expect(code).toBe(1);
+    expect(JSON.parse(stderr)).toEqual({
+      error: {
+        code: 'KeyspanConfig',
+        message: 'The AWS CLI could not be run: is `aws` installed and on the PATH?',
+      },
+    });
+  });
+});
