@@ -2,19 +2,15 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
 import { ServiceError } from '../client/service-error.js';
-import { readVariable } from '../core/system/environment.js';
-import { findHome, type Home } from '../core/system/home.js';
+import type { Home } from '../core/system/home.js';
 import type {
   CredentialsDocument,
   DefaultToken,
   InstallationStatus,
 } from '../protocol/keyspan/admin.js';
 import { callAdmin } from './admin-client.js';
-import { EXIT, note, print, printJson, printRaw } from './terminal/output.js';
 import { formatSocketAddress, applicationSocket } from './pkcs11/module.js';
 import { applicationModule } from './pkcs11/own-module.js';
-import { findOwnEndpoints, routeServices, type RoutingOptions } from './service-endpoints.js';
-import type { ClusterOptions } from './global-options.js';
 
 /** All variables that `clientVariables` may return, in the same order. */
 export const VARIABLES = [
@@ -39,7 +35,7 @@ export const VARIABLES = [
   'KEYSPAN_P11_SLOT',
 ] as const;
 
-const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
+export const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
 
 /** Variables that would change the caller of AWS's SDKs and CLI, or break its access key. */
 export const CALLER_VARIABLES = [
@@ -51,53 +47,6 @@ export const CALLER_VARIABLES = [
 
 /** The caller variables, plus the one that would switch off the endpoint variables. */
 export const LEFTOVER_VARIABLES = [...CALLER_VARIABLES, 'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'];
-
-const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
-
-export interface EnvOptions extends ClusterOptions, RoutingOptions {
-  readonly github?: boolean;
-  /** HTTPS for the AWS endpoint */
-  readonly tls?: boolean;
-  /** print lines that remove the variables; works without a daemon */
-  readonly unset?: boolean;
-}
-
-export async function env(options: EnvOptions): Promise<number> {
-  if (options.unset) {
-    const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
-    const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
-    if (options.json) printJson(names);
-    else print(`unset ${names.join(' ')}`);
-    return EXIT.ok;
-  }
-  const home = findHome(options.home);
-  const found = await readVariables(home, options.cluster);
-  const all = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
-  const { variables, unset: endpoints } = routeServices(all, options, process.env);
-  // a PIN of another cluster would count towards the lockout of this one's users
-  const stale =
-    options.cluster === undefined ? [] : LOGIN_VARIABLES.filter((name) => !(name in variables));
-  const unset = [...LEFTOVER_VARIABLES, ...endpoints, ...stale];
-  if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
-  else if (options.github)
-    printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));
-  else printRaw(`unset ${unset.join(' ')}\n${formatVariables(variables, 'shell')}`);
-  return EXIT.ok;
-}
-
-/**
- * For formats that cannot unset a variable: empty values for the leftovers in this environment. An
- * empty profile makes the AWS CLI fail, so a profile gets a warning instead.
- */
-function blankLeftovers(names: readonly string[]): Record<string, string> {
-  const blanks: Record<string, string> = {};
-  for (const name of names.filter((one) => readVariable(one) !== undefined)) {
-    if (!PROFILE_VARIABLES.includes(name)) blanks[name] = '';
-    else
-      note(`Warning: this format cannot unset ${name}. Unset it, or clients may use that profile.`);
-  }
-  return blanks;
-}
 
 /**
  * Fetches a running installation's status and the environment variables for its clients.
@@ -203,7 +152,7 @@ export const tlsVariables = (home: Home, status: InstallationStatus): Record<str
 });
 
 /** Lists the TLS variables that `env --tls` set. Those that point to another CA are left alone. */
-const ownTlsVariables = (environment: NodeJS.ProcessEnv): string[] =>
+export const ownTlsVariables = (environment: NodeJS.ProcessEnv): string[] =>
   TLS_VARIABLES.filter(
     (name) => environment[name] && environment[name] === environment['KEYSPAN_CA'],
   );

@@ -1,29 +1,7 @@
-import { Command, CommanderError } from 'commander';
+import { CommanderError, type Command as AnyCommand } from 'commander';
 import { KeyspanError } from '../core/errors.js';
 import { readVersion } from '../core/package-file.js';
-import { addAttest } from './definitions/attest.js';
-import { addAudit } from './definitions/audit.js';
-import { addAws, addCeremony, addCloudhsmCli } from './definitions/aws.js';
-import { addBackups } from './definitions/backups.js';
-import { addCertificates } from './definitions/certificates.js';
-import { addClock } from './definitions/clock.js';
-import { addCloudhsmClient } from './definitions/cloudhsm-client.js';
-import { addCluster, addStore } from './definitions/cluster.js';
-import { addCompletion } from './definitions/completion.js';
-import { addConsole, addLoad } from './definitions/console.js';
-import { addCryptography } from './definitions/cryptography.js';
-import { addFaults } from './definitions/faults.js';
-import { addHsm } from './definitions/hsm.js';
-import { addLifecycle, addInformation } from './definitions/installation.js';
-import { addKeys } from './definitions/keys.js';
-import { addMachines } from './definitions/machines.js';
-import { addPkcs11 } from './definitions/pkcs11.js';
-import { addPolicy } from './definitions/policy.js';
-import { withShared, type Act } from './shared-options.js';
-import { addSignatures } from './definitions/signatures.js';
-import { addSnapshots } from './definitions/snapshots.js';
-import { addRun, addUp } from './definitions/start.js';
-import { addXks } from './definitions/xks.js';
+import { Command } from './command.js';
 import { withHint } from './terminal/error-text.js';
 import {
   errorStyle,
@@ -41,14 +19,11 @@ import {
  * @returns the exit code
  */
 export async function runProgram(args: readonly string[]): Promise<number> {
-  let code: number = EXIT.ok;
-  const act: Act = async (run) => {
-    code = await run();
-  };
+  const program = createProgram(args);
   handleUncaughtErrors();
-  exitOnOutputError(() => code);
-  const program = buildProgram(act, args);
-  let current = program;
+  exitOnOutputError(() => program.outcome.code);
+  await defineCommands(program, args);
+  let current: AnyCommand = program;
   Object.assign(errorStyle, { json: wantsJson(args), command: program.name() });
   followSubcommands(program, (command) => {
     current = command;
@@ -56,7 +31,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   });
   try {
     await program.parseAsync([...args], { from: 'user' });
-    return code;
+    return program.outcome.code;
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return EXIT.ok;
@@ -70,7 +45,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
 }
 
 /** Reports each subcommand as parsing reaches it. */
-function followSubcommands(parent: Command, reached: (command: Command) => void): void {
+function followSubcommands(parent: AnyCommand, reached: (command: AnyCommand) => void): void {
   parent.hook('preSubcommand', (_, command) => {
     reached(command);
     followSubcommands(command, reached);
@@ -78,7 +53,7 @@ function followSubcommands(parent: Command, reached: (command: Command) => void)
 }
 
 /** Prints one of commander's errors like any other error, with its suggestion as the hint. */
-async function explainUsageError(error: CommanderError, command: Command): Promise<void> {
+async function explainUsageError(error: CommanderError, command: AnyCommand): Promise<void> {
   // the help has been printed already
   if (error.code === 'commander.help') return;
   const [, message = '', similar] =
@@ -102,59 +77,75 @@ function toUsageError({ code, message }: CommanderError): KeyspanError {
   return new KeyspanError('KeyspanUsage', message.replace(/^error: /, '').replaceAll('\n', ' '));
 }
 
+type Noun = readonly [names: string, load: () => Promise<{ define(program: Command): void }>];
+
 /**
- * The functions that register commands, with the command names they register. Completion and the
- * man page need all other commands to be registered.
+ * The file of each noun, with the commands that it defines, in the order of the help. Completion
+ * and the man page have no names here, because they need all the others.
  */
-const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: Act) => void])[] = [
-  ['up start', addUp],
-  ['run', addRun],
-  ['down stop status version', addLifecycle],
-  ['credentials env top logs', addInformation],
-  ['console', addConsole],
-  ['load', addLoad],
-  ['aws', addAws],
-  ['ceremony', addCeremony],
-  ['cloudhsm-cli', addCloudhsmCli],
-  ['cloudhsm-client', addCloudhsmClient],
-  ['pkcs11 doctor', addPkcs11],
-  ['key', addKeys],
-  ['call encrypt decrypt', addCryptography],
-  ['sign verify', addSignatures],
-  ['hsm', addHsm],
-  ['cluster', addCluster],
-  ['store', addStore],
-  ['invite machine', addMachines],
-  ['backup', addBackups],
-  ['policy', addPolicy],
-  ['clock', addClock],
-  ['snapshot', addSnapshots],
-  ['fault', addFaults],
-  ['cert', addCertificates],
-  ['attest', addAttest],
-  ['xks', addXks],
-  ['audit', addAudit],
-  ['', addCompletion],
+const NOUNS: readonly Noun[] = [
+  ['up start', () => import('./installation/up.js')],
+  ['run', () => import('./run/run.js')],
+  ['down stop', () => import('./installation/down.js')],
+  ['status version', () => import('./installation/status.js')],
+  ['credentials', () => import('./installation/credentials.js')],
+  ['env', () => import('./installation/env.js')],
+  ['top', () => import('./installation/top.js')],
+  ['logs', () => import('./installation/logs.js')],
+  ['console', () => import('./installation/console.js')],
+  ['load', () => import('./simulation/load.js')],
+  ['aws', () => import('./run/aws.js')],
+  ['ceremony', () => import('./clusters/ceremony.js')],
+  ['cloudhsm-cli', () => import('./cloudhsm/cloudhsm-cli.js')],
+  ['cloudhsm-client', () => import('./cloudhsm-client/cloudhsm-client.js')],
+  ['pkcs11 doctor', () => import('./pkcs11/pkcs11.js')],
+  ['key', () => import('./kms/key.js')],
+  ['call', () => import('./kms/call.js')],
+  ['encrypt', () => import('./kms/encrypt.js')],
+  ['decrypt', () => import('./kms/decrypt.js')],
+  ['sign verify', () => import('./kms/sign.js')],
+  ['hsm', () => import('./clusters/hsm.js')],
+  ['cluster', () => import('./clusters/cluster.js')],
+  ['store', () => import('./installation/store.js')],
+  ['invite machine', () => import('./installation/machine.js')],
+  ['backup', () => import('./clusters/backup.js')],
+  ['policy', () => import('./kms/policy.js')],
+  ['clock', () => import('./simulation/clock.js')],
+  ['snapshot', () => import('./simulation/snapshot.js')],
+  ['fault', () => import('./simulation/fault.js')],
+  ['cert', () => import('./clusters/cert.js')],
+  ['attest', () => import('./kms/attest.js')],
+  ['xks', () => import('./xks/xks.js')],
+  ['audit', () => import('./audit/audit.js')],
+  ['', () => import('./completion/completion.js')],
 ];
 
 /**
- * @param args the command line. If it starts with a known command, only that one is registered,
- * because registering all of them takes longer than most commands take to run.
+ * If the command line names a known command, only its noun is loaded, because loading all of them
+ * takes longer than most commands take to run.
  */
-function buildProgram(act: Act, args: readonly string[]): Command {
-  const program = new Command('keyspan')
-    .description('A CloudHSM on your machine: a cluster of SoftHSM2 tokens')
-    .version(readVersion())
-    .exitOverride()
-    .configureOutput({
-      writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())),
-      outputError: (text, write) => (isErrorForPeople() ? undefined : write(text)),
-    })
-    // arguments after `aws` may look like keyspan's options
-    .enablePositionalOptions()
-    .configureHelp({ showGlobalOptions: false });
-  const [first = ''] = args;
-  const own = COMMANDS.filter(([names]) => names.split(' ').includes(first));
-  for (const [, add] of first !== '' && own.length > 0 ? own : COMMANDS) add(program, act);
-  return withShared(program);
+async function defineCommands(program: Command, args: readonly string[]): Promise<void> {
+  const isShared = (word: string, at: number): boolean =>
+    /^--(?:json$|home$|home=)/.test(word) || args[at - 1] === '--home';
+  const first = args.find((word, at) => !isShared(word, at));
+  const own = first && NOUNS.find(([names]) => names.split(' ').includes(first));
+  const nouns = await Promise.all((own ? [own] : NOUNS).map(([, load]) => load()));
+  for (const noun of nouns) noun.define(program);
+}
+
+function createProgram(args: readonly string[]): Command {
+  return (
+    new Command('keyspan')
+      .description('A CloudHSM on your machine: a cluster of SoftHSM2 tokens')
+      .version(readVersion())
+      .exitOverride()
+      .configureOutput({
+        writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())),
+        outputError: (text, write) => (isErrorForPeople() ? undefined : write(text)),
+      })
+      // arguments after `aws` may look like keyspan's options
+      .enablePositionalOptions()
+      .configureHelp({ showGlobalOptions: false })
+      .withSharedOptions()
+  );
 }

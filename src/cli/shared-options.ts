@@ -1,16 +1,7 @@
-import { InvalidArgumentError, Option, type Command } from 'commander';
-import { OPTIONAL_SERVICES } from './service-endpoints.js';
+import { InvalidArgumentError, Option } from 'commander';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
-
-/** Runs a command after its module is loaded, and records its exit code. */
-export type Act = (run: () => Promise<number>) => Promise<void>;
-
-/** `--home` and `--json` are accepted before or after the verb. */
-export function withShared(command: Command): Command {
-  return command
-    .option('--home <path>', 'the installation; by default $KEYSPAN_HOME or ~/.keyspan')
-    .option('--json', 'print JSON');
-}
+import type { Command } from './command.js';
+import { OPTIONAL_SERVICES } from './service-endpoints.js';
 
 /** The `--as` option of commands that call AWS APIs. */
 export const caller = (): Option =>
@@ -19,8 +10,6 @@ export const caller = (): Option =>
     'call as a user, role/NAME or ARN instead of the root; env uses the access key in the ' +
       'environment',
   );
-
-export const withCaller = (command: Command): Command => withShared(command).addOption(caller());
 
 /** The `--cluster` option of commands that would otherwise use the installation's own cluster. */
 export const clusterOption = (help = "the cluster; by default the installation's own"): Option =>

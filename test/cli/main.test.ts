@@ -157,6 +157,15 @@ describe('without a daemon', () => {
     }
   });
 
+  test.each(['clock show', 'snapshot list', 'backup list', 'hsm list'])(
+    '--home applies when it comes before %s',
+    async (command) => {
+      const home = join(folder, 'elsewhere');
+      const { stderr } = await quickKeyspan(['--home', home, ...command.split(' ')], here());
+      expect(stderr).toContain(`no daemon is running for ${home}`);
+    },
+  );
+
   test('down exits with 0', async () => {
     const { code, stdout } = await keyspan(['down', '--json'], here());
     expect(code).toBe(0);

@@ -5,27 +5,47 @@ import { SEAL_START, type ChainHead } from '../../core/audit-seal.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import { findHome, type Home } from '../../core/system/home.js';
 import { LIMITS } from '../../core/limits.js';
+import { findHome, type Home } from '../../core/system/home.js';
 import { unlessMissing } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
+import type { Command } from '../command.js';
+import type { SharedOptions } from '../global-options.js';
+import { integer } from '../terminal/option-values.js';
+import { EXIT, note, print, printJson } from '../terminal/output.js';
 import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
 import { explainEntry, isDenied, mentionsDenial } from './denials.js';
 import { OtherMachines } from './other-machines.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, note, print, printJson } from '../terminal/output.js';
 
 const POLL_MS = 200;
 const READ_BYTES = 64 * 1024;
 
 const formatFileName = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
+export function define(program: Command): void {
+  const audit = program.add('audit', "the daemon's audit log");
+  audit
+    .add('tail', 'print the last lines: time, caller, action, resource, result, HSM')
+    .option('-f, --follow', 'wait for new lines')
+    .option('-n, --lines <n>', 'number of lines', integer(1, LIMITS.audit_tail_max_lines), 20)
+    .option('--denied', 'only denials, each with its reason and the statement that would allow it')
+    .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
+    .option('--key <key>', 'only this key or alias: an ARN, an id, or a part of either')
+    .handle(tailAudit);
+  audit
+    .add(
+      'verify',
+      "check the log's integrity; exit code 1 if a line was altered, removed, moved or cut off",
+    )
+    .handle(verifyAudit);
+}
+
 /**
  * Checks that no line of the audit log was altered, removed, moved or cut off. If the daemon is
  * running, the log is also checked against its newest seal.
  */
-export async function verifyAudit(options: SharedOptions): Promise<number> {
+async function verifyAudit(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
   // fetch the seal before reading the files, so that an intact log is sure to contain it
   const anchor = await fetchChainHead(home);
@@ -121,7 +141,7 @@ export interface TailOptions extends SharedOptions {
  * Prints the last lines of the audit log. It reads the files in the home, so it works without a
  * daemon.
  */
-export async function tailAudit(options: TailOptions): Promise<number> {
+async function tailAudit(options: TailOptions): Promise<number> {
   const home = findHome(options.home);
   const files = readFiles(home);
   requireSome(files, home);

@@ -1,16 +1,19 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
+import { isRegion } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
-import { writeOutput } from '../kms/file-stream.js';
+import type { Command } from '../command.js';
 import { DaemonFile } from '../files/daemon-file.js';
 import { findOutput, reachesStandardOutput } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
+import { writeOutput } from '../kms/file-stream.js';
+import { checked } from '../terminal/option-values.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../terminal/passphrase.js';
 
@@ -19,7 +22,26 @@ export interface FileOptions extends SharedOptions {
   readonly passphraseFile?: string;
 }
 
-export async function listBackups(options: SharedOptions): Promise<number> {
+export function define(program: Command): void {
+  const backup = program.add('backup', 'backups of clusters');
+  const file = '--passphrase-file <file>';
+  const fromFile = 'file whose first line is the passphrase; prompted for by default';
+  backup.add('list', 'list the backups of all clusters').handle(listBackups);
+  backup
+    .add('export', 'write a backup to a file, encrypted with a passphrase')
+    .argument('<id>', 'backup-…')
+    .requiredOption('-o, --out <file>', 'output file')
+    .option(file, fromFile)
+    .handle(exportBackup);
+  backup
+    .add('import', 'add an exported backup to this installation')
+    .argument('<file>', 'file written by `backup export`')
+    .option('--region <region>', 'the region to import it into', checked(isRegion, 'a region'))
+    .option(file, fromFile)
+    .handle(importBackup);
+}
+
+async function listBackups(options: SharedOptions): Promise<number> {
   const { backups } = await callAdmin(findHome(options.home), 'BackupList');
   if (options.json) {
     printJson(backups);
@@ -36,7 +58,7 @@ export async function listBackups(options: SharedOptions): Promise<number> {
   return EXIT.ok;
 }
 
-export async function exportBackup(
+async function exportBackup(
   options: FileOptions & { readonly id: string; readonly out: string },
 ): Promise<number> {
   const { id, out } = options;
@@ -58,7 +80,7 @@ function findExportPath(out: string): string | undefined {
   return target.kind === 'file' ? target.path : undefined;
 }
 
-export async function importBackup(
+async function importBackup(
   options: FileOptions & { readonly file: string; readonly region?: string },
 ): Promise<number> {
   const { file, region } = options;

@@ -1,12 +1,13 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import { isOnPath } from '../../core/system/environment.js';
-import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { awsEnvironment, runChild } from '../child.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { note } from '../terminal/output.js';
 
@@ -17,12 +18,24 @@ export interface CeremonyOptions extends SharedOptions {
   readonly folder?: string;
 }
 
+export function define(program: Command): void {
+  const ceremony = program.add('ceremony', "AWS's cluster initialization ceremony");
+  ceremony
+    .add(
+      'rehearse',
+      'run the ceremony on a new cluster, showing each command (needs the AWS CLI, openssl ' +
+        'and curl)',
+    )
+    .option('--folder <path>', 'directory for keys and certificates; by default the current one')
+    .handle(rehearse);
+}
+
 /**
  * Runs AWS's documented initialization steps on a new cluster, showing each command as you would
  * type it for AWS. openssl prompts for its input directly.
  * @throws KeyspanError KeyspanConfig if a required program is missing
  */
-export async function rehearse(options: CeremonyOptions): Promise<number> {
+async function rehearse(options: CeremonyOptions): Promise<number> {
   const path = process.env['PATH'] ?? '';
   const missing = NEEDED.filter((program) => !isOnPath(program));
   if (missing.length > 0) {

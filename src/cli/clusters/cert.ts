@@ -3,15 +3,35 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import { withFileAsync } from '../../core/text/input-file.js';
 import { findHome } from '../../core/system/home.js';
+import { withFileAsync } from '../../core/text/input-file.js';
 import { callAdmin } from '../admin-client.js';
+import type { Command } from '../command.js';
 import { writeOutputFile } from '../files/file-target.js';
-import { printResult } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
+import { integer } from '../terminal/option-values.js';
+import { printResult } from '../terminal/output.js';
+
+export function define(program: Command): void {
+  const cert = program.add('cert', 'certificates of clients and clusters');
+  cert
+    .add('issue', 'issue a client certificate')
+    .requiredOption('--principal <arn>', "ARN of the certificate's owner")
+    .option(
+      '--out <dir>',
+      'directory for client.crt, client.key and customerCA.crt; by default it prints them',
+    )
+    .option('--days <n>', 'days of validity', integer(1, 3650))
+    .handle(issueCertificate);
+  cert
+    .add('sign', "sign an uninitialized cluster's CSR with the installation's CA")
+    .requiredOption('--cluster <id>', 'cluster-…')
+    .option('--out <dir>', 'directory for the certificate and customerCA.crt', '.')
+    .handle(signCsr);
+}
 
 /** Issues a client certificate. Without `out` it prints the key, then the certificate. */
-export async function issueCertificate(
+async function issueCertificate(
   options: SharedOptions & {
     readonly principal: string;
     readonly out?: string;
@@ -39,7 +59,7 @@ export async function issueCertificate(
 }
 
 /** Writes the two files that InitializeCluster takes, named as in the CloudHSM User Guide. */
-export async function signCsr(
+async function signCsr(
   options: SharedOptions & { readonly cluster: string; readonly out: string },
 ): Promise<number> {
   const { cluster, out } = options;

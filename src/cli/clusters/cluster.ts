@@ -1,14 +1,36 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
 import { LIMITS } from '../../core/limits.js';
+import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
-import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
+import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
+import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
+import { printClusters } from './cluster-list.js';
+
+export function define(program: Command): void {
+  const cluster = program.add('cluster', 'the cluster as a whole');
+  cluster.add('list', 'list the clusters, with their states and active HSMs').handle(printClusters);
+  cluster
+    .add(
+      'check',
+      'list keys that HSMs lack or should not have; exit code 1 if anything needs repair',
+    )
+    .option('--repair', 'repair first')
+    .addOption(clusterOption())
+    .handle(checkCluster);
+  cluster
+    .add('discard-unknown', 'destroy copies of keys that are not in the ledger')
+    .argument('[key...]', 'ids from cluster check')
+    .option('--all', 'all unknown copies')
+    .addOption(clusterOption())
+    .handle(discardUnknown);
+}
 
 /** Shows which keys each HSM has or is missing. The exit code is 1 if anything needs repair. */
-export async function checkCluster(
+async function checkCluster(
   options: ClusterOptions & { readonly repair?: boolean },
 ): Promise<number> {
   const params = { cluster: options.cluster, repair: options.repair ?? false };
@@ -21,10 +43,10 @@ export async function checkCluster(
 }
 
 /** Destroys copies of keys that are not in the ledger. */
-export async function discardUnknown(
-  options: ClusterOptions & { readonly keys: readonly string[]; readonly all?: boolean },
+async function discardUnknown(
+  options: ClusterOptions & { readonly key: readonly string[]; readonly all?: boolean },
 ): Promise<number> {
-  const { keys, all = false } = options;
+  const { key: keys, all = false } = options;
   if (all === keys.length > 0) {
     throw new KeyspanError('KeyspanUsage', 'give either keys or --all');
   }

@@ -1,26 +1,60 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { AdminAction, InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
-import { printResult } from '../terminal/output.js';
+import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
 import { hsmTable } from '../status-text.js';
+import { printResult } from '../terminal/output.js';
 import { findCluster, listClusters, resolveHsm } from './selection.js';
 
-const ACTIONS = {
-  start: 'HsmStart',
-  stop: 'HsmStop',
-  kill: 'HsmKill',
-  crash: 'HsmCrash',
-  pause: 'HsmPause',
-  resume: 'HsmResume',
-  replace: 'HsmReplace',
-  wipe: 'HsmWipe',
-} as const satisfies Record<string, AdminAction>;
+const CHANGES = [
+  ['start', 'HsmStart', 'start an HSM that was stopped or killed'],
+  ['stop', 'HsmStop', 'stop an HSM gracefully; it stays down until started'],
+  ['kill', 'HsmKill', 'kill -9 an HSM; it stays down until started'],
+  ['crash', 'HsmCrash', 'kill -9 an HSM; the supervisor restarts it'],
+  ['pause', 'HsmPause', 'suspend an HSM, like a hung machine, until resumed'],
+  ['resume', 'HsmResume', 'resume a paused HSM'],
+  ['replace', 'HsmReplace', 'replace an HSM gracefully; the new one gets its ENI'],
+  ['wipe', 'HsmWipe', 'destroy an HSM and its token; a new HSM replaces it'],
+] as const;
 
-export type HsmVerb = keyof typeof ACTIONS;
+type HsmOptions = ClusterOptions & { readonly id: string };
 
-export async function listHsms(options: ClusterOptions): Promise<number> {
+const HSM = "hsm-…, the start of an id, the HSM's zone, or that zone's letter";
+
+export function define(program: Command): void {
+  const hsm = program.add('hsm', "manage the cluster's HSMs");
+  hsm
+    .add('list', 'list the HSMs and their states')
+    .addOption(clusterOption('only those of this cluster'))
+    .handle(listHsms);
+  hsm
+    .add('add', 'add a new HSM to the cluster')
+    .option('--az <zone>', 'its availability zone; by default the one with the fewest HSMs')
+    .addOption(clusterOption())
+    .handle(addHsm);
+  hsm
+    .add('remove', 'remove an HSM after checking that the others have every key')
+    .argument('<id>', HSM)
+    .addOption(clusterOption())
+    .handle(removeHsm);
+  hsm
+    .add('audit', "print an HSM's log of management commands")
+    .argument('<id>', `${HSM}; the id of a removed HSM works too`)
+    .addOption(clusterOption())
+    .handleLazily(async () => (await import('./hsm-audit.js')).printHsmAudit);
+  for (const [verb, action, description] of CHANGES) {
+    hsm
+      .add(verb, description)
+      .argument('<id>', HSM)
+      .addOption(clusterOption())
+      .handle((options: HsmOptions) => changeHsm(action, options));
+  }
+}
+
+async function listHsms(options: ClusterOptions): Promise<number> {
   const status: InstallationStatus = await callAdmin(findHome(options.home), 'Status');
   const { cluster: id } = options;
   const all = id === undefined ? listClusters(status) : [findCluster(status, id)];
@@ -28,23 +62,22 @@ export async function listHsms(options: ClusterOptions): Promise<number> {
   return printResult(options, hsms, hsmTable(hsms));
 }
 
-export async function changeHsm(
-  options: ClusterOptions & { readonly verb: HsmVerb; readonly id: string },
+async function changeHsm(
+  action: (typeof CHANGES)[number][1],
+  options: HsmOptions,
 ): Promise<number> {
   const params = { id: await resolveHsm(options, options.id) };
-  const hsm = await callLongRunning(findHome(options.home), ACTIONS[options.verb], params);
+  const hsm = await callLongRunning(findHome(options.home), action, params);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
 }
 
-export async function addHsm(options: ClusterOptions & { readonly az?: string }): Promise<number> {
+async function addHsm(options: ClusterOptions & { readonly az?: string }): Promise<number> {
   const params = { cluster: options.cluster, az: options.az };
   const hsm = await callLongRunning(findHome(options.home), 'HsmAdd', params);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);
 }
 
-export async function removeHsm(
-  options: ClusterOptions & { readonly id: string },
-): Promise<number> {
+async function removeHsm(options: HsmOptions): Promise<number> {
   const home = findHome(options.home);
   const removed = await callLongRunning(home, 'HsmRemove', {
     id: await resolveHsm(options, options.id),

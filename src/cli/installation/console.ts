@@ -1,8 +1,11 @@
 import { spawn } from 'node:child_process';
+import { Option } from 'commander';
 import { isOnPath, readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
+import { integer } from '../terminal/option-values.js';
 import { EXIT, note, printResult } from '../terminal/output.js';
 
 interface ConsoleOptions extends SharedOptions {
@@ -12,8 +15,24 @@ interface ConsoleOptions extends SharedOptions {
   readonly port?: number;
 }
 
+export function define(program: Command): void {
+  program
+    .add('console', 'open the web console in the browser, signed in')
+    .option('--url', 'only print the address')
+    .option('--bind <address>', 'listen on this IP address instead of 127.0.0.1; 0.0.0.0 for all')
+    .option('--port <port>', 'listen on this port; by default any free one', integer(0, 65_535))
+    .addOption(
+      new Option('--close', 'stop serving the console, and sign out every page').conflicts([
+        'url',
+        'bind',
+        'port',
+      ]),
+    )
+    .handle(runConsole);
+}
+
 /** Makes the daemon serve the console, prints its address, and opens it in the browser. */
-export async function runConsole(options: ConsoleOptions): Promise<number> {
+async function runConsole(options: ConsoleOptions): Promise<number> {
   const home = findHome(options.home);
   if (options.close) {
     return printResult(options, await callAdmin(home, 'ConsoleClose'), 'The console is closed.');

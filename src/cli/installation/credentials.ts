@@ -1,10 +1,19 @@
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
-import { EXIT, note, print, printJson, table } from '../terminal/output.js';
+import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
+import { EXIT, note, print, printJson, table } from '../terminal/output.js';
+
+export function define(program: Command): void {
+  program
+    .add('credentials', "show the HSM users' passwords and the root access key")
+    .addOption(clusterOption())
+    .handle(credentials);
+}
 
 /** Shows all credentials that the daemon returns. Which ones exist depends on the installation. */
-export async function credentials(options: ClusterOptions): Promise<number> {
+async function credentials(options: ClusterOptions): Promise<number> {
   const { cluster } = options;
   const document = await callAdmin(findHome(options.home), 'Credentials', { cluster });
   if (cluster !== undefined && !document.admin) {

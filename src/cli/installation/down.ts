@@ -1,16 +1,18 @@
 import { existsSync } from 'node:fs';
 import { parse } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
-import { listUnrelatedEntries, isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
+import { listUnrelatedEntries, isHome, removeHome } from '../../core/system/home-contents.js';
+import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin, findStatus, whyUnreachable } from '../admin-client.js';
+import type { Command } from '../command.js';
 import { waitForExit } from '../daemon-process.js';
+import type { SharedOptions } from '../global-options.js';
+import { integer } from '../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
 import { confirm } from '../terminal/prompt.js';
-import type { SharedOptions } from '../global-options.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -19,11 +21,25 @@ export interface DownOptions extends SharedOptions {
   readonly timeout?: number;
 }
 
+export function define(program: Command): void {
+  program
+    .add('down', 'stop the installation')
+    .alias('stop')
+    .option('--delete', 'also delete its home with every key')
+    .option('--yes', 'do not ask for confirmation')
+    .option(
+      '--timeout <seconds>',
+      'how long to wait until it has stopped; 30 by default',
+      integer(1, 3600),
+    )
+    .handle(down);
+}
+
 /**
  * Stops the installation. It succeeds even if nothing is running, so that scripts can always call
  * it for cleanup.
  */
-export async function down(options: DownOptions): Promise<number> {
+async function down(options: DownOptions): Promise<number> {
   const home = findHome(options.home);
   if (options.delete) {
     checkDeletable(home);

@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { printable } from '../../core/text/printable-text.js';
 import { LogReader } from '../../core/system/log-reader.js';
-import { EXIT, note, print } from '../terminal/output.js';
+import { printable } from '../../core/text/printable-text.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
+import { EXIT, note, print } from '../terminal/output.js';
 
 const POLL_MS = 200;
 const ONE_MACHINE =
@@ -18,8 +19,17 @@ export interface LogsOptions extends SharedOptions {
   readonly request?: string;
 }
 
+export function define(program: Command): void {
+  program
+    .add('logs', 'print the logs of the daemon and all HSMs, merged by time')
+    .option('-f, --follow', 'wait for new lines')
+    .option('--hsm <id>', 'only lines about this HSM')
+    .option('--request <id>', 'only lines about this request, from all processes')
+    .handle(logs);
+}
+
 /** Prints the logs of the daemon and all HSMs, merged by time. */
-export async function logs(options: LogsOptions): Promise<number> {
+async function logs(options: LogsOptions): Promise<number> {
   const home = findHome(options.home);
   if (existsSync(home.machine)) note(ONE_MACHINE);
   const files = new LogFiles(home);

@@ -1,14 +1,27 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
+import type { Command } from '../command.js';
 import { writeOutputFile } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
 import { machineTable } from '../status-text.js';
 import { EXIT, note, printJson, printResult } from '../terminal/output.js';
 
-export async function invite(
-  options: SharedOptions & { readonly output?: string },
-): Promise<number> {
+export function define(program: Command): void {
+  program
+    .add('invite', 'print an invitation for one more machine; it works once, for an hour')
+    .option('-o, --output <file>', 'write it to a file that only you can read')
+    .handle(invite);
+  const machine = program.add('machine', 'the machines of an installation in etcd');
+  machine.add('list', 'list the machines, with their zones and the leader').handle(listMachines);
+  machine
+    .add('remove', 'remove a machine that is down, and its HSMs')
+    .argument('<name>', 'from machine list')
+    .option('--force', 'give up keys that are only on this machine and in no backup')
+    .handle(removeMachine);
+}
+
+async function invite(options: SharedOptions & { readonly output?: string }): Promise<number> {
   const { output, json } = options;
   const issued = await callLongRunning(findHome(options.home), 'MachineInvite', {});
   if (output === undefined) printResult(options, issued, line`${issued.invitation}`);
@@ -23,13 +36,13 @@ export async function invite(
   return EXIT.ok;
 }
 
-export async function listMachines(options: SharedOptions): Promise<number> {
+async function listMachines(options: SharedOptions): Promise<number> {
   const { machines = [] } = await callAdmin(findHome(options.home), 'Status');
   const alone = 'This installation keeps its records in SQLite, so it has only this machine.';
   return printResult(options, { machines }, machines.length > 0 ? machineTable(machines) : alone);
 }
 
-export async function removeMachine(
+async function removeMachine(
   options: SharedOptions & { readonly name: string; readonly force?: boolean },
 ): Promise<number> {
   const { name, force } = options;

@@ -1,12 +1,22 @@
+import { readVersion } from '../../core/package-file.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { findStatus } from '../admin-client.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { statusText } from '../status-text.js';
+import { EXIT, print, printJson, printResult } from '../terminal/output.js';
 
-export async function status(options: SharedOptions): Promise<number> {
+export function define(program: Command): void {
+  program.add('status', 'show what is running; exit code 3 if nothing is').handle(status);
+  program.add('version', 'print the version').handle((options: SharedOptions) => {
+    const version = readVersion();
+    return printResult(options, { version }, version);
+  });
+}
+
+async function status(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
   const found = await findStatus(home);
   if (!found) {

@@ -1,16 +1,30 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { packageFile } from '../../core/package-file.js';
-import { parseStoreUrl } from '../../core/text/store-url.js';
 import { isHome, isPermanent } from '../../core/system/home-contents.js';
 import { findHome } from '../../core/system/home.js';
-import { LIMITS } from '../../core/limits.js';
+import { parseStoreUrl } from '../../core/text/store-url.js';
 import { callAdmin } from '../admin-client.js';
-import { printResult } from '../terminal/output.js';
+import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
+import { printResult } from '../terminal/output.js';
 
-export async function adoptStore(options: ClusterOptions): Promise<number> {
+export function define(program: Command): void {
+  const store = program.add('store', "the installation's database");
+  store
+    .add('adopt', 'accept a store that is older than its tokens')
+    .addOption(clusterOption())
+    .handle(adoptStore);
+  store
+    .add('move', "move a stopped home's records to etcd, or back")
+    .requiredOption('--to <store>', 'etcd://HOST:PORT,... or sqlite')
+    .handle(moveStore);
+}
+
+async function adoptStore(options: ClusterOptions): Promise<number> {
   const status = await callAdmin(
     findHome(options.home),
     'StoreAdopt',
@@ -26,7 +40,7 @@ type MoveResult =
   | { readonly failed: { readonly code: ErrorCode; readonly message: string } };
 
 /** Runs the move in a program of its own, because the command does not contain the store's code. */
-export async function moveStore(options: SharedOptions & { readonly to: string }): Promise<number> {
+async function moveStore(options: SharedOptions & { readonly to: string }): Promise<number> {
   if (options.to !== 'sqlite') parseStoreUrl(options.to);
   const home = findHome(options.home);
   if (!isHome(home) || !(await isPermanent(home))) {

@@ -3,16 +3,26 @@ import { pause } from '../../core/deadline.js';
 import { findHome } from '../../core/system/home.js';
 import { callAdmin, fetchMetrics } from '../admin-client.js';
 import { findCluster } from '../clusters/selection.js';
-import { readMetrics } from './metrics-text.js';
+import type { Command } from '../command.js';
+import type { ClusterOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
 import { EXIT, print } from '../terminal/output.js';
 import { Screen } from '../terminal/screen.js';
-import type { ClusterOptions } from '../global-options.js';
+import { readMetrics } from './metrics-text.js';
 import { computeFrame, frameText, type Frame, type Observation } from './top-frame.js';
 
 const INTERVAL_MS = 1_000;
 
+export function define(program: Command): void {
+  program
+    .add('top', 'show HSMs, rates and latencies live; q quits')
+    .addOption(clusterOption())
+    .option('--once', 'print a single frame (the default without a terminal)')
+    .handle(top);
+}
+
 /** Shows a live view of the cluster: a screen or a line of JSON every second, or a single frame. */
-export async function top(options: ClusterOptions & { readonly once?: boolean }): Promise<number> {
+async function top(options: ClusterOptions & { readonly once?: boolean }): Promise<number> {
   if (options.json) {
     for await (const frame of frames(options, new AbortController().signal)) {
       print(JSON.stringify(frame));

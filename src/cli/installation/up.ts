@@ -5,6 +5,8 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import { FLAGS } from '../../settings/flags.js';
+import type { Command } from '../command.js';
 import {
   checkEphemeral,
   openSeed,
@@ -14,6 +16,13 @@ import {
   stopDaemon,
   type StartOptions,
 } from '../daemon-process.js';
+import type { DaemonFile } from '../files/daemon-file.js';
+import type { SharedOptions } from '../global-options.js';
+import { ownCommand, shellWord } from '../own-command.js';
+import { checkRequirements } from '../requirements.js';
+import { parseTokens, selectProfile } from '../softhsm/token-option.js';
+import { withStartOptions } from '../start-options.js';
+import { statusText } from '../status-text.js';
 import {
   printError,
   EXIT,
@@ -22,13 +31,7 @@ import {
   print,
   printJson,
 } from '../terminal/output.js';
-import { ownCommand, shellWord } from '../own-command.js';
-import { checkRequirements } from '../requirements.js';
 import { describeIgnoredFlags, describeIgnoredSettings } from './ignored-options.js';
-import type { DaemonFile } from '../files/daemon-file.js';
-import type { SharedOptions } from '../global-options.js';
-import { parseTokens, selectProfile } from '../softhsm/token-option.js';
-import { statusText } from '../status-text.js';
 
 const LOG_LINES = 20;
 const POLL_MS = 100;
@@ -39,11 +42,19 @@ export interface UpOptions extends SharedOptions, StartOptions {
   readonly detach?: boolean;
 }
 
+export function define(program: Command): void {
+  const command = program
+    .add('up', 'start the installation, or print its status if it is already running')
+    .alias('start')
+    .option('-d, --detach', 'return when it is ready, and leave it running');
+  withStartOptions(command, FLAGS).handle(up);
+}
+
 /**
  * Starts the installation. If it is already running or another process is starting it, prints its
  * status instead.
  */
-export async function up(given: UpOptions): Promise<number> {
+async function up(given: UpOptions): Promise<number> {
   const tokens = parseTokens(given);
   const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);

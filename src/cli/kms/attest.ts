@@ -10,10 +10,12 @@ import { findHome } from '../../core/system/home.js';
 import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
+import type { Command } from '../command.js';
+import type { SharedOptions } from '../global-options.js';
+import { onePair } from '../terminal/option-values.js';
+import { EXIT, note, printJson } from '../terminal/output.js';
 import { attest, makeRoot } from './attestation.js';
 import { writeOutput } from './file-stream.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, note, printJson } from '../terminal/output.js';
 
 export interface AttestOptions extends SharedOptions {
   readonly publicKey: string;
@@ -26,6 +28,16 @@ export interface AttestOptions extends SharedOptions {
 const ZEROS = new Uint8Array(48);
 const REGISTER = /^(?:[0-9a-f]{2}){32,64}$/i;
 const REGISTERS = 32;
+
+export function define(program: Command): void {
+  program
+    .add('attest', 'create a Nitro enclave attestation document for tests')
+    .requiredOption('--public-key <file>', "the enclave's RSA public key, for which KMS encrypts")
+    .option('--pcr <n=hex>', 'a platform configuration register; repeatable', onePair, {})
+    .option('--root <file>', 'the signing root, created if missing; stored in the home by default')
+    .option('-o, --output <file>', 'output file; by default standard output')
+    .handle(makeAttestation);
+}
 
 /** Writes an attestation document for KMS's Recipient. */
 export async function makeAttestation(options: AttestOptions): Promise<number> {

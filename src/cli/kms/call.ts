@@ -1,12 +1,17 @@
+import { Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
+import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
-import { connectToCluster } from '../cluster-client.js';
-import { readParams } from '../files/call-params.js';
-import { withHint } from '../terminal/error-text.js';
-import { EXIT, note, printJson } from '../terminal/output.js';
 import type { CallerOptions } from '../caller.js';
-import { suggestAction } from './action-help.js';
+import { connectToCluster } from '../cluster-client.js';
+import type { Command } from '../command.js';
+import { readParams } from '../files/call-params.js';
+import { caller, entryOption } from '../shared-options.js';
+import { withHint } from '../terminal/error-text.js';
+import { checked } from '../terminal/option-values.js';
+import { EXIT, note, printJson } from '../terminal/output.js';
+import { suggestAction, formatActionHelp } from './action-help.js';
 import { callKms } from './key-verbs.js';
 
 interface CallOptions extends CallerOptions {
@@ -16,8 +21,31 @@ interface CallOptions extends CallerOptions {
   readonly region?: string;
 }
 
+export function define(program: Command): void {
+  program
+    .add('call', 'call a KMS operation: keyspan call DescribeKey \'{"KeyId": "alias/a"}\'')
+    .argument('<action>', 'name of the operation in the KMS API')
+    .argument(
+      '[params]',
+      'parameters in JSON, or file://PATH; a field can be fileb://PATH for a blob',
+      '{}',
+    )
+    .option('--debug', 'print which HSM served the request')
+    .addHelpText('after', ({ command }) =>
+      formatActionHelp(command.args.find((word) => !word.startsWith('-'))),
+    )
+    .addOption(caller())
+    .addOption(entryOption())
+    .addOption(
+      new Option('--region <region>', "call KMS in this region instead of the cluster's")
+        .argParser(checked(isRegion, 'a region'))
+        .conflicts(['cluster', 'debug']),
+    )
+    .handle(call);
+}
+
 /** Calls one operation. Blobs are base64 in both directions, as in the AWS CLI. */
-export async function call(options: CallOptions): Promise<number> {
+async function call(options: CallOptions): Promise<number> {
   const { action, region } = options;
   const params = readParams(action, options.params);
   try {

@@ -1,9 +1,12 @@
 import { decryptStream } from '../../client/client.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import { sendFile } from '../cluster-client.js';
-import { inputName, isStandardOutput, writeOutput } from './file-stream.js';
-import { EXIT, printJson } from '../terminal/output.js';
 import type { CallerOptions } from '../caller.js';
+import { sendFile } from '../cluster-client.js';
+import type { Command } from '../command.js';
+import { caller, entryOption, keyOption } from '../shared-options.js';
+import { onePair } from '../terminal/option-values.js';
+import { EXIT, printJson } from '../terminal/output.js';
+import { inputName, isStandardOutput, writeOutput } from './file-stream.js';
 
 export interface DecryptOptions extends CallerOptions {
   readonly file: string;
@@ -12,12 +15,29 @@ export interface DecryptOptions extends CallerOptions {
   readonly context?: Readonly<Record<string, string>>;
 }
 
+export function define(program: Command): void {
+  program
+    .add('decrypt', 'decrypt the output of encrypt')
+    .argument('<file>', 'file to decrypt; - is standard input')
+    .option('-o, --output <file>', 'output file; written only if the whole input is authentic')
+    .addOption(keyOption('reject files encrypted under any other key'))
+    .option(
+      '--context <name=value>',
+      'require this pair in the encryption context; repeatable',
+      onePair,
+      {},
+    )
+    .addOption(caller())
+    .addOption(entryOption())
+    .handle(decrypt);
+}
+
 /**
  * Decrypts a file. An output file is created only if the whole input is authentic. Standard output
  * receives each chunk as soon as it is authenticated, so only the exit code shows whether the input
  * was complete.
  */
-export async function decrypt(options: DecryptOptions): Promise<number> {
+async function decrypt(options: DecryptOptions): Promise<number> {
   const { key: keyId, context = {}, output, json } = options;
   const settings = { context, ...(keyId !== undefined && { keyId }) };
   try {

@@ -1,8 +1,11 @@
 import { encryptStream } from '../../client/client.js';
-import { sendFile } from '../cluster-client.js';
-import { isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
-import { EXIT, printJson } from '../terminal/output.js';
 import type { CallerOptions } from '../caller.js';
+import { sendFile } from '../cluster-client.js';
+import type { Command } from '../command.js';
+import { caller, entryOption, keyOption } from '../shared-options.js';
+import { onePair } from '../terminal/option-values.js';
+import { EXIT, printJson } from '../terminal/output.js';
+import { isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
 
 export interface EncryptOptions extends CallerOptions {
   readonly file: string;
@@ -11,7 +14,24 @@ export interface EncryptOptions extends CallerOptions {
   readonly context?: Readonly<Record<string, string>>;
 }
 
-export async function encrypt(options: EncryptOptions): Promise<number> {
+export function define(program: Command): void {
+  program
+    .add('encrypt', 'encrypt a file of any size under a data key')
+    .argument('<file>', 'file to encrypt; - is standard input')
+    .option('-o, --output <file>', 'output file; by default standard output')
+    .addOption(keyOption().makeOptionMandatory())
+    .option(
+      '--context <name=value>',
+      'add a pair to the encryption context; repeatable',
+      onePair,
+      {},
+    )
+    .addOption(caller())
+    .addOption(entryOption())
+    .handle(encrypt);
+}
+
+async function encrypt(options: EncryptOptions): Promise<number> {
   refuseTerminal(options.output, 'ciphertext');
   const { key: keyId, context = {}, output, json } = options;
   const bytes = await sendFile(options, (kms, content) =>

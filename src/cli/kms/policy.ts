@@ -1,3 +1,4 @@
+import { InvalidArgumentError, Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
 import { printable } from '../../core/text/printable-text.js';
@@ -9,8 +10,11 @@ import type {
 import { callAdmin } from '../admin-client.js';
 import { formatDenial } from '../audit/denials.js';
 import { nameCaller, type CallerOptions } from '../caller.js';
+import type { Command } from '../command.js';
 import { readPolicyFile } from '../files/policy-file.js';
+import { keyOption } from '../shared-options.js';
 import { withHint } from '../terminal/error-text.js';
+import { onePair, severalPairs } from '../terminal/option-values.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 import { suggestAction } from './action-help.js';
 
@@ -25,8 +29,57 @@ export interface ExplainOptions extends CallerOptions {
   readonly condition?: Readonly<Record<string, readonly string[]>>;
 }
 
+export function define(program: Command): void {
+  const group = program.add('policy', 'inspect KMS and S3 permissions');
+  group
+    .add('explain', 'explain a decision, statement by statement; exit code 1 if it is denied')
+    .addOption(
+      new Option(
+        '--as <who>',
+        'the caller: a user, role/NAME, an ARN, or env for the access key in the environment',
+      ).conflicts('principal'),
+    )
+    .option('--principal <arn>', 'the caller by ARN: an account root, a user, a role or a session')
+    .requiredOption(
+      '--action <name>',
+      'the action: Decrypt, kms:Decrypt, ReEncryptFrom, s3:GetObject, …',
+      parseAction,
+    )
+    .option('--resource <url>', 'for an S3 action: s3://BUCKET/KEY, s3://BUCKET or an ARN')
+    .addOption(
+      keyOption(
+        'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
+      ),
+    )
+    .option('--key-policy <file>', "decide as if this were the key's policy, without saving it")
+    .option(
+      '--context <name=value>',
+      "a name-value pair in the request's encryption context; repeatable",
+      onePair,
+      {},
+    )
+    .option(
+      '--condition <key=value>',
+      'the value of a condition key, for example aws:SourceIp=203.0.113.7; repeatable',
+      severalPairs,
+      {},
+    )
+    .handle((options: ExplainOptions, command) => {
+      if ((options.as ?? options.principal) === undefined) {
+        command.error("error: required option '--principal <arn>' not specified");
+      }
+      return explainPolicy(options);
+    });
+}
+
+function parseAction(text: string): string {
+  const [, service = 'kms', name] = /^(?:(kms|s3):)?([a-z]+)$/i.exec(text) ?? [];
+  if (name !== undefined) return `${service.toLowerCase()}:${name}`;
+  throw new InvalidArgumentError('It must be one action of KMS or S3, such as kms:Decrypt.');
+}
+
 /** @returns the exit code: 0 if allowed, 1 if denied */
-export async function explainPolicy(options: ExplainOptions): Promise<number> {
+async function explainPolicy(options: ExplainOptions): Promise<number> {
   const { as, principal = as, action, key, context = {}, condition = {} } = options;
   const { accessKey } = nameCaller(as);
   const question = {

@@ -1,19 +1,56 @@
+import { Option } from 'commander';
 import { ServiceError } from '../../client/client.js';
 import { ecdsaFromDer, ecdsaToDer } from '../../core/cryptography/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readSignature } from '../../core/text/input-pem.js';
+import { SIGNING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
 import { sendFile } from '../cluster-client.js';
+import type { Command } from '../command.js';
+import { entryOption, keyOption, caller } from '../shared-options.js';
+import { EXIT, printJson, printResult } from '../terminal/output.js';
 import { inputName, isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
 import { readSignedFile, type SignedFileOptions } from './signed-file.js';
-import { EXIT, printJson, printResult } from '../terminal/output.js';
 
 export interface SignOptions extends SignedFileOptions {
   readonly out?: string;
 }
 
+const DEFAULTS = `
+The algorithm follows from the key: RSASSA_PSS_SHA_256 for RSA, else the key's own. An Ed25519 key
+signs files of up to 4096 bytes with ED25519_SHA_512, and longer ones with ED25519_PH_SHA_512, whose
+message is the file's SHA-512 digest.`;
+
+export function define(program: Command): void {
+  program
+    .add('sign', 'sign a file of any size with a KMS key')
+    .addOption(caller())
+    .argument('<file>', 'file to sign; - is standard input')
+    .addOption(keyOption().makeOptionMandatory())
+    .option('-o, --out <file>', 'file for the signature; by default standard output')
+    .addOption(algorithm())
+    .addOption(entryOption())
+    .addHelpText('after', DEFAULTS)
+    .handle(sign);
+  program
+    .add('verify', 'verify the signature of a file; exit code 254 if it is invalid')
+    .addOption(caller())
+    .argument('<file>', 'signed file; - is standard input')
+    .requiredOption('--signature <file>', 'file with the signature')
+    .addOption(keyOption().makeOptionMandatory())
+    .addOption(algorithm())
+    .addOption(entryOption())
+    .addHelpText('after', DEFAULTS)
+    .handle(verify);
+}
+
+const algorithm = (): Option =>
+  new Option('--algorithm <name>', "one of the key's signing algorithms").choices(
+    SIGNING_ALGORITHMS.filter((name) => name !== 'SM2DSA'),
+  );
+
 /** Writes the signature as KMS returns it: DER for ECDSA, raw bytes for other algorithms. */
-export async function sign(options: SignOptions): Promise<number> {
+async function sign(options: SignOptions): Promise<number> {
   const { out } = options;
   refuseTerminal(out, 'a signature');
   const { KeyId, Signature, SigningAlgorithm } = await sendFile(options, async (kms, content) =>
@@ -28,7 +65,7 @@ export interface VerifyOptions extends SignedFileOptions {
   readonly signature: string;
 }
 
-export async function verify(options: VerifyOptions): Promise<number> {
+async function verify(options: VerifyOptions): Promise<number> {
   const { file, signature } = options;
   const given = readInputFile(signature, LIMITS.pem_file_max_bytes, readSignature);
   const answer = await sendFile(options, async (kms, content) => {

@@ -50,9 +50,9 @@ function loginFromEnvironment(chosen: string | undefined): Pick<ShowQuestion, 'p
 }
 
 export async function pkcs11Probe(
-  library: string,
-  options: SharedOptions & ProbeOptions & { readonly out?: string },
+  options: SharedOptions & ProbeOptions & { readonly path: string; readonly out?: string },
 ): Promise<number> {
+  const library = options.path;
   const { profile, problems } = await probe(resolve(library), options);
   if (problems.length > 0) {
     for (const problem of problems) note(problem);

@@ -1,19 +1,102 @@
 import { resolve } from 'node:path';
+import { Argument, Option } from 'commander';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
-import type { ClusterOptions, SharedOptions } from '../global-options.js';
-import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
+import { findDefaultToken, formatVariables, pkcs11Variables } from '../client-variables.js';
+import type { Command } from '../command.js';
 import { writeOutputFile } from '../files/file-target.js';
+import type { ClusterOptions, SharedOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
+import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { formatConfiguration, isJavaPath, type Tool } from './configuration.js';
-import { diagnose } from './doctor.js';
+import type { ForwardOptions } from './forward.js';
 import { formatSocketAddress, applicationSocket } from './module.js';
 import { applicationModule, isFoundWithoutSocket } from './own-module.js';
-import { forwardApplications, type ForwardOptions } from './forward.js';
-import { pipeApplication, type RemoteOptions } from './stdio.js';
-import { findDefaultToken, formatVariables, pkcs11Variables } from '../client-variables.js';
+import type { RemoteOptions } from './stdio.js';
 
-export async function pkcs11Env(
+const TOOLS = [
+  'p11-kit',
+  'openssl-engine',
+  'openssl-provider',
+  'java',
+  'nss',
+  'openssh',
+  'gnutls',
+  'module',
+] as const;
+
+export function define(program: Command): void {
+  const group = program.command('pkcs11').description('connect PKCS #11 applications');
+  group
+    .add('env', 'print the environment variables for applications: eval "$(keyspan pkcs11 env)"')
+    .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
+    .option('--github', 'lines for "$GITHUB_ENV"')
+    .option(
+      '--socket <path>',
+      'the socket of `pkcs11 forward`, on a machine without an installation',
+    )
+    .addOption(clusterOption().conflicts('socket'))
+    .addOption(stock())
+    .handle(pkcs11Env);
+  group
+    .add('config', 'print the configuration of a tool for this machine')
+    .addArgument(new Argument('<tool>').choices(TOOLS))
+    .option('--out <file>', 'write it to a file')
+    .addOption(stock())
+    .handle(pkcs11Config);
+  for (const parent of [group, program]) {
+    parent
+      .add(
+        'doctor',
+        'check SoftHSM2, native modules and PKCS #11 applications (exit code 1: problems)',
+      )
+      .handle(pkcs11Doctor);
+  }
+  group
+    .add('show', 'show the slots, tokens, mechanisms and objects of a module')
+    .option('--module <path>', "any PKCS #11 module; by default Keyspan's own")
+    .option('--pin <pin>', 'log in, to see private objects')
+    .option('--token <label>', 'the token that the PIN belongs to, if there are several')
+    .handleLazily(async () => (await import('./module-commands.js')).pkcs11Show);
+  group
+    .add('trace', 'print each call of each application, with the reason for every refusal')
+    .option('--errors', 'print only the calls that fail')
+    .handleLazily(async () => (await import('./trace.js')).pkcs11Trace);
+  group
+    .add(
+      'probe',
+      'check whether a PKCS #11 module can be used as an HSM backend, and write its profile',
+    )
+    .argument('<path>', 'the module')
+    .option('--directory <path>', 'create the token in this empty directory, and keep it')
+    .option('--slot <id>', 'create the token in this slot, which must be empty', Number)
+    .option('--name <name>', 'the name of the profile')
+    .option('--out <file>', 'write the profile to a file')
+    .handleLazily(async () => (await import('./module-commands.js')).pkcs11Probe);
+  withRemote(group.add('forward', 'connect applications on this machine to a remote cluster'))
+    .requiredOption('--listen <socket>', 'the unix socket to create for applications')
+    .handle(pkcs11Forward);
+  withRemote(
+    group.add(
+      'stdio',
+      "connect an application through standard input and output (for p11-kit's `remote: |…`)",
+    ),
+  ).handle(pkcs11Stdio);
+}
+
+const stock = (): Option =>
+  new Option('--stock', "use p11-kit's client instead of Keyspan's own module");
+
+const withRemote = (command: Command): Command =>
+  command
+    .option('--endpoint <url>', 'ENIs of a cluster on another machine, separated by commas')
+    .option('--cluster-id <id>', 'the cluster, if several have an HSM with that private address')
+    .option('--ca <file>', 'CA certificate of the cluster')
+    .option('--certificate <file>', 'client certificate')
+    .option('--private-key <file>', 'private key of the client certificate');
+
+async function pkcs11Env(
   options: ClusterOptions & {
     readonly github?: boolean;
     readonly stock?: boolean;
@@ -32,12 +115,12 @@ export async function pkcs11Env(
   return EXIT.ok;
 }
 
-export async function pkcs11Config(
-  tool: Tool,
-  options: SharedOptions & { readonly out?: string; readonly stock?: boolean },
+async function pkcs11Config(
+  options: SharedOptions & { readonly tool: Tool; readonly out?: string; readonly stock?: boolean },
 ): Promise<number> {
   const home = findHome(options.home);
   const socket = applicationSocket(home);
+  const { tool } = options;
   const isRemote = tool === 'p11-kit' && (options.stock || !isFoundWithoutSocket(home));
   const needsModule = tool !== 'module' && !isRemote;
   const module = needsModule ? await moduleFor(options) : '';
@@ -60,7 +143,8 @@ async function moduleFor(options: { readonly stock?: boolean }): Promise<string>
   return path;
 }
 
-export async function pkcs11Doctor(options: SharedOptions): Promise<number> {
+async function pkcs11Doctor(options: SharedOptions): Promise<number> {
+  const { diagnose } = await import('./doctor.js');
   const findings = await diagnose(findHome(options.home), process.env);
   if (options.json) printJson({ findings });
   else {
@@ -72,12 +156,14 @@ export async function pkcs11Doctor(options: SharedOptions): Promise<number> {
   return findings.every(({ isFine }) => isFine) ? EXIT.ok : 1;
 }
 
-export async function pkcs11Stdio(options: SharedOptions & RemoteOptions): Promise<number> {
+async function pkcs11Stdio(options: SharedOptions & RemoteOptions): Promise<number> {
+  const { pipeApplication } = await import('./stdio.js');
   await pipeApplication(findHome(options.home).pkcs11Socket, options);
   return EXIT.ok;
 }
 
-export async function pkcs11Forward(options: SharedOptions & ForwardOptions): Promise<number> {
+async function pkcs11Forward(options: SharedOptions & ForwardOptions): Promise<number> {
+  const { forwardApplications } = await import('./forward.js');
   await forwardApplications(options, (socket) => {
     if (options.json) printJson({ socket });
     else print(line`PKCS #11 applications connect to ${socket}`);

@@ -1,13 +1,29 @@
-import { awsEnvironment, runChild } from '../child.js';
 import type { CallerOptions } from '../caller.js';
+import { awsEnvironment, runChild } from '../child.js';
+import type { Command } from '../command.js';
+import { caller } from '../shared-options.js';
+
+/** All remaining arguments go to the AWS CLI, including options and `help`. */
+export function define(program: Command): void {
+  program
+    .command('aws')
+    .description(
+      'run the AWS CLI against this installation: keyspan aws cloudhsmv2 describe-clusters',
+    )
+    .argument('[args...]', 'arguments of the AWS CLI')
+    .option('--home <path>', 'the installation; must come before the arguments of the AWS CLI')
+    .addOption(caller())
+    .helpOption(false)
+    .allowUnknownOption()
+    .passThroughOptions()
+    .handle(aws);
+}
 
 /**
  * Runs the AWS CLI against this installation, passing through the standard streams and exit code.
  * The endpoint is also passed as an option, because versions before 2.13 ignore AWS_ENDPOINT_URL.
  */
-export async function aws(
-  options: CallerOptions & { readonly args: readonly string[] },
-): Promise<number> {
+async function aws(options: CallerOptions & { readonly args: readonly string[] }): Promise<number> {
   const { endpoint, env } = await awsEnvironment(options);
   const isGiven = options.args.some((arg) => /^--endpoint-url(?:=|$)/.test(arg));
   const args = [...(isGiven ? [] : ['--endpoint-url', endpoint]), ...options.args];

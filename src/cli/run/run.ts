@@ -9,14 +9,20 @@ import {
   statSync,
 } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
+import { Option } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
+import { FLAGS } from '../../settings/flags.js';
 import { superviseChild, exitStatusForSignal, environmentWith, type ExitStatus } from '../child.js';
+import type { Command } from '../command.js';
 import { openSeed, type StartOptions } from '../daemon-process.js';
 import type { RoutingOptions } from '../service-endpoints.js';
+import { withRouting } from '../shared-options.js';
+import { withStartOptions } from '../start-options.js';
+import { EXIT, getExitCode, printError } from '../terminal/output.js';
 import { EphemeralInstallation } from './ephemeral-installation.js';
 import {
   reportOnCalls,
@@ -24,7 +30,6 @@ import {
   validateCheckOptions,
   type CheckOptions,
 } from './pkcs11-report.js';
-import { EXIT, getExitCode, printError } from '../terminal/output.js';
 
 /**
  * The exit codes that `env`, `timeout` and shells use for their own failures, which leaves all
@@ -69,11 +74,36 @@ class Interruption extends Error {
   }
 }
 
+/** `keyspan run`: all arguments after its own options belong to the command. */
+export function define(program: Command): void {
+  const command = program
+    .command('run')
+    .description('run a command with a temporary cluster: keyspan run -- npm test')
+    .argument('<command...>', 'the command with its arguments, after --')
+    .option('--home <path>', 'home of the cluster; by default a temporary folder')
+    .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
+    .addOption(
+      new Option(
+        '--check <target>',
+        'report the PKCS #11 calls that CloudHSM would refuse',
+      ).choices(['cloudhsm']),
+    )
+    .option('--check-report <file>', 'also write that report as JSON')
+    .option('--check-fail', 'exit with 1 if that report has findings')
+    .passThroughOptions();
+  // the installation of `run` is always ephemeral
+  const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');
+  withStartOptions(withRouting(command), flags).handle(({ command: words }: { command: Words }) =>
+    // the options before `run` name the caller's own installation, which it leaves alone
+    run({ ...command.opts<RunOptions>(), command: words }),
+  );
+}
+
 /**
  * Runs a command with a temporary installation, which stops when the command exits.
  * @returns the command's exit code; if a signal killed the command, it also kills this process
  */
-export async function run(options: RunOptions & { readonly command: Words }): Promise<number> {
+async function run(options: RunOptions & { readonly command: Words }): Promise<number> {
   const { code, signal } = await runToEnd(options).catch(toExitStatus);
   if (signal !== undefined && SIGNALS_WITHOUT_CORE_DUMP.has(signal))
     process.kill(process.pid, signal);

@@ -1,30 +1,52 @@
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
 import { LIMITS } from '../../core/limits.js';
+import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClockStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { printResult } from '../terminal/output.js';
 
-export async function showClock(options: SharedOptions): Promise<number> {
+export function define(program: Command): void {
+  const clock = program.add(
+    'clock',
+    'the simulated clock, which drives deletions, rotations, backups and dates in policies',
+  );
+  const force = '--force';
+  clock
+    .add('show', "show the simulated time and its offset from the machine's clock")
+    .handle(showClock);
+  clock
+    .add(
+      'advance',
+      'advance the simulated clock and wait for rotations and deletions that become due',
+    )
+    .argument('<duration>', '30d, 12h, 2w, or a combination of w, d, h, m and s')
+    .option(force, 'allow moving back: keyspan clock advance --force -- -1d')
+    .handle(advanceClock);
+  clock
+    .add('reset', "reset the simulated clock to the machine's clock")
+    .option(force, 'allow moving back')
+    .handle(resetClock);
+}
+
+async function showClock(options: SharedOptions): Promise<number> {
   return show(options, await callAdmin(findHome(options.home), 'ClockShow'));
 }
 
 /**
  * Advances the simulated clock and waits until all work that becomes due has finished.
- * @param by a duration such as `30d`, `12h` or `1w2d`
+ * @param duration such as `30d`, `12h` or `1w2d`
  */
-export async function advanceClock(
-  options: SharedOptions & { readonly by: string; readonly force?: boolean },
+async function advanceClock(
+  options: SharedOptions & { readonly duration: string; readonly force?: boolean },
 ): Promise<number> {
-  const params = { byMs: durationMs(options.by), force: options.force ?? false };
+  const params = { byMs: durationMs(options.duration), force: options.force ?? false };
   return show(options, await callLongRunning(findHome(options.home), 'ClockAdvance', params));
 }
 
-export async function resetClock(
-  options: SharedOptions & { readonly force?: boolean },
-): Promise<number> {
+async function resetClock(options: SharedOptions & { readonly force?: boolean }): Promise<number> {
   const params = { force: options.force ?? false };
   return show(options, await callLongRunning(findHome(options.home), 'ClockReset', params));
 }

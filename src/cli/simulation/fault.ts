@@ -1,11 +1,16 @@
-import type { FaultAction, FaultRule } from '../../core/fault-rules.js';
+import { Option } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
+import type { FaultAction, FaultRule } from '../../core/fault-rules.js';
+import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
 import { resolveHsm } from '../clusters/selection.js';
-import { EXIT, print, printJson, printResult } from '../terminal/output.js';
+import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
+import { integer } from '../terminal/option-values.js';
+import { EXIT, print, printJson, printResult } from '../terminal/output.js';
 
 /** The operation that a fault affects, and which of the four actions it takes. */
 export interface FaultSettings {
@@ -23,6 +28,29 @@ export interface FaultSettings {
 
 export interface FaultOptions extends ClusterOptions, FaultSettings {
   readonly hsm: string;
+}
+
+export function define(program: Command): void {
+  const fault = program.add('fault', 'inject faults (needs `up --faults`)');
+  fault
+    .add('add', 'make an operation slow, fail, hang, or crash its process')
+    .requiredOption('--hsm <id>', 'hsm-…, a zone, next (the next HSM that starts) or daemon')
+    .addOption(clusterOption())
+    .option('--operation <name>', 'an operation of the HSM, or a step of the daemon', '*')
+    .addOption(
+      new Option('--when <when>', 'before the operation, or between the operation and its reply')
+        .choices(['before', 'after'])
+        .default('before'),
+    )
+    .option('--nth <n>', 'start triggering at the n-th match', integer(1, 999_999_999), 1)
+    .option('--times <n>', 'trigger this many times', integer(1, 999_999_999), 1)
+    .option('--delay <ms>', 'delay the operation', integer(1, LIMITS.fault_delay_max_ms))
+    .option('--error <ckr>', 'fail with a PKCS #11 error, for example CKR_DEVICE_ERROR')
+    .option('--drop', 'never reply')
+    .option('--crash', 'kill -9 the process')
+    .handle(addFault);
+  fault.add('list', 'list pending faults').handle(listFaults);
+  fault.add('clear', 'remove all faults').handle(clearFaults);
 }
 
 /**
@@ -49,7 +77,7 @@ export function buildFaultRule(settings: FaultSettings): FaultRule {
   return { operation, when, nth, times, action: parseFaultAction(settings) };
 }
 
-export async function addFault(options: FaultOptions): Promise<number> {
+async function addFault(options: FaultOptions): Promise<number> {
   const { cluster, hsm: name, operation } = options;
   const rule = buildFaultRule(options);
   const hsm = name === 'next' || name === 'daemon' ? name : await resolveHsm(options, name);
@@ -58,7 +86,7 @@ export async function addFault(options: FaultOptions): Promise<number> {
   return printResult(options, { id }, line`Added fault ${id} to ${hsm} for ${operation}.`);
 }
 
-export async function listFaults(options: SharedOptions): Promise<number> {
+async function listFaults(options: SharedOptions): Promise<number> {
   const { faults } = await callAdmin(findHome(options.home), 'FaultList');
   if (options.json) printJson(faults);
   for (const { id, hsm, operation, when, nth, times, seen, action } of options.json ? [] : faults) {
@@ -70,7 +98,7 @@ export async function listFaults(options: SharedOptions): Promise<number> {
   return EXIT.ok;
 }
 
-export async function clearFaults(options: SharedOptions): Promise<number> {
+async function clearFaults(options: SharedOptions): Promise<number> {
   await callAdmin(findHome(options.home), 'FaultClear');
   return printResult(options, {}, 'Removed all faults.');
 }

@@ -1,9 +1,31 @@
+import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
+import { integer } from '../terminal/option-values.js';
 import { printResult } from '../terminal/output.js';
 
-export async function startLoad(
+export function define(program: Command): void {
+  const load = program.add('load', 'generate steady requests, to watch a failover');
+  load
+    .add('start', 'make the daemon send requests to all HSMs, in the background')
+    .option(
+      '--rate <n>',
+      'requests per second; 30 by default',
+      integer(1, LIMITS.load_rate_max_per_s),
+    )
+    .option(
+      '--seconds <s>',
+      'stop after this time; 600 by default',
+      integer(1, LIMITS.load_duration_max_s),
+    )
+    .option('--key <key>', 'call Encrypt with this key, instead of GenerateRandom')
+    .handle(startLoad);
+  load.add('stop', 'stop the requests, and show how many failed').handle(stopLoad);
+}
+
+async function startLoad(
   options: SharedOptions & {
     readonly rate?: number;
     readonly seconds?: number;
@@ -16,7 +38,7 @@ export async function startLoad(
   return printResult(options, load, text);
 }
 
-export async function stopLoad(options: SharedOptions): Promise<number> {
+async function stopLoad(options: SharedOptions): Promise<number> {
   const result = await callAdmin(findHome(options.home), 'LoadStop');
   const { load } = result;
   const text = load

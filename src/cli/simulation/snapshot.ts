@@ -1,6 +1,7 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
+import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson, printResult } from '../terminal/output.js';
 
@@ -8,25 +9,44 @@ interface OneSnapshot extends SharedOptions {
   readonly id: string;
 }
 
+export function define(program: Command): void {
+  const snapshot = program.add(
+    'snapshot',
+    'undo what a test changed: keys, policies, users and the simulated time',
+  );
+  snapshot.add('take', "save the current state and print the snapshot's id").handle(takeSnapshot);
+  snapshot
+    .add('restore', 'undo everything since a snapshot, including deletions')
+    .argument('<id>', 'snapshot-…')
+    .handle(restoreSnapshot);
+  snapshot
+    .add('list', 'list the snapshots, which last until the daemon stops')
+    .handle(listSnapshots);
+  snapshot
+    .add('delete', 'delete a snapshot and free its memory')
+    .argument('<id>', 'snapshot-…')
+    .handle(deleteSnapshot);
+}
+
 /** Takes a snapshot and prints only its id, so that a shell can capture it. */
-export async function takeSnapshot(options: SharedOptions): Promise<number> {
+async function takeSnapshot(options: SharedOptions): Promise<number> {
   const taken = await callLongRunning(findHome(options.home), 'SnapshotTake', {});
   return printResult(options, taken, line`${taken.id}`);
 }
 
-export async function listSnapshots(options: SharedOptions): Promise<number> {
+async function listSnapshots(options: SharedOptions): Promise<number> {
   const { snapshots } = await callAdmin(findHome(options.home), 'SnapshotList');
   if (options.json) printJson(snapshots);
   for (const { id, created } of options.json ? [] : snapshots) print(line`${id}  ${created}`);
   return EXIT.ok;
 }
 
-export async function restoreSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
+async function restoreSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
   const restored = await callLongRunning(findHome(options.home), 'SnapshotRestore', { id });
   return printResult(options, restored, line`Restored ${id}.`);
 }
 
-export async function deleteSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
+async function deleteSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
   const deleted = await callAdmin(findHome(options.home), 'SnapshotDelete', { id });
   return printResult(options, deleted, line`Deleted ${id}.`);
 }

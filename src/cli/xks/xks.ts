@@ -4,9 +4,12 @@ import { findHome } from '../../core/system/home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
+import type { Command } from '../command.js';
 import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
 import { readPolicyFile } from '../files/policy-file.js';
 import type { SharedOptions } from '../global-options.js';
+import { clusterOption } from '../shared-options.js';
+import { integer } from '../terminal/option-values.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import { Terminal } from '../terminal/terminal.js';
 
@@ -20,8 +23,67 @@ const buildUriPath = ({ prefix = '' }: PathOptions): string => {
   return ['', ...parts, 'kms', 'xks', 'v1'].join('/');
 };
 
+const PREFIX = '--prefix <path>';
+const prefixText = 'the URI path prefix, such as /team-a; none by default';
+
+export function define(program: Command): void {
+  const xks = program.add('xks', 'external key stores of AWS KMS');
+  addCheck(xks);
+  const credential = xks.add(
+    'credential',
+    'credentials with which AWS KMS uses the keys of a crypto-user (needs `up --xks-port`)',
+  );
+  credential
+    .add('create', 'print a new credential in the JSON format that the AWS console accepts')
+    .option('-o, --out <file>', 'write it to a file that only you can read')
+    .option(PREFIX, prefixText)
+    .addOption(clusterOption("the crypto-user's cluster; by default the installation's own"))
+    .option('--user <name>', 'the crypto-user; by default the one that `up` created')
+    .option(
+      '--password-file <file>',
+      "file whose first line is the user's password; prompted for by default",
+    )
+    .option(
+      '--policy <file>',
+      'JSON policy that says which requests are allowed (docs/external-key-stores.md)',
+    )
+    .handle(createCredential);
+  credential.add('list', 'list the credentials, without their secrets').handle(listCredentials);
+  credential
+    .add('delete', 'delete a credential, effective immediately')
+    .argument('<id>', 'its access key id')
+    .handle(deleteCredential);
+  xks
+    .add('policy', 'set which requests a path allows; without a file, all are allowed')
+    .argument('[file]', 'a policy in JSON (docs/external-key-stores.md)')
+    .option(PREFIX, prefixText)
+    .handle(setPolicy);
+}
+
+function addCheck(xks: Command): void {
+  xks
+    .add('check', 'check any XKS proxy; exit code 1 if it violates the specification')
+    .argument('<url>', 'https://HOST or https://HOST:PORT')
+    .requiredOption(
+      '--credential <file>',
+      'credential file in the JSON format that the AWS console accepts',
+    )
+    .requiredOption('--key <id>', 'an external key that may encrypt and decrypt test data')
+    .option('--region <name>', 'the region used to sign requests; us-east-1 by default')
+    .option('--ca <file>', "PEM file with the CA of the proxy's certificate")
+    .option('--certificate <file>', 'PEM file with a client certificate')
+    .option('--private-key <file>', 'PEM file with its private key')
+    .option(
+      '--rate <n>',
+      'requests per second while measuring latency; 50 by default',
+      integer(1, 5_000),
+    )
+    .option('--seconds <n>', 'how long to measure latency; 2 by default', integer(1, 60))
+    .handleLazily(async () => (await import('./check.js')).checkXksProxy);
+}
+
 /** Prints a new credential, or writes it to a file. */
-export async function createCredential(
+async function createCredential(
   options: PathOptions & {
     readonly out?: string;
     readonly cluster?: string;
@@ -64,7 +126,7 @@ async function readPassword({ passwordFile }: { readonly passwordFile?: string }
   throw new KeyspanError('KeyspanUsage', 'No password was given.');
 }
 
-export async function listCredentials(options: SharedOptions): Promise<number> {
+async function listCredentials(options: SharedOptions): Promise<number> {
   const { tenants } = await callAdmin(findHome(options.home), 'XksCredentialList');
   if (options.json) {
     printJson(tenants);
@@ -83,16 +145,14 @@ export async function listCredentials(options: SharedOptions): Promise<number> {
   return EXIT.ok;
 }
 
-export async function deleteCredential(
-  options: SharedOptions & { readonly id: string },
-): Promise<number> {
+async function deleteCredential(options: SharedOptions & { readonly id: string }): Promise<number> {
   const { id: accessKeyId } = options;
   const deleted = await callAdmin(findHome(options.home), 'XksCredentialDelete', { accessKeyId });
   return printResult(options, deleted, line`${accessKeyId} was deleted.`);
 }
 
 /** Replaces the policy of a path, or removes it. */
-export async function setPolicy(
+async function setPolicy(
   options: PathOptions & { readonly file?: string | undefined },
 ): Promise<number> {
   const { file } = options;

@@ -3,7 +3,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AuditLog, type AuditLogOptions } from '../../../src/audit/audit-log.js';
-import { verifyChain, type AuditText, type ChainReport } from '../../../src/cli/audit/audit-chain.js';
+import {
+  verifyChain,
+  type AuditText,
+  type ChainReport,
+} from '../../../src/cli/audit/audit-chain.js';
 import type { ChainHead } from '../../../src/core/audit-seal.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -1,6 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { cloudhsmCommand, cloudhsmLines, type Printed } from '../../support/cluster/cloudhsm-lines.js';
+import {
+  cloudhsmCommand,
+  cloudhsmLines,
+  type Printed,
+} from '../../support/cluster/cloudhsm-lines.js';
 import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 

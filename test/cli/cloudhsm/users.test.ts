@@ -1,7 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';
-import { cloudhsmCommand, cloudhsmLines, type Printed } from '../../support/cluster/cloudhsm-lines.js';
+import {
+  cloudhsmCommand,
+  cloudhsmLines,
+  type Printed,
+} from '../../support/cluster/cloudhsm-lines.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 
 const PASSWORD = 'alices-password';

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { readMetrics } from '../../../src/cli/installation/metrics-text.js';
-import { computeFrame, frameText, quantile, type Observation } from '../../../src/cli/installation/top-frame.js';
+import {
+  computeFrame,
+  frameText,
+  quantile,
+  type Observation,
+} from '../../../src/cli/installation/top-frame.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 
 test('parses samples with their labels', () => {

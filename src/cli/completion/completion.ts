@@ -1,7 +1,7 @@
-import { Argument, type Command } from 'commander';
-import type { Shell } from '../completion/scripts.js';
+import { Argument } from 'commander';
+import type { Command } from '../command.js';
 import { EXIT, printRaw } from '../terminal/output.js';
-import type { Act } from '../shared-options.js';
+import { SCRIPTS, type Shell } from './scripts.js';
 
 const SHELLS: readonly Shell[] = ['bash', 'zsh', 'fish'];
 
@@ -15,35 +15,27 @@ const FIRST = `
 `;
 
 /** Adds `keyspan completion`, `keyspan man` and the introduction of `keyspan --help`. */
-export function addCompletion(program: Command, act: Act): void {
+export function define(program: Command): void {
   program.addHelpText('beforeAll', ({ command }) => (command === program ? FIRST.slice(1) : ''));
   program
     .command('completion')
     .description('print a shell completion script: eval "$(keyspan completion bash)"')
     .addArgument(new Argument('<shell>').choices(SHELLS))
-    .action(async (shell: Shell) => {
-      const { SCRIPTS } = await import('../completion/scripts.js');
-      await act(async () => printed(SCRIPTS[shell]));
-    });
+    .handle(({ shell }: { shell: Shell }) => printed(SCRIPTS[shell]));
   program
     .command('man')
     .description('print the manual page: keyspan man | man -l -')
-    .action(async () => {
-      const { manPage } = await import('../completion/man-page.js');
-      await act(async () => printed(manPage(program)));
-    });
+    .handle(async () => printed((await import('./man-page.js')).manPage(program)));
   program
     .command('complete', { hidden: true })
     .argument('[words...]')
     .allowUnknownOption()
     .passThroughOptions()
-    .action(async (words: string[]) => {
-      const { candidatesFor } = await import('../completion/candidates.js');
-      await act(async () => {
-        const found = await candidatesFor(program, words);
-        for (const { value, description } of found) printRaw(`${value}\t${description}`);
-        return EXIT.ok;
-      });
+    .handle(async ({ words }: { words: string[] }) => {
+      const { candidatesFor } = await import('./candidates.js');
+      const found = await candidatesFor(program, words);
+      for (const { value, description } of found) printRaw(`${value}\t${description}`);
+      return EXIT.ok;
     });
 }
 

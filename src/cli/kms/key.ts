@@ -1,13 +1,13 @@
-import { InvalidArgumentError, Option, type Command } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { isAccount, isRegion } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEY_SPECS } from '../../protocol/aws/kms-fields.js';
-import { formatUsage, USAGES } from '../kms/key-kinds.js';
-import type { KeyOptions } from '../kms/key-verbs.js';
+import type { Command } from '../command.js';
+import { caller } from '../shared-options.js';
 import { checked, each, integer, onePair } from '../terminal/option-values.js';
-import { caller, withShared, type Act } from '../shared-options.js';
+import { formatUsage, USAGES } from './key-kinds.js';
 
-const load = (): Promise<typeof import('../kms/key-verbs.js')> => import('../kms/key-verbs.js');
+const load = (): Promise<typeof import('./key-verbs.js')> => import('./key-verbs.js');
 
 type Handler = 'showKey' | 'enableKey' | 'disableKey' | 'rotateKey' | 'deleteKey';
 
@@ -17,32 +17,30 @@ RSA key needs --usage:
   keyspan key create --alias app
   keyspan key create --spec RSA_2048 --usage sign --alias release`;
 
-/** `keyspan key …` */
-export function addKeys(program: Command, act: Act): void {
-  const group = withShared(program.command('key')).description('manage KMS keys');
-  withPlace(group.command('list'), 'only keys of this')
-    .description('list the keys of all accounts and regions, with their aliases')
+export function define(program: Command): void {
+  const group = program.add('key', 'manage KMS keys');
+  withPlace(
+    group.add('list', 'list the keys of all accounts and regions, with their aliases'),
+    'only keys of this',
+  )
     .argument('[search]', 'part of an id, ARN, alias or description')
-    .action(async (search: string | undefined, _: unknown, command: Command) => {
-      await act(async () => (await load()).listKeys({ ...command.optsWithGlobals(), search }));
-    });
-  addCreate(group, act);
-  const onKey = (verb: string, handler: Handler): Command =>
-    withPlace(group.command(verb), "the key's")
+    .handleLazily(async () => (await load()).listKeys);
+  addCreate(group);
+  const onKey = (
+    verb: 'show' | 'enable' | 'disable' | 'rotate' | 'delete',
+    help: string,
+  ): Command =>
+    withPlace(group.add(verb, help), "the key's")
       .argument('<key>', 'key id, ARN or alias, with or without alias/')
-      .action(async (key: string, _: unknown, command: Command) => {
-        const run = (await load())[handler];
-        await act(() => run({ ...command.optsWithGlobals<KeyOptions>(), key }));
-      });
-  onKey('show', 'showKey').description(
+      .handleLazily(async () => (await load())[handler]);
+  onKey(
+    'show',
+    'showKey',
     'show a key with its materials, the HSMs that hold them, grants and policy',
   );
-  onKey('enable', 'enableKey').description('enable a key').addOption(caller());
-  onKey('disable', 'disableKey')
-    .description('disable a key, so that it cannot be used')
-    .addOption(caller());
-  onKey('rotate', 'rotateKey')
-    .description('give a key new material now, or set up automatic rotation')
+  onKey('enable', 'enableKey', 'enable a key').addOption(caller());
+  onKey('disable', 'disableKey', 'disable a key, so that it cannot be used').addOption(caller());
+  onKey('rotate', 'rotateKey', 'give a key new material now, or set up automatic rotation')
     .option(
       '--every <days>',
       'rotate automatically instead',
@@ -50,8 +48,7 @@ export function addKeys(program: Command, act: Act): void {
     )
     .addOption(new Option('--off', 'end automatic rotation instead').conflicts('every'))
     .addOption(caller());
-  onKey('delete', 'deleteKey')
-    .description('schedule the deletion of a key')
+  onKey('delete', 'deleteKey', 'schedule the deletion of a key')
     .option(
       '--days <n>',
       'the waiting period; 30 by default',
@@ -61,10 +58,10 @@ export function addKeys(program: Command, act: Act): void {
     .addOption(caller());
 }
 
-function addCreate(group: Command, act: Act): void {
+function addCreate(group: Command): void {
   const specs = KEY_SPECS.filter((spec) => spec !== 'SM2');
-  withShared(group.command('create'))
-    .description('create a key; in a pipe, print only its id')
+  group
+    .add('create', 'create a key; in a pipe, print only its id')
     .addOption(
       oneOf('--spec <spec>', 'the type of key', specs, (text) =>
         text.toUpperCase().replaceAll('-', '_'),
@@ -81,14 +78,11 @@ function addCreate(group: Command, act: Act): void {
     .option('--region <region>', "by default the installation's", checked(isRegion, 'a region'))
     .addOption(caller())
     .addHelpText('after', KINDS)
-    .action(async (_: unknown, command: Command) => {
-      const { createKey } = await import('../kms/key-creation.js');
-      await act(() => createKey(command.optsWithGlobals()));
-    });
+    .handleLazily(async () => (await import('./key-creation.js')).createKey);
 }
 
 const withPlace = (command: Command, whose: string): Command =>
-  withShared(command)
+  command
     .option('--region <region>', `${whose} region`, checked(isRegion, 'a region'))
     .option('--account <id>', `${whose} account`, checked(isAccount, 'twelve digits'));
 

@@ -1,0 +1,34 @@
+import type { Command } from '../command.js';
+
+const withPrefix = (command: Command): Command =>
+  command.option('--prefix <path>', "the client's folder", '/opt/cloudhsm');
+
+export function define(program: Command): void {
+  const group = program
+    .command('cloudhsm-client')
+    .description(
+      "put cloudhsm-cli, the configure tools and the library where AWS's client has them",
+    )
+    .enablePositionalOptions();
+  withPrefix(
+    group.add('install', 'write the programs and configuration files (needs a C compiler)'),
+  )
+    .option('--endpoint <url>', 'the AWS endpoint of an installation on another machine')
+    .option(
+      '--store-access-key',
+      'connect with the access key in the environment; all users can read it',
+    )
+    .handleLazily(async () => (await import('./install.js')).install);
+  withPrefix(group.add('uninstall', 'remove the files that install wrote')).handleLazily(
+    async () => (await import('./install.js')).uninstall,
+  );
+  // the installed programs call this
+  group
+    .command('exec <prefix> <tool> [args...]', { hidden: true })
+    .helpOption(false)
+    .passThroughOptions()
+    .handle(async ({ prefix, tool, args }: { prefix: string; tool: string; args: string[] }) => {
+      const { runTool } = await import('./tools.js');
+      return await runTool(prefix, tool, args);
+    });
+}

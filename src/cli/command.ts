@@ -1,0 +1,46 @@
+import { Command as BaseCommand } from 'commander';
+
+/**
+ * Does the work of a command, and returns its exit code. `options` has the options of the command
+ * and of those above it, and each argument under its name: `<id>` is `options.id`.
+ */
+type Handler = (options: never, command: Command) => number | Promise<number>;
+
+/** A command or a group of commands of `keyspan`. */
+export class Command extends BaseCommand {
+  /** Shared by all commands of one program. */
+  readonly outcome: { code: number };
+
+  constructor(name?: string, outcome = { code: 0 }) {
+    super(name);
+    this.outcome = outcome;
+  }
+
+  override createCommand(name?: string): Command {
+    return new Command(name, this.outcome);
+  }
+
+  /** Adds a subcommand that accepts `--home` and `--json`. */
+  add(name: string, description: string): Command {
+    return this.command(name).description(description).withSharedOptions();
+  }
+
+  /** `--home` and `--json` are accepted before or after the verb. */
+  withSharedOptions(): this {
+    const home = 'the installation; by default $KEYSPAN_HOME or ~/.keyspan';
+    return this.option('--home <path>', home).option('--json', 'print JSON');
+  }
+
+  handle(handler: Handler): this {
+    return this.action(async (...values: unknown[]) => {
+      const named = this.registeredArguments.map((one, at) => [one.name(), values[at]]);
+      const options: unknown = { ...this.optsWithGlobals(), ...Object.fromEntries(named) };
+      this.outcome.code = await handler(options as never, this);
+    });
+  }
+
+  /** For a handler whose code the noun's other commands, the help and completion do not need. */
+  handleLazily(load: () => Promise<Handler>): this {
+    return this.handle(async (options, command) => await (await load())(options, command));
+  }
+}

@@ -1,0 +1,78 @@
+import { Option } from 'commander';
+import { readVariable } from '../../core/system/environment.js';
+import { findHome } from '../../core/system/home.js';
+import {
+  formatVariables,
+  LEFTOVER_VARIABLES,
+  ownTlsVariables,
+  PROFILE_VARIABLES,
+  readVariables,
+  tlsVariables,
+  VARIABLES,
+} from '../client-variables.js';
+import type { Command } from '../command.js';
+import type { ClusterOptions } from '../global-options.js';
+import { findOwnEndpoints, routeServices, type RoutingOptions } from '../service-endpoints.js';
+import { clusterOption, withRouting } from '../shared-options.js';
+import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
+
+const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
+
+export interface EnvOptions extends ClusterOptions, RoutingOptions {
+  readonly github?: boolean;
+  /** HTTPS for the AWS endpoint */
+  readonly tls?: boolean;
+  /** print lines that remove the variables; works without a daemon */
+  readonly unset?: boolean;
+}
+
+export function define(program: Command): void {
+  withRouting(program.add('env', 'print environment variables for clients: eval "$(keyspan env)"'))
+    .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
+    .option('--github', 'lines for "$GITHUB_ENV"')
+    .addOption(clusterOption())
+    .option('--tls', 'HTTPS for the AWS endpoint')
+    .addOption(
+      new Option('--unset', 'unset the variables: eval "$(keyspan env --unset)"').conflicts(
+        'github',
+      ),
+    )
+    .handle(env);
+}
+
+async function env(options: EnvOptions): Promise<number> {
+  if (options.unset) {
+    const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
+    const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
+    if (options.json) printJson(names);
+    else print(`unset ${names.join(' ')}`);
+    return EXIT.ok;
+  }
+  const home = findHome(options.home);
+  const found = await readVariables(home, options.cluster);
+  const all = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
+  const { variables, unset: endpoints } = routeServices(all, options, process.env);
+  // a PIN of another cluster would count towards the lockout of this one's users
+  const stale =
+    options.cluster === undefined ? [] : LOGIN_VARIABLES.filter((name) => !(name in variables));
+  const unset = [...LEFTOVER_VARIABLES, ...endpoints, ...stale];
+  if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
+  else if (options.github)
+    printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));
+  else printRaw(`unset ${unset.join(' ')}\n${formatVariables(variables, 'shell')}`);
+  return EXIT.ok;
+}
+
+/**
+ * For formats that cannot unset a variable: empty values for the leftovers in this environment. An
+ * empty profile makes the AWS CLI fail, so a profile gets a warning instead.
+ */
+function blankLeftovers(names: readonly string[]): Record<string, string> {
+  const blanks: Record<string, string> = {};
+  for (const name of names.filter((one) => readVariable(one) !== undefined)) {
+    if (!PROFILE_VARIABLES.includes(name)) blanks[name] = '';
+    else
+      note(`Warning: this format cannot unset ${name}. Unset it, or clients may use that profile.`);
+  }
+  return blanks;
+}

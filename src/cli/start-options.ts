@@ -1,0 +1,33 @@
+import { resolve } from 'node:path';
+import { InvalidArgumentError, Option } from 'commander';
+import { FLAGS } from '../settings/flags.js';
+import type { SettingType } from '../settings/setting-types.js';
+import type { Command } from './command.js';
+import { each, integer } from './terminal/option-values.js';
+
+/** Adds the options that `up` and `run` pass to the daemon. */
+export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
+  for (const { name, flag, help, type } of flags) {
+    if (help === undefined) continue;
+    const option = new Option(flag, help);
+    if (type.choices) option.choices(type.choices);
+    else if (type.range) option.argParser(integer(...type.range));
+    else if (type.kind === 'list') option.argParser(each);
+    // the daemon runs in the home; a seed may be a pipe, and is opened separately
+    else if (type.kind === 'path' && name !== 'seed') option.argParser((path) => resolve(path));
+    else if (type.expected) option.argParser((text) => parseValue(type, text));
+    command.addOption(option);
+  }
+  const token = 'create a token as in SoftHSM2, and select the softhsm profile; repeatable';
+  command.option('--token <label:pin[:so_pin]>', token, each);
+  const help = 'how long to wait until it is ready; 60 by default';
+  return command.option('--timeout <seconds>', help, integer(1, 3600));
+}
+
+function parseValue({ schema, expected }: SettingType, text: string): unknown {
+  try {
+    return schema(text);
+  } catch {
+    throw new InvalidArgumentError(`It must be ${expected}.`);
+  }
+}
