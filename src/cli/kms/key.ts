@@ -26,10 +26,7 @@ export function define(program: Command): void {
     .argument('[search]', 'part of an id, ARN, alias or description')
     .handleLazily(async () => (await load()).listKeys);
   addCreate(group);
-  const onKey = (
-    verb: 'show' | 'enable' | 'disable' | 'rotate' | 'delete',
-    help: string,
-  ): Command =>
+  const onKey = (verb: string, handler: Handler, help: string): Command =>
     withPlace(group.add(verb, help), "the key's")
       .argument('<key>', 'key id, ARN or alias, with or without alias/')
       .handleLazily(async () => (await load())[handler]);
