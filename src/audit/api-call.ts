@@ -4,7 +4,7 @@ import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
 import { fitsLine } from './audit-log.js';
-import { selectLoggedFields, toLoggedValue } from './logged-fields.js';
+import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
 
 /** What the endpoint knows about the caller's credentials. */
 export interface CredentialAttributes {
@@ -56,6 +56,7 @@ export interface ApiCallEvent {
   readonly isReadOnly: boolean;
   /** for operations on S3's objects; all others are management events */
   readonly isDataEvent?: boolean | undefined;
+  readonly rules?: AuditRules | undefined;
   /** the parameters, if they were valid */
   readonly params?: Fields | undefined;
   /** the response; absent after an error */
@@ -163,16 +164,17 @@ function getLoggedMessage(code: string, message: string | undefined): string | u
 }
 
 /** EC2's requests and responses are logged in full, because none of their fields is secret. */
-function buildRequestParameters({ service, action, params }: ApiCallEvent): unknown {
+function buildRequestParameters({ service, rules, params }: ApiCallEvent): unknown {
   if (!params) return null;
-  return service === 'ec2' ? toLoggedValue(params) : selectLoggedFields(params, action);
+  return service === 'ec2' ? toLoggedValue(params) : selectLoggedFields(params, rules);
 }
 
 /** The response of a mutating call, including the affected key. */
-function buildResponseElements({ service, isReadOnly, answer, key }: ApiCallEvent): unknown {
+function buildResponseElements({ service, isReadOnly, answer, key, rules }: ApiCallEvent): unknown {
   if (isReadOnly || answer === undefined) return null;
   if (service === 'ec2') return toLoggedValue(answer);
-  return selectLoggedFields(key === undefined ? answer : { KeyId: key, ...answer });
+  const fields = key === undefined ? answer : { KeyId: key, ...answer };
+  return selectLoggedFields(fields, { logs: rules?.logs ?? [] });
 }
 
 /** AWS lists both keys for ReEncrypt, and both the key and the alias when an alias is used. */

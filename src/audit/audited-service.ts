@@ -8,6 +8,7 @@ import type { Events } from './events.js';
 /** The parts of a valid request that appear in its audit line. */
 export interface ServiceRequest {
   readonly params: object;
+  readonly rules?: ApiCallEvent['rules'];
   /** the ARN of the resource, set as soon as it is known */
   readonly resource?: string | undefined;
   /** the ARN of the key, if the resource is an alias */
@@ -146,6 +147,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       principalId: steps.principalId(caller),
       action: known,
       isReadOnly: steps.isReadOnly(action),
+      rules: request?.rules,
       params: request?.params as ApiCallEvent['params'],
       answer: answer as ApiCallEvent['answer'],
       resource: request?.resource,

@@ -2,24 +2,15 @@
  * The request and response fields that audit records include, as in CloudTrail ("Logging AWS KMS
  * API calls with AWS CloudTrail"). This is an allow-list, so a newly added field cannot leak
  * plaintext, ciphertext, messages, signatures, key material, grant tokens or passwords into the
- * log.
+ * log. An action's declaration can add fields that only it has.
  */
 const LOGGED_FIELDS = `
-  AliasName BypassPolicyLockoutSafetyCheck CloudHsmClusterId Constraints CustomerMasterKeySpec
-  CustomKeyStoreId CustomKeyStoreName CustomKeyStoreType Description DestinationEncryptionAlgorithm
-  DestinationEncryptionContext DestinationKeyId DryRun DryRunModifiers EncapsulationAlgorithm
-  EncryptionAlgorithm
-  EncryptionContext ExpirationModel GranteePrincipal GranteeServicePrincipal GrantId ImportType
-  IncludeKeyMaterial KeyAgreementAlgorithm KeyId KeyMaterialDescription KeyMaterialId KeyPairSpec
-  KeySpec KeyUsage Limit MacAlgorithm Marker MessageType MultiRegion Name NewCustomKeyStoreName
-  NumberOfBytes Operations Origin PendingWindowInDays Policy PolicyName PrimaryRegion ReplicaRegion
-  ResourceOwners RetiringPrincipal RetiringServicePrincipal RotationPeriodInDays SigningAlgorithm
-  SourceEncryptionAlgorithm SourceEncryptionContext SourceKeyId TagKeys Tags TargetKeyId
-  TrustAnchorCertificate ValidTo WrappingAlgorithm WrappingKeySpec XksKeyId XksProxyConnectivity
-  XksProxyUriEndpoint XksProxyUriPath XksProxyVpcEndpointServiceName
-  XksProxyVpcEndpointServiceOwner
-
-  DeletionDate KeyMetadata KeyState ReplicaKeyMetadata ReplicaPolicy ReplicaTags
+  AliasName BypassPolicyLockoutSafetyCheck CloudHsmClusterId CustomKeyStoreId CustomKeyStoreName
+  Description DryRun DryRunModifiers EncapsulationAlgorithm EncryptionAlgorithm EncryptionContext
+  GranteePrincipal GranteeServicePrincipal GrantId KeyId KeyMaterialId KeyPairSpec KeySpec Limit
+  MacAlgorithm Marker MessageType NumberOfBytes Policy PolicyName RetiringPrincipal
+  RetiringServicePrincipal SigningAlgorithm TagKeys Tags TargetKeyId XksProxyConnectivity
+  XksProxyUriEndpoint XksProxyUriPath XksProxyVpcEndpointServiceName XksProxyVpcEndpointServiceOwner
 
   AvailabilityZone BackupId BackupRetentionPolicy ClusterId DestinationRegion EniId EniIp Filters
   HsmId HsmType IpAddress MaxResults Mode NetworkType NeverExpires NextToken ResourceArn ResourceId
@@ -47,26 +38,6 @@ const HIDDEN: ReadonlySet<string> = new Set([
   'SessionToken',
 ]);
 
-/** Defaults that AWS logs when a request omits the field. */
-const DEFAULTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
-  CreateKey: {
-    Description: '',
-    Origin: 'AWS_KMS',
-    BypassPolicyLockoutSafetyCheck: false,
-    KeySpec: 'SYMMETRIC_DEFAULT',
-    KeyUsage: 'ENCRYPT_DECRYPT',
-  },
-  Decrypt: { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' },
-  Encrypt: { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' },
-  PutKeyPolicy: { PolicyName: 'default', BypassPolicyLockoutSafetyCheck: false },
-  ReEncrypt: {
-    SourceEncryptionAlgorithm: 'SYMMETRIC_DEFAULT',
-    DestinationEncryptionAlgorithm: 'SYMMETRIC_DEFAULT',
-  },
-  ReplicateKey: { BypassPolicyLockoutSafetyCheck: false, Description: '' },
-  ScheduleKeyDeletion: { PendingWindowInDays: 30 },
-};
-
 const DATES: ReadonlySet<string> = new Set([
   'CreateDate',
   'CreateTimestamp',
@@ -92,17 +63,26 @@ const LOGGED_NAMES: ReadonlyMap<string, string> = new Map(
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** What an action's declaration says about its audit record. */
+export interface AuditRules {
+  /** its own fields that are logged, besides the common ones */
+  readonly logs?: readonly string[];
+  /** the values that AWS logs for fields that a request omits */
+  readonly defaults?: Fields;
+}
+
 /**
  * Selects the logged fields of a request or response and gives them CloudTrail's names.
- * @param action adds the defaults of this action's request
  * @returns null if there are none
  */
-export function selectLoggedFields(fields: Fields, action?: string): Fields | null {
+export function selectLoggedFields(
+  fields: Fields,
+  { logs, defaults }: AuditRules = {},
+): Fields | null {
   let logged: Record<string, unknown> | null = null;
-  const defaults = action === undefined ? undefined : DEFAULTS[action];
   for (const source of [fields, defaults ?? {}]) {
     for (const name of Object.keys(source)) {
-      const loggedName = LOGGED_NAMES.get(name);
+      const loggedName = logs?.includes(name) ? toLoggedName(name) : LOGGED_NAMES.get(name);
       if (loggedName === undefined || source[name] === undefined) continue;
       logged ??= {};
       if (logged[loggedName] === undefined) logged[loggedName] = toLoggedValue(source[name], name);

@@ -1,7 +1,6 @@
 import { parseBase64 } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { KMS_RESPONSES, type KmsAnswer } from '../protocol/aws/kms-responses.js';
-import type { KMS_ACTIONS, KmsAction } from '../protocol/aws/kms.js';
+import { KMS_ACTIONS, KMS_SCHEMAS, type KmsAction, type KmsAnswer } from '../protocol/aws/kms.js';
 import type { Field, Fields, ResultFields } from '../protocol/aws/shapes.js';
 import type { Answer, CallOptions } from './requests.js';
 
@@ -133,7 +132,7 @@ const isShort = (request: unknown): boolean =>
 
 /** Builds the methods for all actions on one client. */
 export function kmsActions(caller: Caller): KmsActions {
-  const actions = Object.keys(KMS_RESPONSES) as KmsAction[];
+  const actions = Object.keys(KMS_ACTIONS) as KmsAction[];
   const methods = actions.map((action) => {
     const name = action.charAt(0).toLowerCase() + action.slice(1);
     return [name, createMethod(caller, action)] as const;
@@ -145,7 +144,7 @@ function createMethod(
   caller: Caller,
   action: KmsAction,
 ): (request?: unknown, options?: CallOptions) => Promise<unknown> {
-  const blobs = listBlobFields(KMS_RESPONSES[action]);
+  const blobs = listBlobFields(KMS_SCHEMAS[action].response);
   const short = SHORT_FORMS[action];
   const perform = async (params: object, options?: CallOptions): Promise<Result> =>
     readBlobs(blobs, (await caller.call(action, params, options)).result);

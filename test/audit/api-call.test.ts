@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { CallRecords, refusalRecord, type ApiCallEvent } from '../../src/audit/api-call.js';
 import { LIMITS } from '../../src/core/limits.js';
+import { getDeclaration } from '../../src/aws/kms/action-table.js';
 
 const ACCOUNT = '111122223333';
 const KEY = `arn:aws:kms:us-west-2:${ACCOUNT}:key/1234abcd-12ab-34cd-56ef-1234567890ab`;
@@ -26,6 +27,7 @@ const DECRYPT: ApiCallEvent = {
   },
   principalId: 'EX_PRINCIPAL_ID',
   action: 'Decrypt',
+  rules: getDeclaration('Decrypt'),
   isReadOnly: true,
   params: {
     CiphertextBlob: Buffer.from('ciphertext'),

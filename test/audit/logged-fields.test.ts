@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { selectLoggedFields } from '../../src/audit/logged-fields.js';
 import { CLOUDHSM_REQUESTS } from '../../src/protocol/aws/cloudhsm.js';
-import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
+import { getDeclaration } from '../../src/aws/kms/action-table.js';
+import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 
-const shown = (members: Record<string, unknown>, action?: string): unknown =>
-  JSON.parse(JSON.stringify(selectLoggedFields(members, action)));
+const shown = (members: Record<string, unknown>, action?: KmsAction): unknown =>
+  JSON.parse(JSON.stringify(selectLoggedFields(members, action && getDeclaration(action))));
 
 /** Fields that audit records must not contain: binary data and secrets. */
 const SECRET = new Set([
@@ -27,13 +28,17 @@ const SECRET = new Set([
 ]);
 
 test('each field of each action is either logged or a known secret', () => {
-  const members = [KMS_ACTIONS, CLOUDHSM_REQUESTS].flatMap((actions) =>
-    Object.values(actions).flatMap((action: object) => Object.keys(action)),
+  const kms = (Object.keys(KMS_ACTIONS) as KmsAction[]).map((action) => ({
+    request: KMS_ACTIONS[action],
+    logs: getDeclaration(action).logs ?? [],
+  }));
+  const cloudHsm = Object.values(CLOUDHSM_REQUESTS).map((request) => ({ request, logs: [] }));
+  const wrong = [...kms, ...cloudHsm].flatMap(({ request, logs }) =>
+    Object.keys(request).filter(
+      (name) => (selectLoggedFields({ [name]: 'x' }, { logs }) !== null) === SECRET.has(name),
+    ),
   );
-  const names = [...new Set(members)];
-  expect(names.length).toBeGreaterThan(40);
-  const isLogged = (name: string): boolean => selectLoggedFields({ [name]: 'x' }) !== null;
-  expect(names.filter((name) => isLogged(name) === SECRET.has(name))).toEqual([]);
+  expect(wrong).toEqual([]);
 });
 
 test('fields have their CloudTrail names', () => {
@@ -72,20 +77,23 @@ test('the defaults of omitted fields are logged, as in AWS', () => {
 test('nested fields are renamed, dates are formatted, and secrets are omitted', () => {
   const at = (text: string): number => Date.parse(text) / 1_000;
   expect(
-    shown({
-      KeyMetadata: {
-        AWSAccountId: '111122223333',
-        CreationDate: at('2022-08-10T22:38:27Z'),
-        Enabled: false,
-        EncryptionAlgorithms: ['SYMMETRIC_DEFAULT'],
-        CustomKeyStoreId: undefined,
+    selectLoggedFields(
+      {
+        KeyMetadata: {
+          AWSAccountId: '111122223333',
+          CreationDate: at('2022-08-10T22:38:27Z'),
+          Enabled: false,
+          EncryptionAlgorithms: ['SYMMETRIC_DEFAULT'],
+          CustomKeyStoreId: undefined,
+        },
+        DeletionDate: at('2021-04-12T00:08:05Z'),
+        Tags: [{ TagKey: 'Team', TagValue: 'a' }],
+        AccessKey: { AccessKeyId: 'AKIA', SecretAccessKey: 'secret' },
+        User: { CreateDate: new Date('2014-03-25T21:19:18Z') },
+        Cluster: { ClusterId: 'cluster-1', PreCoPassword: 'password' },
       },
-      DeletionDate: at('2021-04-12T00:08:05Z'),
-      Tags: [{ TagKey: 'Team', TagValue: 'a' }],
-      AccessKey: { AccessKeyId: 'AKIA', SecretAccessKey: 'secret' },
-      User: { CreateDate: new Date('2014-03-25T21:19:18Z') },
-      Cluster: { ClusterId: 'cluster-1', PreCoPassword: 'password' },
-    }),
+      { logs: ['KeyMetadata', 'DeletionDate'] },
+    ),
   ).toEqual({
     keyMetadata: {
       AWSAccountId: '111122223333',

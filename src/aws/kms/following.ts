@@ -1,6 +1,7 @@
 import type { Call } from '../../core/call.js';
-import { isMutating } from '../../protocol/aws/kms.js';
+import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';
 import type { Encoding } from '../../protocol/aws/parser.js';
+import { getDeclaration } from './action-table.js';
 import type { KmsCaller, KmsResponse } from './requests/request.js';
 
 /** KMS on a machine that follows a leader (src/machines/DESIGN.md). */
@@ -20,9 +21,8 @@ export type KmsForwarder = (request: KmsCall) => Promise<KmsResponse> | undefine
 
 /** Whether a request may write, or needs to know what all machines have done. */
 export function needsLeader({ action, params, caller }: KmsCall): boolean {
-  if (isMutating(action)) return true;
-  // the first creates a wrapping key
-  if (action === 'GetParametersForImport' || action === 'GetKeyLastUsage') return true;
+  if (!isKmsAction(action)) return false;
+  if (isMutating(action) || getDeclaration(action).needsLeader) return true;
   if (action !== 'DescribeKey' && caller.origin?.viaService === undefined) return false;
   // AWS managed keys are created on first use
   const isManaged = (value: unknown): boolean =>

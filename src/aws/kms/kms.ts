@@ -9,7 +9,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { VaultDirectory } from '../../core/vault.js';
-import { isKmsAction, isMutating, parseKmsRequest } from '../../protocol/aws/kms.js';
+import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';
 import type { Encoding } from '../../protocol/aws/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../../auth/principal.js';
@@ -43,7 +43,7 @@ import { Connections, type ConnectionsOptions } from './key-store-connections.js
 import { toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
-import { findOperation } from './action-table.js';
+import { getDeclaration, parseKmsRequest } from './action-table.js';
 import type { KmsForwarder } from './following.js';
 
 export interface KmsDependencies {
@@ -210,7 +210,7 @@ export class Kms implements AsyncDisposable {
    * @throws the errors of `explainAccess`
    */
   explain(question: PolicyQuestion, caller: KmsCaller): Promise<PolicyExplanation> {
-    return explainAccess(this.#parts, findOperation, question, caller);
+    return explainAccess(this.#parts, question, caller);
   }
 
   /**
@@ -222,9 +222,17 @@ export class Kms implements AsyncDisposable {
     const parts = this.#parts;
     if (isSeeded(parts, seed)) return 'present';
     const action = 'CreateKey';
+    const rules = getDeclaration(action);
     const caller = { principal: parsePrincipal(rootArn(seed.account)), region: seed.region };
     const params = { ...seed.params, BypassPolicyLockoutSafetyCheck: true };
-    const request: KmsRequest<'CreateKey'> = { action, params, caller, call, resource: undefined };
+    const request: KmsRequest<'CreateKey'> = {
+      action,
+      rules,
+      params,
+      caller,
+      call,
+      resource: undefined,
+    };
     const arrival = { action, caller, call, door: SEED, beganMs: monotonic(), request };
     try {
       // a concurrent request may have created the same key
@@ -264,12 +272,13 @@ export class Kms implements AsyncDisposable {
   #parse({ action, caller, call }: KmsArrival, params: unknown, encoding: Encoding): KmsRequest {
     if (this.#quotas && isKmsAction(action)) {
       const place = { account: caller.principal.account, region: caller.region };
-      this.#quotas.take(place, action, params);
+      this.#quotas.take(place, action, getDeclaration(action).quota, params);
     }
     const custom = takeMaterialTag(action, params);
     const parsed = parseKmsRequest(action, custom?.params ?? params, encoding);
     const request: KmsRequest = {
       action: parsed.action,
+      rules: getDeclaration(parsed.action),
       params: parsed.params,
       customMaterial: custom?.material,
       caller,
@@ -298,18 +307,14 @@ export class Kms implements AsyncDisposable {
   }
 
   #run(request: KmsRequest): Promise<KmsResponse> {
-    const { action } = request;
-    const operation = findOperation(action);
-    if (operation) return operation(this.#parts, request);
-    const message = `Keyspan does not support the ${action} operation.`;
-    throw new KeyspanError('UnsupportedOperationException', message);
+    return getDeclaration(request.action).run(this.#parts, request);
   }
 
   /** Runs a mutating request, or replays its result if it has already completed. */
   async #once(request: KmsRequest): Promise<KmsResponse> {
-    const { call } = request;
+    const { action, call } = request;
     const kept = call.completion?.result;
-    if (kept) return await repeatResult(this.#parts, request, kept);
+    if (kept) return await repeatResult(this.#parts, request, kept, getDeclaration(action));
     return await this.#change(request, () => this.#run(request));
   }
 
@@ -361,7 +366,7 @@ export class Kms implements AsyncDisposable {
  * An error about a seed that conflicts with an existing key keeps its code, because it is meant for
  * the operator.
  */
-function publicError(error: unknown, { action, door, request }: KmsArrival): Error {
+function publicError(error: unknown, { door, request }: KmsArrival): Error {
   if (door === SEED && isKeyspanError(error, 'KeyspanConfig')) return error;
-  return toKmsError(error, { action, resource: request?.resource });
+  return toKmsError(error, { decrypts: request?.rules.decrypts, resource: request?.resource });
 }

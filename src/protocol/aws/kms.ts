@@ -1,5 +1,3 @@
-import { KeyspanError } from '../../core/errors.js';
-import { parseStructure, getPlan, type Encoding, type Plan } from './parser.js';
 import {
   BOOLEAN,
   list,
@@ -7,13 +5,16 @@ import {
   required,
   string,
   STRING_MAP,
+  structure,
   TIMESTAMP,
   type Fields,
   type ParamsOf,
+  type ResultFields,
 } from './shapes.js';
 import * as field from './kms-fields.js';
+import * as result from './kms-responses.js';
 
-const ENCAPSULATION_ALGORITHM = oneOf('ML_KEM');
+const { BLOB, INTEGER, KEY_ID, TEXT } = result;
 const USE = { GrantTokens: field.GRANT_TOKENS, DryRun: BOOLEAN };
 const SIGNATURE = {
   KeyId: required(field.KEY_ID),
@@ -29,302 +30,421 @@ const MAC = {
   ...USE,
 };
 
+/** What clients and endpoints know about an action. */
+interface Schema<Request extends Fields = Fields, Response extends Fields = Fields> {
+  readonly request: Request;
+  readonly response: Response;
+  /** whether it changes state; such requests run on the leader, once per idempotency token */
+  readonly isMutating: boolean;
+  /** whether it has no result: the HTTP response has no body, not even `{}` */
+  readonly isSilent: boolean;
+  /** whether it may generate an RSA key, which can take seconds */
+  readonly isSlow?: true;
+}
+
+const NOTHING = {};
+
+const reads = <const Request extends Fields, const Response extends Fields>(
+  request: Request,
+  response: Response,
+): Schema<Request, Response> => ({ request, response, isMutating: false, isSilent: false });
+
+const changes = <const Request extends Fields, const Response extends Fields = typeof NOTHING>(
+  request: Request,
+  response?: Response,
+): Schema<Request, NoInfer<Response>> => ({
+  ...reads(request, response ?? (NOTHING as Response)),
+  isMutating: true,
+  isSilent: !response,
+});
+
+const slow = <S extends Schema>(schema: S): S => ({ ...schema, isSlow: true });
+
 /**
- * All KMS actions with their request fields from AWS's model (TrentService 2014-11-01), including
- * actions that Keyspan does not support yet. All endpoints validate requests against this table.
+ * The request and response of each action in AWS's model (TrentService 2014-11-01). The rest of an
+ * action is declared beside its handler, in src/aws/kms/actions.
  */
-export const KMS_ACTIONS = {
-  CancelKeyDeletion: field.ONLY_KEY,
-  ConnectCustomKeyStore: { CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID) },
-  CreateAlias: field.ALIAS_OF_KEY,
-  CreateCustomKeyStore: {
-    CustomKeyStoreName: required(field.CUSTOM_KEY_STORE_NAME),
-    TrustAnchorCertificate: string({ min: 1, max: 5000 }),
-    CustomKeyStoreType: oneOf('AWS_CLOUDHSM', 'EXTERNAL_KEY_STORE'),
-    ...field.CUSTOM_KEY_STORE,
-  },
-  CreateGrant: {
-    KeyId: required(field.KEY_ID),
-    GranteePrincipal: field.PRINCIPAL_ID,
-    RetiringPrincipal: field.PRINCIPAL_ID,
-    Operations: required(list(oneOf(...field.GRANT_OPERATIONS))),
-    Constraints: field.GRANT_CONSTRAINTS,
-    GrantTokens: field.GRANT_TOKENS,
-    Name: field.GRANT_NAME,
-    DryRun: BOOLEAN,
-    GranteeServicePrincipal: field.SERVICE_PRINCIPAL,
-    RetiringServicePrincipal: field.SERVICE_PRINCIPAL,
-  },
-  CreateKey: {
-    Policy: field.POLICY,
-    Description: field.DESCRIPTION,
-    KeyUsage: oneOf(...field.KEY_USAGES),
-    CustomerMasterKeySpec: oneOf(...field.CUSTOMER_MASTER_KEY_SPECS),
-    KeySpec: oneOf(...field.KEY_SPECS),
-    Origin: oneOf(...field.ORIGINS),
-    CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
-    BypassPolicyLockoutSafetyCheck: BOOLEAN,
-    Tags: field.TAGS,
-    MultiRegion: BOOLEAN,
-    XksKeyId: field.XKS_KEY_ID,
-  },
-  Decapsulate: {
-    KeyId: required(field.KEY_ID),
-    SharedSecretCiphertextBlob: required(field.CIPHERTEXT),
-    EncapsulationAlgorithm: required(ENCAPSULATION_ALGORITHM),
-    ...USE,
-  },
-  Decrypt: {
-    CiphertextBlob: field.CIPHERTEXT,
-    EncryptionContext: STRING_MAP,
-    GrantTokens: field.GRANT_TOKENS,
-    KeyId: field.KEY_ID,
-    EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
-    Recipient: field.RECIPIENT,
-    DryRun: BOOLEAN,
-    DryRunModifiers: field.DRY_RUN_MODIFIERS,
-  },
-  DeleteAlias: { AliasName: required(field.ALIAS_NAME) },
-  DeleteCustomKeyStore: { CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID) },
-  DeleteImportedKeyMaterial: {
-    KeyId: required(field.KEY_ID),
-    KeyMaterialId: field.MATERIAL_ID,
-  },
-  DeriveSharedSecret: {
-    KeyId: required(field.KEY_ID),
-    KeyAgreementAlgorithm: required(oneOf('ECDH')),
-    PublicKey: required(field.PUBLIC_KEY),
-    ...USE,
-    Recipient: field.RECIPIENT,
-  },
-  DescribeCustomKeyStores: {
-    CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
-    CustomKeyStoreName: field.CUSTOM_KEY_STORE_NAME,
-    Limit: field.LIMIT,
-    Marker: field.MARKER,
-  },
-  DescribeKey: { KeyId: required(field.KEY_ID), GrantTokens: field.GRANT_TOKENS },
-  DisableKey: field.ONLY_KEY,
-  DisableKeyRotation: field.ONLY_KEY,
-  DisconnectCustomKeyStore: { CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID) },
-  EnableKey: field.ONLY_KEY,
-  EnableKeyRotation: {
+export const KMS_SCHEMAS = {
+  CancelKeyDeletion: changes(field.ONLY_KEY, result.ONLY_KEY),
+  ConnectCustomKeyStore: changes({ CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID) }, {}),
+  CreateAlias: changes(field.ALIAS_OF_KEY),
+  CreateCustomKeyStore: changes(
+    {
+      CustomKeyStoreName: required(field.CUSTOM_KEY_STORE_NAME),
+      TrustAnchorCertificate: string({ min: 1, max: 5000 }),
+      CustomKeyStoreType: oneOf('AWS_CLOUDHSM', 'EXTERNAL_KEY_STORE'),
+      ...field.CUSTOM_KEY_STORE,
+    },
+    { CustomKeyStoreId: required(TEXT) },
+  ),
+  CreateGrant: changes(
+    {
+      KeyId: required(field.KEY_ID),
+      GranteePrincipal: field.PRINCIPAL_ID,
+      RetiringPrincipal: field.PRINCIPAL_ID,
+      Operations: required(list(oneOf(...field.GRANT_OPERATIONS))),
+      Constraints: field.GRANT_CONSTRAINTS,
+      GrantTokens: field.GRANT_TOKENS,
+      Name: field.GRANT_NAME,
+      DryRun: BOOLEAN,
+      GranteeServicePrincipal: field.SERVICE_PRINCIPAL,
+      RetiringServicePrincipal: field.SERVICE_PRINCIPAL,
+    },
+    { GrantToken: required(TEXT), GrantId: required(TEXT) },
+  ),
+  CreateKey: slow(
+    changes(
+      {
+        Policy: field.POLICY,
+        Description: field.DESCRIPTION,
+        KeyUsage: oneOf(...field.KEY_USAGES),
+        CustomerMasterKeySpec: oneOf(...field.CUSTOMER_MASTER_KEY_SPECS),
+        KeySpec: oneOf(...field.KEY_SPECS),
+        Origin: oneOf(...field.ORIGINS),
+        CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
+        BypassPolicyLockoutSafetyCheck: BOOLEAN,
+        Tags: field.TAGS,
+        MultiRegion: BOOLEAN,
+        XksKeyId: field.XKS_KEY_ID,
+      },
+      { KeyMetadata: required(result.KEY_METADATA) },
+    ),
+  ),
+  Decapsulate: reads(
+    {
+      KeyId: required(field.KEY_ID),
+      SharedSecretCiphertextBlob: required(field.CIPHERTEXT),
+      EncapsulationAlgorithm: required(result.ENCAPSULATION_ALGORITHM),
+      ...USE,
+    },
+    {
+      KeyId: KEY_ID,
+      SharedSecret: required(BLOB),
+      EncapsulationAlgorithm: result.ENCAPSULATION_ALGORITHM,
+    },
+  ),
+  Decrypt: reads(
+    {
+      CiphertextBlob: field.CIPHERTEXT,
+      EncryptionContext: STRING_MAP,
+      GrantTokens: field.GRANT_TOKENS,
+      KeyId: field.KEY_ID,
+      EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      Recipient: field.RECIPIENT,
+      DryRun: BOOLEAN,
+      DryRunModifiers: field.DRY_RUN_MODIFIERS,
+    },
+    {
+      KeyId: KEY_ID,
+      Plaintext: required(BLOB),
+      EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      KeyMaterialId: TEXT,
+      ...result.FOR_RECIPIENT,
+    },
+  ),
+  DeleteAlias: changes({ AliasName: required(field.ALIAS_NAME) }),
+  DeleteCustomKeyStore: changes({ CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID) }, {}),
+  DeleteImportedKeyMaterial: changes(
+    { KeyId: required(field.KEY_ID), KeyMaterialId: field.MATERIAL_ID },
+    { KeyId: KEY_ID, KeyMaterialId: TEXT },
+  ),
+  DeriveSharedSecret: reads(
+    {
+      KeyId: required(field.KEY_ID),
+      KeyAgreementAlgorithm: required(oneOf('ECDH')),
+      PublicKey: required(field.PUBLIC_KEY),
+      ...USE,
+      Recipient: field.RECIPIENT,
+    },
+    {
+      KeyId: KEY_ID,
+      SharedSecret: required(BLOB),
+      KeyAgreementAlgorithm: result.KEY_AGREEMENT_ALGORITHM,
+      KeyOrigin: result.ORIGIN,
+      ...result.FOR_RECIPIENT,
+    },
+  ),
+  DescribeCustomKeyStores: reads(
+    {
+      CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
+      CustomKeyStoreName: field.CUSTOM_KEY_STORE_NAME,
+      Limit: field.LIMIT,
+      Marker: field.MARKER,
+    },
+    { CustomKeyStores: required(list(result.CUSTOM_KEY_STORE)), ...result.PAGE },
+  ),
+  DescribeKey: reads(
+    { KeyId: required(field.KEY_ID), GrantTokens: field.GRANT_TOKENS },
+    { KeyMetadata: required(result.KEY_METADATA) },
+  ),
+  DisableKey: changes(field.ONLY_KEY),
+  DisableKeyRotation: changes(field.ONLY_KEY),
+  DisconnectCustomKeyStore: changes({ CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID) }, {}),
+  EnableKey: changes(field.ONLY_KEY),
+  EnableKeyRotation: changes({
     KeyId: required(field.KEY_ID),
     RotationPeriodInDays: field.ROTATION_PERIOD,
-  },
-  Encapsulate: {
-    KeyId: required(field.KEY_ID),
-    EncapsulationAlgorithm: required(ENCAPSULATION_ALGORITHM),
-    ...USE,
-  },
-  Encrypt: {
-    KeyId: required(field.KEY_ID),
-    Plaintext: required(field.PLAINTEXT),
-    EncryptionContext: STRING_MAP,
-    GrantTokens: field.GRANT_TOKENS,
-    EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
-    DryRun: BOOLEAN,
-  },
-  GenerateDataKey: { ...field.DATA_KEY, Recipient: field.RECIPIENT },
-  GenerateDataKeyPair: { ...field.DATA_KEY_PAIR, Recipient: field.RECIPIENT },
-  GenerateDataKeyPairWithoutPlaintext: field.DATA_KEY_PAIR,
-  GenerateDataKeyWithoutPlaintext: field.DATA_KEY,
-  GenerateMac: MAC,
-  GenerateRandom: {
-    NumberOfBytes: field.NUMBER_OF_BYTES,
-    CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
-    Recipient: field.RECIPIENT,
-  },
-  GetKeyLastUsage: field.ONLY_KEY,
-  GetKeyPolicy: { KeyId: required(field.KEY_ID), PolicyName: field.POLICY_NAME },
-  GetKeyRotationStatus: field.ONLY_KEY,
-  GetParametersForImport: {
-    KeyId: required(field.KEY_ID),
-    WrappingAlgorithm: required(oneOf(...field.WRAPPING_ALGORITHMS)),
-    WrappingKeySpec: required(oneOf('RSA_2048', 'RSA_3072', 'RSA_4096', 'SM2')),
-  },
-  GetPublicKey: { KeyId: required(field.KEY_ID), GrantTokens: field.GRANT_TOKENS },
-  ImportKeyMaterial: {
-    KeyId: required(field.KEY_ID),
-    ImportToken: required(field.CIPHERTEXT),
-    EncryptedKeyMaterial: required(field.CIPHERTEXT),
-    ValidTo: TIMESTAMP,
-    ExpirationModel: oneOf('KEY_MATERIAL_EXPIRES', 'KEY_MATERIAL_DOES_NOT_EXPIRE'),
-    ImportType: oneOf('NEW_KEY_MATERIAL', 'EXISTING_KEY_MATERIAL'),
-    KeyMaterialDescription: field.MATERIAL_DESCRIPTION,
-    KeyMaterialId: field.MATERIAL_ID,
-  },
-  ListAliases: { KeyId: field.KEY_ID, Limit: field.LIMIT_100, Marker: field.MARKER },
-  ListGrants: {
-    Limit: field.LIMIT_100,
-    Marker: field.MARKER,
-    KeyId: required(field.KEY_ID),
-    GrantId: field.GRANT_ID,
-    GranteePrincipal: field.PRINCIPAL_ID,
-    GranteeServicePrincipal: field.SERVICE_PRINCIPAL,
-  },
-  ListKeyPolicies: field.KEY_PAGE,
-  ListKeyRotations: {
-    ...field.KEY_PAGE,
-    IncludeKeyMaterial: oneOf('ALL_KEY_MATERIAL', 'ROTATIONS_ONLY'),
-  },
-  ListKeys: {
-    Limit: field.LIMIT,
-    Marker: field.MARKER,
-    ResourceOwners: field.RESOURCE_OWNERS,
-  },
-  ListResourceTags: { ...field.KEY_PAGE, Limit: field.LIMIT_50 },
-  ListRetirableGrants: {
-    Limit: field.LIMIT_100,
-    Marker: field.MARKER,
-    RetiringPrincipal: field.PRINCIPAL_ID,
-    RetiringServicePrincipal: field.SERVICE_PRINCIPAL,
-  },
-  PutKeyPolicy: {
+  }),
+  Encapsulate: reads(
+    {
+      KeyId: required(field.KEY_ID),
+      EncapsulationAlgorithm: required(result.ENCAPSULATION_ALGORITHM),
+      ...USE,
+    },
+    {
+      KeyId: KEY_ID,
+      SharedSecret: required(BLOB),
+      SharedSecretCiphertextBlob: required(BLOB),
+      EncapsulationAlgorithm: result.ENCAPSULATION_ALGORITHM,
+    },
+  ),
+  Encrypt: reads(
+    {
+      KeyId: required(field.KEY_ID),
+      Plaintext: required(field.PLAINTEXT),
+      EncryptionContext: STRING_MAP,
+      GrantTokens: field.GRANT_TOKENS,
+      EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      DryRun: BOOLEAN,
+    },
+    {
+      KeyId: KEY_ID,
+      CiphertextBlob: required(BLOB),
+      EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+    },
+  ),
+  GenerateDataKey: reads(
+    { ...field.DATA_KEY, Recipient: field.RECIPIENT },
+    { ...result.DATA_KEY, Plaintext: required(BLOB), ...result.FOR_RECIPIENT },
+  ),
+  GenerateDataKeyPair: slow(
+    reads(
+      { ...field.DATA_KEY_PAIR, Recipient: field.RECIPIENT },
+      { ...result.DATA_KEY_PAIR, PrivateKeyPlaintext: required(BLOB), ...result.FOR_RECIPIENT },
+    ),
+  ),
+  GenerateDataKeyPairWithoutPlaintext: slow(reads(field.DATA_KEY_PAIR, result.DATA_KEY_PAIR)),
+  GenerateDataKeyWithoutPlaintext: reads(field.DATA_KEY, result.DATA_KEY),
+  GenerateMac: reads(MAC, {
+    KeyId: KEY_ID,
+    Mac: required(BLOB),
+    MacAlgorithm: result.MAC_ALGORITHM,
+  }),
+  GenerateRandom: reads(
+    {
+      NumberOfBytes: field.NUMBER_OF_BYTES,
+      CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
+      Recipient: field.RECIPIENT,
+    },
+    { Plaintext: required(BLOB), ...result.FOR_RECIPIENT },
+  ),
+  GetKeyLastUsage: reads(field.ONLY_KEY, {
+    KeyId: KEY_ID,
+    KeyLastUsage: result.LAST_USAGE,
+    TrackingStartDate: TIMESTAMP,
+    KeyCreationDate: TIMESTAMP,
+  }),
+  GetKeyPolicy: reads(
+    { KeyId: required(field.KEY_ID), PolicyName: field.POLICY_NAME },
+    { Policy: required(TEXT), PolicyName: TEXT },
+  ),
+  GetKeyRotationStatus: reads(field.ONLY_KEY, {
+    KeyId: KEY_ID,
+    KeyRotationEnabled: required(BOOLEAN),
+    RotationPeriodInDays: INTEGER,
+    NextRotationDate: TIMESTAMP,
+    OnDemandRotationStartDate: TIMESTAMP,
+  }),
+  GetParametersForImport: slow(
+    reads(
+      {
+        KeyId: required(field.KEY_ID),
+        WrappingAlgorithm: required(oneOf(...field.WRAPPING_ALGORITHMS)),
+        WrappingKeySpec: required(oneOf('RSA_2048', 'RSA_3072', 'RSA_4096', 'SM2')),
+      },
+      {
+        KeyId: KEY_ID,
+        ImportToken: required(BLOB),
+        PublicKey: required(BLOB),
+        ParametersValidTo: required(TIMESTAMP),
+      },
+    ),
+  ),
+  GetPublicKey: reads(
+    { KeyId: required(field.KEY_ID), GrantTokens: field.GRANT_TOKENS },
+    {
+      KeyId: KEY_ID,
+      PublicKey: required(BLOB),
+      CustomerMasterKeySpec: result.KEY_SPEC,
+      KeySpec: required(result.KEY_SPEC),
+      KeyUsage: required(result.KEY_USAGE),
+      ...result.ALGORITHMS,
+    },
+  ),
+  ImportKeyMaterial: changes(
+    {
+      KeyId: required(field.KEY_ID),
+      ImportToken: required(field.CIPHERTEXT),
+      EncryptedKeyMaterial: required(field.CIPHERTEXT),
+      ValidTo: TIMESTAMP,
+      ExpirationModel: oneOf('KEY_MATERIAL_EXPIRES', 'KEY_MATERIAL_DOES_NOT_EXPIRE'),
+      ImportType: oneOf('NEW_KEY_MATERIAL', 'EXISTING_KEY_MATERIAL'),
+      KeyMaterialDescription: field.MATERIAL_DESCRIPTION,
+      KeyMaterialId: field.MATERIAL_ID,
+    },
+    { KeyId: KEY_ID, KeyMaterialId: TEXT },
+  ),
+  ListAliases: reads(
+    { KeyId: field.KEY_ID, Limit: field.LIMIT_100, Marker: field.MARKER },
+    { Aliases: required(list(result.ALIAS)), ...result.PAGE },
+  ),
+  ListGrants: reads(
+    {
+      Limit: field.LIMIT_100,
+      Marker: field.MARKER,
+      KeyId: required(field.KEY_ID),
+      GrantId: field.GRANT_ID,
+      GranteePrincipal: field.PRINCIPAL_ID,
+      GranteeServicePrincipal: field.SERVICE_PRINCIPAL,
+    },
+    result.GRANTS,
+  ),
+  ListKeyPolicies: reads(field.KEY_PAGE, { PolicyNames: required(list(TEXT)), ...result.PAGE }),
+  ListKeyRotations: reads(
+    { ...field.KEY_PAGE, IncludeKeyMaterial: oneOf('ALL_KEY_MATERIAL', 'ROTATIONS_ONLY') },
+    { Rotations: required(list(result.ROTATION)), ...result.PAGE },
+  ),
+  ListKeys: reads(
+    { Limit: field.LIMIT, Marker: field.MARKER, ResourceOwners: field.RESOURCE_OWNERS },
+    { Keys: required(list(structure({ KeyId: KEY_ID, KeyArn: required(TEXT) }))), ...result.PAGE },
+  ),
+  ListResourceTags: reads(
+    { ...field.KEY_PAGE, Limit: field.LIMIT_50 },
+    { Tags: required(field.TAGS), ...result.PAGE },
+  ),
+  ListRetirableGrants: reads(
+    {
+      Limit: field.LIMIT_100,
+      Marker: field.MARKER,
+      RetiringPrincipal: field.PRINCIPAL_ID,
+      RetiringServicePrincipal: field.SERVICE_PRINCIPAL,
+    },
+    result.GRANTS,
+  ),
+  PutKeyPolicy: changes({
     KeyId: required(field.KEY_ID),
     PolicyName: field.POLICY_NAME,
     Policy: required(field.POLICY),
     BypassPolicyLockoutSafetyCheck: BOOLEAN,
-  },
-  ReEncrypt: {
-    CiphertextBlob: field.CIPHERTEXT,
-    SourceEncryptionContext: STRING_MAP,
-    SourceKeyId: field.KEY_ID,
-    DestinationKeyId: required(field.KEY_ID),
-    DestinationEncryptionContext: STRING_MAP,
-    SourceEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
-    DestinationEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
-    GrantTokens: field.GRANT_TOKENS,
-    DryRun: BOOLEAN,
-    DryRunModifiers: field.DRY_RUN_MODIFIERS,
-  },
-  ReplicateKey: {
-    KeyId: required(field.KEY_ID),
-    ReplicaRegion: required(field.REGION),
-    Policy: field.POLICY,
-    BypassPolicyLockoutSafetyCheck: BOOLEAN,
-    Description: field.DESCRIPTION,
-    Tags: field.TAGS,
-  },
-  RetireGrant: {
+  }),
+  ReEncrypt: reads(
+    {
+      CiphertextBlob: field.CIPHERTEXT,
+      SourceEncryptionContext: STRING_MAP,
+      SourceKeyId: field.KEY_ID,
+      DestinationKeyId: required(field.KEY_ID),
+      DestinationEncryptionContext: STRING_MAP,
+      SourceEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      DestinationEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      GrantTokens: field.GRANT_TOKENS,
+      DryRun: BOOLEAN,
+      DryRunModifiers: field.DRY_RUN_MODIFIERS,
+    },
+    {
+      KeyId: KEY_ID,
+      SourceKeyId: required(TEXT),
+      CiphertextBlob: required(BLOB),
+      SourceEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      DestinationEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+      SourceKeyMaterialId: TEXT,
+      DestinationKeyMaterialId: TEXT,
+    },
+  ),
+  ReplicateKey: changes(
+    {
+      KeyId: required(field.KEY_ID),
+      ReplicaRegion: required(field.REGION),
+      Policy: field.POLICY,
+      BypassPolicyLockoutSafetyCheck: BOOLEAN,
+      Description: field.DESCRIPTION,
+      Tags: field.TAGS,
+    },
+    {
+      ReplicaKeyMetadata: required(result.KEY_METADATA),
+      ReplicaPolicy: TEXT,
+      ReplicaTags: field.TAGS,
+    },
+  ),
+  RetireGrant: changes({
     GrantToken: field.GRANT_TOKEN,
     KeyId: field.KEY_ID,
     GrantId: field.GRANT_ID,
     DryRun: BOOLEAN,
-  },
-  RevokeGrant: {
+  }),
+  RevokeGrant: changes({
     KeyId: required(field.KEY_ID),
     GrantId: required(field.GRANT_ID),
     DryRun: BOOLEAN,
-  },
-  RotateKeyOnDemand: field.ONLY_KEY,
-  ScheduleKeyDeletion: {
-    KeyId: required(field.KEY_ID),
-    PendingWindowInDays: field.PENDING_WINDOW,
-  },
-  Sign: SIGNATURE,
-  TagResource: { KeyId: required(field.KEY_ID), Tags: required(field.TAGS) },
-  UntagResource: { KeyId: required(field.KEY_ID), TagKeys: required(field.TAG_KEYS) },
-  UpdateAlias: field.ALIAS_OF_KEY,
-  UpdateCustomKeyStore: {
-    CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID),
-    NewCustomKeyStoreName: field.CUSTOM_KEY_STORE_NAME,
-    ...field.CUSTOM_KEY_STORE,
-  },
-  UpdateKeyDescription: {
+  }),
+  RotateKeyOnDemand: changes(field.ONLY_KEY, result.ONLY_KEY),
+  ScheduleKeyDeletion: changes(
+    { KeyId: required(field.KEY_ID), PendingWindowInDays: field.PENDING_WINDOW },
+    {
+      KeyId: KEY_ID,
+      DeletionDate: TIMESTAMP,
+      KeyState: required(result.KEY_STATE),
+      PendingWindowInDays: INTEGER,
+    },
+  ),
+  Sign: reads(SIGNATURE, {
+    KeyId: KEY_ID,
+    Signature: required(BLOB),
+    SigningAlgorithm: result.SIGNING_ALGORITHM,
+  }),
+  TagResource: changes({ KeyId: required(field.KEY_ID), Tags: required(field.TAGS) }),
+  UntagResource: changes({ KeyId: required(field.KEY_ID), TagKeys: required(field.TAG_KEYS) }),
+  UpdateAlias: changes(field.ALIAS_OF_KEY),
+  UpdateCustomKeyStore: changes(
+    {
+      CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID),
+      NewCustomKeyStoreName: field.CUSTOM_KEY_STORE_NAME,
+      ...field.CUSTOM_KEY_STORE,
+    },
+    {},
+  ),
+  UpdateKeyDescription: changes({
     KeyId: required(field.KEY_ID),
     Description: required(field.DESCRIPTION),
-  },
-  UpdatePrimaryRegion: {
+  }),
+  UpdatePrimaryRegion: changes({
     KeyId: required(field.KEY_ID),
     PrimaryRegion: required(field.REGION),
-  },
-  Verify: { ...SIGNATURE, Signature: required(field.CIPHERTEXT) },
-  VerifyMac: { ...MAC, Mac: required(field.CIPHERTEXT) },
-} as const satisfies Record<string, Fields>;
+  }),
+  Verify: reads(
+    { ...SIGNATURE, Signature: required(field.CIPHERTEXT) },
+    {
+      KeyId: KEY_ID,
+      SignatureValid: required(BOOLEAN),
+      SigningAlgorithm: result.SIGNING_ALGORITHM,
+    },
+  ),
+  VerifyMac: reads(
+    { ...MAC, Mac: required(field.CIPHERTEXT) },
+    { KeyId: KEY_ID, MacValid: required(BOOLEAN), MacAlgorithm: result.MAC_ALGORITHM },
+  ),
+} as const;
 
-export type KmsAction = keyof typeof KMS_ACTIONS;
+export type KmsAction = keyof typeof KMS_SCHEMAS;
 export type KmsParams<A extends KmsAction> = ParamsOf<(typeof KMS_ACTIONS)[A]>;
+export type KmsAnswer<A extends KmsAction> = ResultFields<(typeof KMS_SCHEMAS)[A]['response']>;
 
-/** A validated request, whose params match its action. */
-export type ParsedRequest = {
-  [A in KmsAction]: { readonly action: A; readonly params: KmsParams<A> };
-}[KmsAction];
+/** The request fields of each action. */
+export const KMS_ACTIONS = Object.fromEntries(
+  Object.entries(KMS_SCHEMAS).map(([action, { request }]) => [action, request]),
+) as { readonly [A in KmsAction]: (typeof KMS_SCHEMAS)[A]['request'] };
 
-const MUTATING: ReadonlySet<string> = new Set<KmsAction>([
-  'CancelKeyDeletion',
-  'ConnectCustomKeyStore',
-  'CreateAlias',
-  'CreateCustomKeyStore',
-  'CreateGrant',
-  'CreateKey',
-  'DeleteAlias',
-  'DeleteCustomKeyStore',
-  'DeleteImportedKeyMaterial',
-  'DisableKey',
-  'DisableKeyRotation',
-  'DisconnectCustomKeyStore',
-  'EnableKey',
-  'EnableKeyRotation',
-  'ImportKeyMaterial',
-  'PutKeyPolicy',
-  'ReplicateKey',
-  'RetireGrant',
-  'RevokeGrant',
-  'RotateKeyOnDemand',
-  'ScheduleKeyDeletion',
-  'TagResource',
-  'UntagResource',
-  'UpdateAlias',
-  'UpdateCustomKeyStore',
-  'UpdateKeyDescription',
-  'UpdatePrimaryRegion',
-]);
+const SCHEMAS: ReadonlyMap<string, Schema> = new Map(Object.entries(KMS_SCHEMAS));
 
-/**
- * Actions without a result: the HTTP response has no body, not even `{}` (AWS KMS API reference).
- */
-const SILENT: ReadonlySet<string> = new Set<KmsAction>([
-  'CreateAlias',
-  'DeleteAlias',
-  'DisableKey',
-  'DisableKeyRotation',
-  'EnableKey',
-  'EnableKeyRotation',
-  'PutKeyPolicy',
-  'RetireGrant',
-  'RevokeGrant',
-  'TagResource',
-  'UntagResource',
-  'UpdateAlias',
-  'UpdateKeyDescription',
-  'UpdatePrimaryRegion',
-]);
-
-const PLANS = new Map<string, Plan>(
-  Object.entries(KMS_ACTIONS).map(([action, fields]) => [action, getPlan(fields)]),
-);
-
-/** Whether `action` changes state. Such requests run once per idempotency token. */
-export const isMutating = (action: string): boolean => MUTATING.has(action);
-
-export const isSilent = (action: string): boolean => SILENT.has(action);
-
-/** Whether AWS KMS has this action, supported or not. */
-export const isKmsAction = (action: string): action is KmsAction => PLANS.has(action);
-
-/**
- * Validates a request and converts its fields: blobs to bytes, and the encryption context to a Map.
- * Blobs in a CBOR request are not copied.
- * @throws UnknownOperationException, SerializationException, ValidationException
- */
-export function parseKmsRequest(
-  action: string,
-  params: unknown,
-  encoding: Encoding,
-): ParsedRequest {
-  const plan = PLANS.get(action);
-  if (!plan) throw new KeyspanError('UnknownOperationException');
-  const parsed = parseStructure(plan, params ?? {}, encoding);
-  return { action, params: parsed } as ParsedRequest;
-}
+export const isKmsAction = (action: string): action is KmsAction => SCHEMAS.has(action);
+export const isMutating = (action: string): boolean => SCHEMAS.get(action)?.isMutating === true;
+export const isSilent = (action: string): boolean => SCHEMAS.get(action)?.isSilent === true;

@@ -1,8 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
-import type { Fields } from '../../../src/protocol/aws/shapes.js';
 import { ALICE, KmsFixture, ROOT } from '../../support/kms/kms-fixture.js';
-import { minimalParams } from '../../support/aws/minimal-params.js';
 
 const DRY_RUN =
   'DryRunOperationException: The request would have succeeded, but the DryRun option is set.';
@@ -40,15 +38,10 @@ const ELSEWHERE: readonly KmsAction[] = [
 
 const CASES = Object.entries(REQUESTS) as [KmsAction, (given: Given) => object][];
 
-test('every action that has DryRun is either tested or not implemented', async () => {
-  await using at = await KmsFixture.open();
-  for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
-    const fields: Fields = KMS_ACTIONS[action];
-    if (!fields['DryRun'] || REQUESTS[action] || ELSEWHERE.includes(action)) continue;
-    expect(await at.refused(action, { ...minimalParams(action), DryRun: true })).toBe(
-      `UnsupportedOperationException: Keyspan does not support the ${action} operation.`,
-    );
-  }
+test('every action that has DryRun is tested', () => {
+  const actions = Object.keys(KMS_ACTIONS) as KmsAction[];
+  const untested = actions.filter((action) => !REQUESTS[action] && !ELSEWHERE.includes(action));
+  expect(untested.filter((action) => 'DryRun' in KMS_ACTIONS[action])).toEqual([]);
 });
 
 describe.each(CASES)('%s', (action, buildRequest) => {

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
-import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import type { Store, Watch } from '../../../src/store/store.js';
 import {
@@ -12,7 +11,6 @@ import {
   REGION,
   ROOT,
 } from '../../support/kms/kms-fixture.js';
-import { minimalParams } from '../../support/aws/minimal-params.js';
 
 describe('every request', () => {
   test('writes one audit line, whatever the outcome', async () => {
@@ -60,17 +58,6 @@ describe('every request', () => {
     const opened = await perform('Decrypt', { CiphertextBlob });
     expect(Buffer.from(opened['Plaintext'] as Uint8Array)).toEqual(Buffer.from([0, 1, 2]));
   });
-});
-
-test('every action of the API is implemented', async () => {
-  await using at = await KmsFixture.open();
-  for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
-    const ended = await at.call(action, minimalParams(action)).then(
-      () => 'done',
-      (error: unknown) => (error as Error).message,
-    );
-    expect(ended).not.toMatch(/Keyspan does not support the/);
-  }
 });
 
 describe('a vault error', () => {

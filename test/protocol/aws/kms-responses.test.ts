@@ -1,8 +1,13 @@
 import type * as sdk from '@aws-sdk/client-kms';
 import { expect, test } from 'vitest';
-import { KMS_RESPONSES, type KmsAnswer } from '../../../src/protocol/aws/kms-responses.js';
-import { isSilent, KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
-import type { Fields, Shape } from '../../../src/protocol/aws/shapes.js';
+import {
+  isSilent,
+  KMS_ACTIONS,
+  KMS_SCHEMAS,
+  type KmsAction,
+  type KmsAnswer,
+} from '../../../src/protocol/aws/kms.js';
+import type { Shape } from '../../../src/protocol/aws/shapes.js';
 
 /** What AWS's SDK returns for an action. */
 type SdkAnswer<A extends KmsAction> = (typeof sdk)[`${A}Command`] extends new (
@@ -42,12 +47,11 @@ const different: Different = {};
 
 test("responses have the same fields and types as in AWS's SDK", () => {
   expect(different).toEqual({});
-  expect(Object.keys(KMS_RESPONSES)).toEqual(Object.keys(KMS_ACTIONS));
 });
 
 test('actions without a result have no response fields', () => {
   const silent = Object.keys(KMS_ACTIONS).filter(isSilent) as KmsAction[];
-  expect(silent.flatMap((action) => Object.keys(KMS_RESPONSES[action]))).toEqual([]);
+  expect(silent.flatMap((action) => Object.keys(KMS_SCHEMAS[action].response))).toEqual([]);
 });
 
 test('blobs occur only at the top level of a response, where the client converts them', () => {
@@ -55,8 +59,8 @@ test('blobs occur only at the top level of a response, where the client converts
     shape.kind === 'blob' ||
     (shape.kind === 'list' && hasBlob(shape.of)) ||
     (shape.kind === 'structure' && Object.values(shape.members).some(hasBlob));
-  const nested = Object.values<Fields>(KMS_RESPONSES)
-    .flatMap((members) => Object.entries(members))
+  const nested = Object.values(KMS_SCHEMAS)
+    .flatMap(({ response }) => Object.entries<Shape>(response))
     .filter(([, shape]) => shape.kind !== 'blob' && hasBlob(shape));
   expect(nested).toEqual([]);
 });

@@ -1,11 +1,7 @@
 import * as sdk from '@aws-sdk/client-kms';
 import { describe, expect, test } from 'vitest';
-import {
-  isMutating,
-  KMS_ACTIONS,
-  parseKmsRequest,
-  type KmsAction,
-} from '../../../src/protocol/aws/kms.js';
+import { isMutating, KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
+import { parseKmsRequest } from '../../../src/aws/kms/action-table.js';
 import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 
 const KEY_ID = '1234abcd-12ab-34cd-56ef-1234567890ab';

@@ -1,12 +1,11 @@
 import { expect } from 'vitest';
-import { KMS_RESPONSES } from '../../../src/protocol/aws/kms-responses.js';
-import type { KmsAction } from '../../../src/protocol/aws/kms.js';
+import { KMS_SCHEMAS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import type { Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 
 /** Checks the fields of a KMS result, and their types, against the table of responses. */
 export function expectValidResponse(action: KmsAction, response: object): void {
-  const members: Fields = KMS_RESPONSES[action];
+  const members: Fields = KMS_SCHEMAS[action].response;
   expect(unknownFields({ kind: 'structure', members }, response, action)).toEqual([]);
   parseStructure(getPlan(members), withoutLegacySpec(response), 'cbor');
 }

@@ -18,15 +18,11 @@ import {
   toAccessRequest,
   type AccessCheck,
 } from './authorize.js';
-import { simulatedChecks, type Operations } from './simulation.js';
-import {
-  describeAccountLimit,
-  findKey,
-  worksAcrossAccounts,
-  type FoundKey,
-} from '../keys/key-lookup.js';
+import { findAction, simulatedChecks } from './simulation.js';
+import { getDeclaration } from '../action-table.js';
+import { describeAccountLimit, findKey, type FoundKey } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
-import type { KmsCaller, KmsContext } from '../requests/request.js';
+import type { ActionRules, KmsCaller, KmsContext } from '../requests/request.js';
 
 /**
  * Explains how policies and grants decide a request, without running it. If the request involves
@@ -36,7 +32,6 @@ import type { KmsCaller, KmsContext } from '../requests/request.js';
  */
 export async function explainAccess(
   kms: KmsContext,
-  operations: Operations,
   question: PolicyQuestion,
   asking: KmsCaller,
 ): Promise<PolicyExplanation> {
@@ -44,7 +39,7 @@ export async function explainAccess(
   const { key: given } = question;
   const caller = { ...asking, region: parseArn(given ?? '')?.region ?? asking.region };
   const found = given === undefined ? undefined : findAnyKey(kms, caller, given);
-  const simulated = await simulatedChecks(kms, operations, { question, caller, found });
+  const simulated = await simulatedChecks(kms, { question, caller, found });
   const checks = withKeyPolicy(simulated, question.keyPolicy);
   const explanations = checks.map((one) => explainOne(one));
   const shown = explanations.find(({ allowed }) => !allowed) ?? explanations.at(-1);
@@ -68,11 +63,7 @@ function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
   const explanation = explain(request, policiesOn(access));
   const { decision, policies } = explanation;
   const result = { principal: principal.arn, action, resource, policies };
-  if (
-    key &&
-    key.account !== principal.account &&
-    !worksAcrossAccounts(stripServicePrefix(action))
-  ) {
+  if (key && key.account !== principal.account && findScope(action) !== 'any key') {
     const reason = describeAccountLimit(action);
     return { ...result, allowed: false, reason, denial: { reason: `${reason}.`, fixes: [] } };
   }
@@ -85,20 +76,19 @@ function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
   return { ...result, allowed: decision.allowed, reason };
 }
 
-const stripServicePrefix = (action: string): string => action.slice('kms:'.length);
-/** Permissions that apply to no key (AWS KMS permissions, "Resources"). */
-const WITHOUT_KEY = /^(CreateKey|GenerateRandom|List(Aliases|Keys|RetirableGrants)|.*KeyStores?)$/;
+const findScope = (permission: string): ActionRules['scope'] =>
+  getDeclaration(findAction(permission)).scope;
 
 /** @throws ValidationException for permissions that policies alone do not decide */
 function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
   if (keyPolicy !== undefined && key === undefined) throw invalid('A key policy needs a key.');
-  const name = stripServicePrefix(action);
+  const name = action.slice('kms:'.length);
   const isKnown = isKmsAction(name) ? name !== 'ReEncrypt' : /^ReEncrypt(From|To)$/.test(name);
   if (!isKnown) throw invalid(`Unknown permission ${action}.`);
   if (name === 'RetireGrant') {
     throw invalid('RetireGrant depends on the grant: no policy alone allows it.');
   }
-  if (WITHOUT_KEY.test(name) === (key === undefined)) return;
+  if ((findScope(action) === 'account') === (key === undefined)) return;
   throw invalid(`${action} ${key === undefined ? 'needs a key' : 'does not take a key'}.`);
 }
 

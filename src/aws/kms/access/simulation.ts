@@ -7,13 +7,11 @@ import { LIMITS } from '../../../core/limits.js';
 import { parsePrincipal } from '../../../auth/principal.js';
 import { isKmsAction, type KmsAction } from '../../../protocol/aws/kms.js';
 import type { PolicyQuestion } from '../../../protocol/aws/policy-explanation.js';
+import { getDeclaration } from '../action-table.js';
 import type { AccessDetails } from './access-context.js';
 import { SimulationResult, aliasChecks, type AccessCheck } from './authorize.js';
 import type { FoundKey } from '../keys/key-lookup.js';
-import type { KmsCaller, KmsContext, KmsRequest, Operation } from '../requests/request.js';
-
-/** Looks up the operation of an action; `undefined` if it is not supported. */
-export type Operations = (action: KmsAction) => Operation<KmsAction> | undefined;
+import type { KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 
 /** A request that the operator wants explained. */
 export interface Simulation {
@@ -30,11 +28,10 @@ export interface Simulation {
  */
 export async function simulatedChecks(
   kms: KmsContext,
-  operations: Operations,
   inquiry: Simulation,
 ): Promise<AccessCheck[]> {
   const origin = buildOrigin(inquiry);
-  const checks = await runToAuthorization(kms, operations, inquiry);
+  const checks = await runToAuthorization(kms, inquiry);
   return checks.map(({ access, resource }) => ({
     access: {
       ...access,
@@ -47,26 +44,18 @@ export async function simulatedChecks(
 
 async function runToAuthorization(
   kms: KmsContext,
-  operations: Operations,
   { question, caller, found }: Simulation,
 ): Promise<readonly AccessCheck[]> {
-  const permission = question.action.slice('kms:'.length);
-  const action = isKmsAction(permission) ? permission : 'ReEncrypt';
+  const action = findAction(question.action);
   if (found && isAliasAction(action)) {
     const { alias, key } = found;
     const arn = alias === undefined ? undefined : aliasArn(key.region, key.account, alias);
     return aliasChecks(kms, { caller, action }, arn, [key]);
   }
-  const operation = operations(action);
-  if (!operation) {
-    const encryptionContext = new Map(Object.entries(question.encryptionContext));
-    const details = { alias: found?.alias, encryptionContext };
-    const access = { kms, caller, action: question.action, key: found?.key, details };
-    return [{ access, resource: found?.key.arn ?? '*' }];
-  }
+  const { run } = getDeclaration(action);
   const simulate = async (keyId: string | undefined): Promise<readonly AccessCheck[]> => {
     const request = buildSimulatedRequest({ question, caller, found }, action, keyId);
-    const outcome: unknown = await operation(kms, request).catch((error: unknown) => error);
+    const outcome: unknown = await run(kms, request).catch((error: unknown) => error);
     if (outcome instanceof SimulationResult) return outcome.questions;
     assert(outcome instanceof Error, 'an operation authorizes its request before it does anything');
     throw outcome;
@@ -79,6 +68,12 @@ async function runToAuthorization(
     if (isKeyspanError(error, 'NotFoundException')) return simulate(found.key.arn);
     throw error;
   }
+}
+
+/** The action that needs a known permission. Only ReEncrypt's two have names of their own. */
+export function findAction(permission: string): KmsAction {
+  const name = permission.slice('kms:'.length);
+  return isKmsAction(name) ? name : 'ReEncrypt';
 }
 
 const isAliasAction = (
@@ -125,7 +120,8 @@ function buildSimulatedRequest(
   const principal = found ? parsePrincipal(rootArn(found.key.account)) : caller.principal;
   return {
     action,
-    params: params,
+    rules: getDeclaration(action),
+    params,
     caller: { principal, region: caller.region },
     call: { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) },
     resource: undefined,

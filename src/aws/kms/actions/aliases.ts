@@ -18,7 +18,20 @@ import {
   type StoredAlias,
   type StoredKey,
 } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+export const ALIAS_ACTIONS = {
+  CreateAlias: { scope: 'own key', states: 'attach', quota: 5, run: createAlias },
+  UpdateAlias: {
+    scope: 'own key',
+    // of the new target; the state of the old one does not matter
+    states: 'attach',
+    quota: 5,
+    run: updateAlias,
+  },
+  DeleteAlias: { scope: 'own key', states: 'any', quota: 15, run: deleteAlias },
+  ListAliases: { scope: 'account', states: 'any', quota: 500, run: listAliases },
+} satisfies KmsActions;
 
 const LIST_LIMIT = 50;
 const PREFIX = 'alias/';
@@ -61,7 +74,7 @@ function findTarget(
   return findKeyById(kms.records, request, given);
 }
 
-export async function createAlias(
+async function createAlias(
   kms: KmsContext,
   request: KmsRequest<'CreateAlias'>,
 ): Promise<KmsResponse> {
@@ -73,7 +86,7 @@ export async function createAlias(
   const key = findTarget(kms, request);
   const arn = aliasArn(caller.region, account, name);
   authorizeAlias(kms, request, arn, [key]);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (kms.records.alias(account, caller.region, name)) {
     const message = `An alias with the name ${arn} already exists`;
     throw new KeyspanError('AlreadyExistsException', message);
@@ -129,7 +142,7 @@ function findAlias(
   throw aliasNotFound(aliasArn(region, principal.account, name));
 }
 
-export async function updateAlias(
+async function updateAlias(
   kms: KmsContext,
   request: KmsRequest<'UpdateAlias'>,
 ): Promise<KmsResponse> {
@@ -137,7 +150,7 @@ export async function updateAlias(
   const former = kms.records.findAliasTarget(alias);
   const key = findTarget(kms, request);
   authorizeAlias(kms, request, alias.arn, former ? [former, key] : [key]);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (former && !isSameType(former, key)) {
     throw invalid(`Alias ${alias.arn} and key ${key.arn} must have the same type and usage.`);
   }
@@ -155,7 +168,7 @@ export async function updateAlias(
   return {};
 }
 
-export async function deleteAlias(
+async function deleteAlias(
   kms: KmsContext,
   request: KmsRequest<'DeleteAlias'>,
 ): Promise<KmsResponse> {
@@ -169,7 +182,7 @@ export async function deleteAlias(
   return {};
 }
 
-export async function listAliases(
+async function listAliases(
   kms: KmsContext,
   request: KmsRequest<'ListAliases'>,
 ): Promise<KmsResponse> {

@@ -9,7 +9,7 @@ import { invalid, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { additionalData, currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import {
   verifyRecipient,
   secretField,
@@ -18,9 +18,32 @@ import {
   type Recipient,
 } from '../recipients/recipient.js';
 
+export const DATA_KEY_ACTIONS = {
+  GenerateDataKey: { scope: 'any key', states: 'use', quota: 'symmetric', run: generateDataKey },
+  GenerateDataKeyWithoutPlaintext: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'symmetric',
+    run: generateDataKeyWithoutPlaintext,
+  },
+  GenerateDataKeyPair: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'key pairs',
+    run: generateDataKeyPair,
+  },
+  GenerateDataKeyPairWithoutPlaintext: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'key pairs',
+    run: async (kms, request) =>
+      (await createDataKeyPair(kms, request, { withPlaintext: false })).members,
+  },
+} satisfies KmsActions;
+
 const LENGTHS = { AES_128: 16, AES_256: 32 } as const;
 
-export async function generateDataKey(
+async function generateDataKey(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKey'>,
 ): Promise<KmsResponse> {
@@ -34,7 +57,7 @@ export async function generateDataKey(
   };
 }
 
-export async function generateDataKeyWithoutPlaintext(
+async function generateDataKeyWithoutPlaintext(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKeyWithoutPlaintext'>,
 ): Promise<KmsResponse> {
@@ -47,7 +70,7 @@ export async function generateDataKeyWithoutPlaintext(
   };
 }
 
-export async function generateDataKeyPair(
+async function generateDataKeyPair(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKeyPair'>,
 ): Promise<KmsResponse> {
@@ -55,12 +78,6 @@ export async function generateDataKeyPair(
   const { pair, members: fields, recipient } = generated;
   return { ...fields, ...secretField(recipient, 'PrivateKeyPlaintext', pair.plaintext) };
 }
-
-export const generateDataKeyPairWithoutPlaintext = async (
-  kms: KmsContext,
-  request: KmsRequest<'GenerateDataKeyPairWithoutPlaintext'>,
-): Promise<KmsResponse> =>
-  (await createDataKeyPair(kms, request, { withPlaintext: false })).members;
 
 async function createDataKeyPair(
   kms: KmsContext,
@@ -124,7 +141,7 @@ function dataKeySource(
   >,
   conditions: Conditions,
 ): Omit<GeneratedDataKey, 'dataKey'> & { readonly aad: Uint8Array } {
-  const { params, action } = request;
+  const { params } = request;
   const { key, alias } = findKey(kms.records, request, params.KeyId);
   const encryptionContext = params.EncryptionContext;
   const encryptionAlgorithm = 'SYMMETRIC_DEFAULT';
@@ -132,7 +149,7 @@ function dataKeySource(
   const keys = withRecipient(recipient, conditions);
   const details = { alias, encryptionContext, encryptionAlgorithm };
   authorizeKey(kms, request, key, keys.length > 0 ? { ...details, keys: () => keys } : details);
-  requireUse(key, action, 'ENCRYPT_DECRYPT', encryptionAlgorithm);
+  requireUse(key, request, 'ENCRYPT_DECRYPT', encryptionAlgorithm);
   const material = currentMaterial(kms, key);
   return { key, material, recipient, aad: additionalData(material, encryptionContext) };
 }

@@ -6,13 +6,25 @@ import { requireState } from '../keys/key.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { daysAfter } from '../keys/rotation-schedule.js';
 import { simulatedSecondsAfter, type StoredKey, type KeyRecord } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+export const DELETION_ACTIONS = {
+  ScheduleKeyDeletion: {
+    scope: 'own key',
+    states: 'delete',
+    quota: 15,
+    logs: ['DeletionDate', 'KeyState', 'PendingWindowInDays'],
+    defaults: { PendingWindowInDays: 30 },
+    run: scheduleKeyDeletion,
+  },
+  CancelKeyDeletion: { scope: 'own key', states: 'cancel', quota: 5, run: cancelKeyDeletion },
+} satisfies KmsActions;
 
 /**
  * From the returned date on, requests no longer find the key, and a job then removes it. A primary
  * key with replicas has no deletion date until its replicas are removed.
  */
-export async function scheduleKeyDeletion(
+async function scheduleKeyDeletion(
   kms: KmsContext,
   request: KmsRequest<'ScheduleKeyDeletion'>,
 ): Promise<KmsResponse> {
@@ -21,7 +33,7 @@ export async function scheduleKeyDeletion(
   const window = ['kms:ScheduleKeyDeletionPendingWindowInDays', [String(days)]] as const;
   const idle = await kms.usage.idleTime(key);
   authorizeKey(kms, request, key, { keys: () => [window, idle] });
-  requireState(key, request.action);
+  requireState(key, request.rules);
   const pending = pendingDeletion(key, simulatedSecondsAfter(days, kms.clock), days);
   const { state, deletionDate } = pending;
   const response = {
@@ -78,12 +90,12 @@ function pendingWindow(days: number = LIMITS.kms_deletion_window_max_days): numb
  * Leaves the key disabled, with its rotation schedule, or pending import if it lacks imported
  * material.
  */
-export async function cancelKeyDeletion(
+async function cancelKeyDeletion(
   kms: KmsContext,
   request: KmsRequest<'CancelKeyDeletion'>,
 ): Promise<KmsResponse> {
   const key = findAuthorized(kms, request);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   const isUsable = key.origin !== 'EXTERNAL' || key.imported?.isComplete === true;
   const state = isUsable ? 'Disabled' : 'PendingImport';
   const to = { ...key, state, deletionDate: undefined, pendingWindowDays: undefined } as const;

@@ -2,13 +2,24 @@ import { KeyspanError } from '../../../core/errors.js';
 import { canEncapsulate, type KemVault } from '../../../core/vault.js';
 import { authorizeKey } from '../access/authorize.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
-export async function encapsulate(
+export const ENCAPSULATION_ACTIONS = {
+  Encapsulate: { scope: 'any key', states: 'use', quota: 'asymmetric', run: encapsulate },
+  Decapsulate: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'asymmetric',
+    decrypts: true,
+    run: decapsulate,
+  },
+} satisfies KmsActions;
+
+async function encapsulate(
   kms: KmsContext,
   request: KmsRequest<'Encapsulate'>,
 ): Promise<KmsResponse> {
@@ -25,7 +36,7 @@ export async function encapsulate(
 }
 
 /** Any ciphertext of the right length yields a secret (implicit rejection, FIPS 203). */
-export async function decapsulate(
+async function decapsulate(
   kms: KmsContext,
   request: KmsRequest<'Decapsulate'>,
 ): Promise<KmsResponse> {
@@ -45,12 +56,12 @@ interface KemKey {
 }
 
 function kemKey(kms: KmsContext, request: KmsRequest<'Encapsulate' | 'Decapsulate'>): KemKey {
-  const { params, action } = request;
+  const { params } = request;
   const { EncapsulationAlgorithm: algorithm } = params;
   const { key, alias } = findKey(kms.records, request, params.KeyId);
   const keys = (): [string, string[]][] => [['kms:EncapsulationAlgorithm', [algorithm]]];
   authorizeKey(kms, request, key, { alias, keys });
-  requireUse(key, action, 'ENCAPSULATE_DECAPSULATE', algorithm);
+  requireUse(key, request, 'ENCAPSULATE_DECAPSULATE', algorithm);
   const material = currentMaterial(kms, key);
   const vault = getVault(kms, material);
   if (!canEncapsulate(vault)) throw new KeyspanError('VaultUnsupported');

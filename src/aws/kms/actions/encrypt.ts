@@ -18,23 +18,57 @@ import {
   sealTarget,
 } from '../keys/encryption.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { invalidCiphertext } from '../requests/vault-errors.js';
 import { verifyRecipient, secretField } from '../recipients/recipient.js';
 import { dryRun } from './dry-run.js';
 
+export const ENCRYPTION_ACTIONS = {
+  Encrypt: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'symmetric',
+    defaults: { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' },
+    run: encrypt,
+  },
+  Decrypt: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'symmetric',
+    defaults: { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' },
+    decrypts: true,
+    run: decrypt,
+  },
+  ReEncrypt: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'symmetric',
+    logs: [
+      'DestinationEncryptionAlgorithm',
+      'DestinationEncryptionContext',
+      'DestinationKeyId',
+      'SourceEncryptionAlgorithm',
+      'SourceEncryptionContext',
+      'SourceKeyId',
+    ],
+    defaults: {
+      SourceEncryptionAlgorithm: 'SYMMETRIC_DEFAULT',
+      DestinationEncryptionAlgorithm: 'SYMMETRIC_DEFAULT',
+    },
+    decrypts: true,
+    run: reEncrypt,
+  },
+} satisfies KmsActions;
+
 /** Wipes the request's plaintext afterwards. */
-export async function encrypt(
-  kms: KmsContext,
-  request: KmsRequest<'Encrypt'>,
-): Promise<KmsResponse> {
+async function encrypt(kms: KmsContext, request: KmsRequest<'Encrypt'>): Promise<KmsResponse> {
   const { params, call } = request;
   try {
     const { key, alias } = findKey(kms.records, request, params.KeyId);
     const encryptionContext = params.EncryptionContext;
     const encryptionAlgorithm = params.EncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
     authorizeKey(kms, request, key, { alias, encryptionContext, encryptionAlgorithm });
-    requireUse(key, 'Encrypt', 'ENCRYPT_DECRYPT', encryptionAlgorithm);
+    requireUse(key, request, 'ENCRYPT_DECRYPT', encryptionAlgorithm);
     const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
     const target = sealTarget(kms, key, method);
     requirePlaintextFits(target, params.Plaintext.length);
@@ -51,10 +85,7 @@ export async function encrypt(
   }
 }
 
-export async function decrypt(
-  kms: KmsContext,
-  request: KmsRequest<'Decrypt'>,
-): Promise<KmsResponse> {
+async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): Promise<KmsResponse> {
   const { params, call } = request;
   const source = findSource(kms, request, {
     permission: 'Decrypt',
@@ -69,7 +100,7 @@ export async function decrypt(
   const recipient = verifyRecipient(kms, request);
   const details = { alias, encryptionContext, encryptionAlgorithm, isOfCiphertext };
   authorizeKey(kms, request, key, recipient ? { ...details, keys: () => recipient.keys } : details);
-  requireSourceKey(source, 'Decrypt', encryptionAlgorithm);
+  requireSourceKey(source, request, encryptionAlgorithm);
   if (source.ignored) throw dryRun();
   const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
   const opened = openSource(kms, source, method);
@@ -84,10 +115,7 @@ export async function decrypt(
   };
 }
 
-export async function reEncrypt(
-  kms: KmsContext,
-  request: KmsRequest<'ReEncrypt'>,
-): Promise<KmsResponse> {
+async function reEncrypt(kms: KmsContext, request: KmsRequest<'ReEncrypt'>): Promise<KmsResponse> {
   const { params, caller, call } = request;
   const source = findSource(kms, request, {
     permission: 'ReEncryptFrom',
@@ -119,8 +147,8 @@ export async function reEncrypt(
   };
   authorizeKey(kms, request, from, fromDetails, { key: to, details: toDetails });
   authorizeKey(kms, request, to, toDetails);
-  requireSourceKey(source, 'ReEncrypt', fromAlgorithm);
-  requireUse(to, 'ReEncrypt', 'ENCRYPT_DECRYPT', toAlgorithm);
+  requireSourceKey(source, request, fromAlgorithm);
+  requireUse(to, request, 'ENCRYPT_DECRYPT', toAlgorithm);
   const method = { algorithm: toAlgorithm, context: params.DestinationEncryptionContext };
   const target = sealTarget(kms, to, method);
   if (source.ignored) throw dryRun();
@@ -153,13 +181,13 @@ export async function reEncrypt(
  */
 function requireSourceKey(
   { key, blob, ciphertext }: CiphertextSource,
-  action: 'Decrypt' | 'ReEncrypt',
+  request: KmsRequest<'Decrypt' | 'ReEncrypt'>,
   algorithm: string,
 ): void {
   if (!blob || !ciphertext || ciphertext.keyId === key.id) {
-    return requireUse(key, action, 'ENCRYPT_DECRYPT', algorithm);
+    return requireUse(key, request, 'ENCRYPT_DECRYPT', algorithm);
   }
-  requireState(key, action);
+  requireState(key, request.rules);
   if (wasConvertedToText(blob)) throw invalidCiphertext();
   throw new KeyspanError(
     'IncorrectKeyException',

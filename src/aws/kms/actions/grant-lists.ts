@@ -8,11 +8,16 @@ import { findGrant } from './grants.js';
 import { invalid } from '../formats/key-spec.js';
 import { paginate, readMarker } from '../keys/pagination.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+export const GRANT_LIST_ACTIONS = {
+  ListGrants: { scope: 'any key', states: 'any', quota: 100, run: listGrants },
+  ListRetirableGrants: { scope: 'account', states: 'any', quota: 100, run: listRetirableGrants },
+} satisfies KmsActions;
 
 const LIST_LIMIT = 50;
 
-export async function listGrants(
+async function listGrants(
   kms: KmsContext,
   request: KmsRequest<'ListGrants'>,
 ): Promise<KmsResponse> {
@@ -94,7 +99,7 @@ function firstMatching(
 }
 
 /** Includes keys of all accounts, in the region of the request. */
-export async function listRetirableGrants(
+async function listRetirableGrants(
   kms: KmsContext,
   request: KmsRequest<'ListRetirableGrants'>,
 ): Promise<KmsResponse> {

@@ -34,10 +34,23 @@ import { keyUnchanged } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import { simulatedSeconds, type StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+export const GRANT_ACTIONS = {
+  CreateGrant: {
+    scope: 'any key',
+    states: 'grant',
+    quota: 50,
+    logs: ['Constraints', 'Name', 'Operations'],
+    replay: (kms, _request, kept) => grantResponse(kms, String(kept['path'])),
+    run: createGrant,
+  },
+  RevokeGrant: { scope: 'any key', states: 'any', quota: 30, run: revokeGrant },
+  RetireGrant: { scope: 'any key', states: 'any', quota: 30, run: retireGrant },
+} satisfies KmsActions;
 
 /** Returns the existing grant if one has the same name and terms. */
-export async function createGrant(
+async function createGrant(
   kms: KmsContext,
   request: KmsRequest<'CreateGrant'>,
 ): Promise<KmsResponse> {
@@ -47,7 +60,7 @@ export async function createGrant(
   const encryptionContext = getConstraintContext(terms);
   const keys = (): ReturnType<typeof conditionKeys> => conditionKeys(terms);
   authorizeKey(kms, request, key, { encryptionContext, keys, grant: terms });
-  requireState(key, request.action);
+  requireState(key, request.rules);
   requireGrantable(key, terms);
   const known = findDuplicate(kms, key, terms);
   const id = newGrantId();
@@ -66,7 +79,7 @@ export async function createGrant(
 }
 
 /** @param path store path of the grant */
-export const grantResponse = (
+const grantResponse = (
   { grantTokens }: Pick<KmsContext, 'grantTokens'>,
   path: string,
 ): KmsResponse => ({
@@ -112,7 +125,7 @@ function endedGrantRemovals(kms: KmsContext, key: StoredKey, except?: StoredGran
   return parts;
 }
 
-export async function revokeGrant(
+async function revokeGrant(
   kms: KmsContext,
   request: KmsRequest<'RevokeGrant'>,
 ): Promise<KmsResponse> {
@@ -124,7 +137,7 @@ export async function revokeGrant(
   return endOrRemoveGrant(kms, request, key, grant);
 }
 
-export async function retireGrant(
+async function retireGrant(
   kms: KmsContext,
   request: KmsRequest<'RetireGrant'>,
 ): Promise<KmsResponse> {

@@ -16,7 +16,7 @@ import {
   type StoredKey,
   type MaterialRecord,
 } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import {
   changeMaterialPart,
   destroyMaterialPart,
@@ -26,6 +26,32 @@ import { requireOrigin, requireState } from '../keys/key.js';
 import { commitPrepared, isHeld, materialLabel, unwrappedMaterialId } from '../keys/materials.js';
 import { relatedKeys } from '../keys/related-keys.js';
 import { currentWrappingKey } from '../keys/wrapping-keys.js';
+
+export const IMPORT_ACTIONS = {
+  GetParametersForImport: {
+    scope: 'own key',
+    states: 'import',
+    quota: 0.25,
+    logs: ['WrappingAlgorithm', 'WrappingKeySpec'],
+    // it creates a wrapping key
+    needsLeader: true,
+    run: getParametersForImport,
+  },
+  ImportKeyMaterial: {
+    scope: 'own key',
+    states: 'import',
+    quota: 5,
+    logs: ['ExpirationModel', 'ImportType', 'KeyMaterialDescription', 'ValidTo'],
+    decrypts: true,
+    run: importKeyMaterial,
+  },
+  DeleteImportedKeyMaterial: {
+    scope: 'own key',
+    states: 'any',
+    quota: 5,
+    run: deleteImportedKeyMaterial,
+  },
+} satisfies KmsActions;
 
 /** Maps the wrapping algorithms of the KMS API to HSM mechanisms. */
 const MECHANISMS = {
@@ -41,7 +67,7 @@ const isSupported = (algorithm: string): algorithm is Supported =>
 /**
  * Returns a public wrapping key from the HSMs, and a token for importing material wrapped with it.
  */
-export async function getParametersForImport(
+async function getParametersForImport(
   kms: KmsContext,
   request: KmsRequest<'GetParametersForImport'>,
 ): Promise<KmsResponse> {
@@ -53,7 +79,7 @@ export async function getParametersForImport(
     ],
   });
   requireOrigin(key, 'EXTERNAL');
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (!isSupported(algorithm)) throw unsupported(`WrappingAlgorithm ${algorithm}`);
   if (spec === 'SM2') throw unsupported('WrappingKeySpec SM2');
   requireWrappable(key, algorithm, spec);
@@ -86,7 +112,7 @@ function requireWrappable({ spec }: StoredKey, algorithm: Supported, wrapping: R
 }
 
 /** Imports or reimports key material. The material is in plaintext only inside HSMs. */
-export async function importKeyMaterial(
+async function importKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'ImportKeyMaterial'>,
 ): Promise<KmsResponse> {
@@ -156,7 +182,7 @@ function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'
     ],
   });
   requireOrigin(key, 'EXTERNAL');
-  requireState(key, request.action);
+  requireState(key, request.rules);
   requireMaterialParams(key, request.params);
   return key;
 }
@@ -261,7 +287,7 @@ function buildImportedFields(
 }
 
 /** Destroys imported material on every HSM. It can be imported again. */
-export async function deleteImportedKeyMaterial(
+async function deleteImportedKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'DeleteImportedKeyMaterial'>,
 ): Promise<KmsResponse> {

@@ -9,7 +9,13 @@ import type { QuotaItem } from '../../../store/quotas.js';
 import { authorizeAccount } from '../access/authorize.js';
 import { invalid } from '../formats/key-spec.js';
 import { simulatedSeconds } from '../records/records.js';
-import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
+import type {
+  KmsActions,
+  KmsResponse,
+  KmsCaller,
+  KmsContext,
+  KmsRequest,
+} from '../requests/request.js';
 import { pageByName } from '../keys/pagination.js';
 import {
   changeKeyStorePart,
@@ -30,10 +36,41 @@ import {
   type GivenLocation,
 } from '../key-stores/key-store-params.js';
 
+export const KEY_STORE_ACTIONS = {
+  CreateCustomKeyStore: {
+    scope: 'account',
+    states: 'any',
+    quota: 5,
+    logs: ['CustomKeyStoreType', 'TrustAnchorCertificate'],
+    run: createCustomKeyStore,
+  },
+  DescribeCustomKeyStores: {
+    scope: 'account',
+    states: 'any',
+    quota: 5,
+    run: describeCustomKeyStores,
+  },
+  UpdateCustomKeyStore: {
+    scope: 'account',
+    states: 'any',
+    quota: 5,
+    logs: ['NewCustomKeyStoreName'],
+    run: updateCustomKeyStore,
+  },
+  ConnectCustomKeyStore: { scope: 'account', states: 'any', quota: 5, run: connectCustomKeyStore },
+  DisconnectCustomKeyStore: {
+    scope: 'account',
+    states: 'any',
+    quota: 5,
+    run: disconnectCustomKeyStore,
+  },
+  DeleteCustomKeyStore: { scope: 'account', states: 'any', quota: 5, run: deleteCustomKeyStore },
+} satisfies KmsActions;
+
 const LIST_LIMIT = 100;
 
 /** As in AWS, repeating the request returns the disconnected store that it created earlier. */
-export async function createCustomKeyStore(
+async function createCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'CreateCustomKeyStore'>,
 ): Promise<KmsResponse> {
@@ -130,7 +167,7 @@ function storeQuota(kms: KmsContext, caller: KmsCaller, path: string): QuotaItem
 }
 
 /** Lists the key stores, sorted by id. */
-export async function describeCustomKeyStores(
+async function describeCustomKeyStores(
   kms: KmsContext,
   request: KmsRequest<'DescribeCustomKeyStores'>,
 ): Promise<KmsResponse> {
@@ -180,7 +217,7 @@ function locationFields(place: KeyStoreLocation): KmsResponse {
   };
 }
 
-export async function updateCustomKeyStore(
+async function updateCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'UpdateCustomKeyStore'>,
 ): Promise<KmsResponse> {
@@ -218,7 +255,7 @@ async function update(
 }
 
 /** Starts connecting. The store's connection state later shows the outcome. */
-export async function connectCustomKeyStore(
+async function connectCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'ConnectCustomKeyStore'>,
 ): Promise<KmsResponse> {
@@ -240,7 +277,7 @@ export async function connectCustomKeyStore(
   return {};
 }
 
-export async function disconnectCustomKeyStore(
+async function disconnectCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'DisconnectCustomKeyStore'>,
 ): Promise<KmsResponse> {
@@ -259,7 +296,7 @@ export async function disconnectCustomKeyStore(
   return {};
 }
 
-export async function deleteCustomKeyStore(
+async function deleteCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'DeleteCustomKeyStore'>,
 ): Promise<KmsResponse> {

@@ -1,10 +1,13 @@
 import { keyArn } from '../../../core/arn.js';
+import { assert } from '../../../core/assert.js';
 import { wipe } from '../../../core/bytes.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
-import { completionPart } from '../../../core/completion.js';
+import { completionPart, type CompletionResult } from '../../../core/completion.js';
 import { KeyspanError } from '../../../core/errors.js';
 import {
   isKeyStoreId,
+  isKmsKeyId,
+  isMaterialId,
   newKmsKeyId,
   newMultiRegionKeyId,
   type KmsKeyId,
@@ -42,19 +45,62 @@ import {
 } from '../key-stores/key-store-lookup.js';
 import { bypassCondition, checkPolicy, defaultPolicy } from './policies.js';
 import { simulatedSeconds, isReplica, type KeyRecord } from '../records/records.js';
-import type { KmsResponse, KmsContext } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext } from '../requests/request.js';
 import type { KmsRequest } from '../requests/request.js';
 import { readTags, requestTags } from './tags.js';
+
+export const KEY_ACTIONS = {
+  CreateKey: {
+    scope: 'account',
+    states: 'any',
+    quota: 5,
+    logs: ['CustomerMasterKeySpec', 'KeyMetadata', 'KeyUsage', 'MultiRegion', 'Origin', 'XksKeyId'],
+    defaults: {
+      Description: '',
+      Origin: 'AWS_KMS',
+      BypassPolicyLockoutSafetyCheck: false,
+      KeySpec: 'SYMMETRIC_DEFAULT',
+      KeyUsage: 'ENCRYPT_DECRYPT',
+    },
+    replay: createdKey,
+    run: createKey,
+  },
+  DescribeKey: { scope: 'any key', states: 'any', quota: 2_000, run: describeKey },
+  GetKeyLastUsage: {
+    scope: 'own key',
+    states: 'any',
+    quota: 5,
+    needsLeader: true,
+    run: getKeyLastUsage,
+  },
+  ListKeys: {
+    scope: 'account',
+    states: 'any',
+    quota: 500,
+    logs: ['ResourceOwners'],
+    run: listKeys,
+  },
+  EnableKey: {
+    scope: 'own key',
+    states: 'switch',
+    quota: 5,
+    run: (kms, request) => switchState(kms, request, 'Enabled'),
+  },
+  DisableKey: {
+    scope: 'own key',
+    states: 'switch',
+    quota: 5,
+    run: (kms, request) => switchState(kms, request, 'Disabled'),
+  },
+  UpdateKeyDescription: { scope: 'own key', states: 'attach', quota: 5, run: updateKeyDescription },
+} satisfies KmsActions;
 
 const LIST_LIMIT = 100;
 
 /** No commit protects an id across accounts and regions, so requests for one id take turns. */
 const customIds = new KeyedQueue();
 
-export async function createKey(
-  kms: KmsContext,
-  request: KmsRequest<'CreateKey'>,
-): Promise<KmsResponse> {
+async function createKey(kms: KmsContext, request: KmsRequest<'CreateKey'>): Promise<KmsResponse> {
   const id = readCustomId(request.params);
   if (id === undefined) {
     const random = request.params.MultiRegion ? newMultiRegionKeyId() : newKmsKeyId();
@@ -327,7 +373,7 @@ export const expirationFields = ({
     ? { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' }
     : { ExpirationModel: 'KEY_MATERIAL_EXPIRES', ValidTo: validTo };
 
-export async function describeKey(
+async function describeKey(
   kms: KmsContext,
   request: KmsRequest<'DescribeKey'>,
 ): Promise<KmsResponse> {
@@ -338,7 +384,7 @@ export async function describeKey(
 }
 
 /** Returns the key's id, not its ARN, as in the developer guide's examples. */
-export async function getKeyLastUsage(
+async function getKeyLastUsage(
   kms: KmsContext,
   request: KmsRequest<'GetKeyLastUsage'>,
 ): Promise<KmsResponse> {
@@ -360,10 +406,7 @@ export async function getKeyLastUsage(
 }
 
 /** Lists the caller's own keys. AWS RAM, which shares keys of other accounts, is not supported. */
-export async function listKeys(
-  kms: KmsContext,
-  request: KmsRequest<'ListKeys'>,
-): Promise<KmsResponse> {
+async function listKeys(kms: KmsContext, request: KmsRequest<'ListKeys'>): Promise<KmsResponse> {
   const { principal, region } = request.caller;
   const { Limit = LIST_LIMIT, Marker, ResourceOwners = ['SELF'] } = request.params;
   authorizeAccount(kms, request);
@@ -374,15 +417,6 @@ export async function listKeys(
   return { Keys: items.map((key) => ({ KeyId: key.id, KeyArn: key.arn })), ...fields };
 }
 
-export const enableKey = (
-  kms: KmsContext,
-  request: KmsRequest<'EnableKey'>,
-): Promise<KmsResponse> => switchState(kms, request, 'Enabled');
-export const disableKey = (
-  kms: KmsContext,
-  request: KmsRequest<'DisableKey'>,
-): Promise<KmsResponse> => switchState(kms, request, 'Disabled');
-
 async function switchState(
   kms: KmsContext,
   request: KmsRequest<'EnableKey' | 'DisableKey'>,
@@ -391,20 +425,35 @@ async function switchState(
   const key = findKeyById(kms.records, request, request.params.KeyId);
   const idle = state === 'Disabled' ? [await kms.usage.idleTime(key)] : [];
   authorizeKey(kms, request, key, { keys: () => idle });
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (key.state !== state) await changeKey(kms, request, key, { state });
   return {};
 }
 
-export async function updateKeyDescription(
+async function updateKeyDescription(
   kms: KmsContext,
   request: KmsRequest<'UpdateKeyDescription'>,
 ): Promise<KmsResponse> {
   const { Description } = request.params;
   const key = findAuthorized(kms, request);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (key.description !== Description) {
     await changeKey(kms, request, key, { description: Description });
   }
   return {};
+}
+
+/** Rebuilds the response to a CreateKey request that has already completed. */
+function createdKey(
+  kms: KmsContext,
+  request: KmsRequest<'CreateKey'>,
+  { id, material, createdAt }: CompletionResult,
+): KmsResponse {
+  const [key, currentMaterial] = [String(id), String(material)];
+  assert(isKmsKeyId(key), 'the stored result has a key id');
+  const record = requestedKey(request, { id: key, createdAt: Number(createdAt) });
+  request.resource = keyArn(record.region, record.account, key);
+  // a key that is pending import has no material
+  if (!isMaterialId(currentMaterial)) return { KeyMetadata: toKeyMetadata(record) };
+  return { KeyMetadata: withKeyStore(kms, record, toKeyMetadata({ ...record, currentMaterial })) };
 }

@@ -4,11 +4,16 @@ import { canMac, type MacInput, type MacVault } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
+
+export const MAC_ACTIONS = {
+  GenerateMac: { scope: 'any key', states: 'use', quota: 'symmetric', run: generateMac },
+  VerifyMac: { scope: 'any key', states: 'use', quota: 'symmetric', run: verifyMac },
+} satisfies KmsActions;
 
 const HASHES: Readonly<Record<KmsParams<'GenerateMac'>['MacAlgorithm'], HashName>> = {
   HMAC_SHA_224: 'sha224',
@@ -17,7 +22,7 @@ const HASHES: Readonly<Record<KmsParams<'GenerateMac'>['MacAlgorithm'], HashName
   HMAC_SHA_512: 'sha512',
 };
 
-export async function generateMac(
+async function generateMac(
   kms: KmsContext,
   request: KmsRequest<'GenerateMac'>,
 ): Promise<KmsResponse> {
@@ -29,10 +34,7 @@ export async function generateMac(
   return { KeyId: key.arn, Mac: mac, MacAlgorithm: params.MacAlgorithm };
 }
 
-export async function verifyMac(
-  kms: KmsContext,
-  request: KmsRequest<'VerifyMac'>,
-): Promise<KmsResponse> {
+async function verifyMac(kms: KmsContext, request: KmsRequest<'VerifyMac'>): Promise<KmsResponse> {
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
   const isValid = await vault.verifyMac(material.hsmKey, { ...input, mac: params.Mac }, call);
@@ -51,11 +53,11 @@ interface MacKey {
 }
 
 function macKey(kms: KmsContext, request: KmsRequest<'GenerateMac' | 'VerifyMac'>): MacKey {
-  const { params, action } = request;
+  const { params } = request;
   const { MacAlgorithm, Message: data } = params;
   const { key, alias } = findKey(kms.records, request, params.KeyId);
   authorizeKey(kms, request, key, { alias, keys: () => [['kms:MacAlgorithm', [MacAlgorithm]]] });
-  requireUse(key, action, 'GENERATE_VERIFY_MAC', MacAlgorithm);
+  requireUse(key, request, 'GENERATE_VERIFY_MAC', MacAlgorithm);
   const material = currentMaterial(kms, key);
   const vault = getVault(kms, material);
   if (!canMac(vault)) throw new KeyspanError('VaultUnsupported');

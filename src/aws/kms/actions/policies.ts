@@ -17,7 +17,25 @@ import { invalid } from '../formats/key-spec.js';
 import { pageByName } from '../keys/pagination.js';
 import { formatPolicy } from '../formats/policy-text.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
+import type {
+  KmsActions,
+  KmsResponse,
+  KmsCaller,
+  KmsContext,
+  KmsRequest,
+} from '../requests/request.js';
+
+export const POLICY_ACTIONS = {
+  GetKeyPolicy: { scope: 'own key', states: 'any', quota: 1_000, run: getKeyPolicy },
+  PutKeyPolicy: {
+    scope: 'own key',
+    states: 'any',
+    quota: 15,
+    defaults: { PolicyName: 'default', BypassPolicyLockoutSafetyCheck: false },
+    run: putKeyPolicy,
+  },
+  ListKeyPolicies: { scope: 'own key', states: 'any', quota: 100, run: listKeyPolicies },
+} satisfies KmsActions;
 
 /** The only supported key policy name. */
 const POLICY_NAME = 'default';
@@ -101,7 +119,7 @@ function requirePrincipals({ identities }: KmsContext, { statements }: PolicyDoc
   }
 }
 
-export async function getKeyPolicy(
+async function getKeyPolicy(
   kms: KmsContext,
   request: KmsRequest<'GetKeyPolicy'>,
 ): Promise<KmsResponse> {
@@ -121,7 +139,7 @@ export const bypassCondition = (
   given === undefined ? [] : [['kms:BypassPolicyLockoutSafetyCheck', [String(given)]]];
 
 /** Allowed in every key state. */
-export async function putKeyPolicy(
+async function putKeyPolicy(
   kms: KmsContext,
   request: KmsRequest<'PutKeyPolicy'>,
 ): Promise<KmsResponse> {
@@ -142,7 +160,7 @@ export async function putKeyPolicy(
   return {};
 }
 
-export async function listKeyPolicies(
+async function listKeyPolicies(
   kms: KmsContext,
   request: KmsRequest<'ListKeyPolicies'>,
 ): Promise<KmsResponse> {

@@ -3,7 +3,7 @@ import { detectPairSpec, extractPublicKeyBits } from '../../../core/cryptography
 import { authorizeKey } from '../access/authorize.js';
 import { ExplainedError } from '../explained-error.js';
 import { algorithmFields } from '../formats/key-spec.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { requireState, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
@@ -11,14 +11,25 @@ import { currentMaterial, getVault } from '../keys/materials.js';
 import { verifyRecipient, secretField, withRecipient } from '../recipients/recipient.js';
 import { dryRun } from './dry-run.js';
 
+export const PUBLIC_KEY_ACTIONS = {
+  GetPublicKey: { scope: 'any key', states: 'public-key', quota: 2_000, run: getPublicKey },
+  DeriveSharedSecret: {
+    scope: 'any key',
+    states: 'use',
+    quota: 'asymmetric',
+    logs: ['KeyAgreementAlgorithm'],
+    run: deriveSharedSecret,
+  },
+} satisfies KmsActions;
+
 /** Works even if no HSM is in service, because the public key is in the key's record. */
-export async function getPublicKey(
+async function getPublicKey(
   kms: KmsContext,
   request: KmsRequest<'GetPublicKey'>,
 ): Promise<KmsResponse> {
   const { key, alias } = findKey(kms.records, request, request.params.KeyId);
   authorizeKey(kms, request, key, { alias });
-  requireState(key, request.action);
+  requireState(key, request.rules);
   const { publicKey } = currentMaterial(kms, key);
   if (!publicKey) {
     const message = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
@@ -35,17 +46,17 @@ export async function getPublicKey(
 }
 
 /** Runs ECDH. The secret is the x-coordinate of the shared point. */
-export async function deriveSharedSecret(
+async function deriveSharedSecret(
   kms: KmsContext,
   request: KmsRequest<'DeriveSharedSecret'>,
 ): Promise<KmsResponse> {
-  const { params, call, action } = request;
+  const { params, call } = request;
   const { KeyAgreementAlgorithm: algorithm } = params;
   const { key, alias } = findKey(kms.records, request, params.KeyId);
   const recipient = verifyRecipient(kms, request);
   const condition = ['kms:KeyAgreementAlgorithm', [algorithm]] as const;
   authorizeKey(kms, request, key, { alias, keys: () => withRecipient(recipient, [condition]) });
-  requireUse(key, action, 'KEY_AGREEMENT', algorithm);
+  requireUse(key, request, 'KEY_AGREEMENT', algorithm);
   if (detectPairSpec(params.PublicKey) !== key.spec) {
     const reason = `PublicKey is not a SubjectPublicKeyInfo of spec ${key.spec} in DER`;
     throw new ExplainedError('ValidationException', reason);

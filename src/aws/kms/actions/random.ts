@@ -2,11 +2,21 @@ import { authorizeAccount } from '../access/authorize.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { Vault } from '../../../core/vault.js';
 import { invalid } from '../formats/key-spec.js';
-import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
+import type {
+  KmsActions,
+  KmsResponse,
+  KmsCaller,
+  KmsContext,
+  KmsRequest,
+} from '../requests/request.js';
 import { findKeyStore, requireConnection } from '../key-stores/key-store-lookup.js';
 import { verifyRecipient, secretField, withRecipient } from '../recipients/recipient.js';
 
-export async function generateRandom(
+export const RANDOM_ACTIONS = {
+  GenerateRandom: { scope: 'account', states: 'any', quota: 'symmetric', run: generateRandom },
+} satisfies KmsActions;
+
+async function generateRandom(
   kms: KmsContext,
   request: KmsRequest<'GenerateRandom'>,
 ): Promise<KmsResponse> {

@@ -8,18 +8,37 @@ import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKeyPart, createKeyPart } from '../records/due-keys.js';
 import { invalid } from '../formats/key-spec.js';
 import { isReplica, type StoredKey, type KeyRecord } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireState } from '../keys/key.js';
 import { commitPrepared } from '../keys/materials.js';
 import { relatedKeys, buildReplica, listReplicaRegions } from '../keys/related-keys.js';
 import { replicaMaterials } from '../keys/replica-materials.js';
-import { keyQuota, toKeyMetadata, newKey, requestedKey } from './keys.js';
+import { KEY_ACTIONS, keyQuota, toKeyMetadata, newKey, requestedKey } from './keys.js';
+
+export const REPLICATION_ACTIONS = {
+  ReplicateKey: {
+    scope: 'own key',
+    states: 'replicate',
+    quota: 5,
+    logs: ['ReplicaKeyMetadata', 'ReplicaPolicy', 'ReplicaRegion', 'ReplicaTags'],
+    defaults: { BypassPolicyLockoutSafetyCheck: false, Description: '' },
+    replay: repeatedReplication,
+    run: replicateKey,
+  },
+  UpdatePrimaryRegion: {
+    scope: 'own key',
+    states: 'move',
+    quota: 5,
+    logs: ['PrimaryRegion'],
+    run: updatePrimaryRegion,
+  },
+} satisfies KmsActions;
 
 /**
  * Creates a key with the same id and materials in another region. As in AWS, the response shows it
  * as still being created.
  */
-export async function replicateKey(
+async function replicateKey(
   kms: KmsContext,
   request: KmsRequest<'ReplicateKey'>,
 ): Promise<KmsResponse> {
@@ -27,7 +46,7 @@ export async function replicateKey(
   const { ReplicaRegion: region } = params;
   const primary = findAuthorized(kms, request, { keys: () => [['kms:ReplicaRegion', [region]]] });
   requirePrimary(primary);
-  requireState(primary, request.action);
+  requireState(primary, request.rules);
   requireReplicaSlot(kms, primary, region);
   const creation = toCreateKeyRequest(request, primary);
   const own = newKey(kms, creation, primary.id, { isReplica: true });
@@ -73,7 +92,8 @@ export async function addReplica(
 }
 
 /** Rebuilds the response to a replication that has already completed. */
-export function repeatedReplication(
+function repeatedReplication(
+  _kms: KmsContext,
   request: KmsRequest<'ReplicateKey'>,
   kept: CompletionResult,
 ): KmsResponse {
@@ -115,6 +135,7 @@ function toCreateKeyRequest(
   const { ReplicaRegion: region, KeyId: _, ...own } = params;
   return {
     action: 'CreateKey',
+    rules: KEY_ACTIONS.CreateKey,
     params: { ...own, KeySpec: spec, KeyUsage: usage, Origin: origin, MultiRegion: true },
     caller: { ...caller, region },
     call,
@@ -144,16 +165,16 @@ function requireReplicaSlot({ records }: KmsContext, primary: StoredKey, region:
 }
 
 /** Makes a replica the primary key, and the primary key a replica, in one commit. */
-export async function updatePrimaryRegion(
+async function updatePrimaryRegion(
   kms: KmsContext,
   request: KmsRequest<'UpdatePrimaryRegion'>,
 ): Promise<KmsResponse> {
-  const { action, params, caller, call } = request;
+  const { params, caller, call } = request;
   const { PrimaryRegion: region } = params;
   const details = { keys: (): [string, string[]][] => [['kms:PrimaryRegion', [region]]] };
   const primary = findAuthorized(kms, request, details);
   requirePrimary(primary);
-  requireState(primary, action);
+  requireState(primary, request.rules);
   const next =
     region === primary.region ? undefined : kms.records.key(primary.account, region, primary.id);
   if (!next) {
@@ -166,7 +187,7 @@ export async function updatePrimaryRegion(
     resource: undefined,
   };
   authorizeKey(kms, replicaRequest, next, details);
-  requireState(next, action);
+  requireState(next, request.rules);
   const all = [primary, ...relatedKeys(kms.records, primary)];
   const replicaRegions = all
     .map((one) => one.region)

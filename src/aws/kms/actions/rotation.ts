@@ -23,15 +23,45 @@ import {
   type SharedFields,
 } from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { enabledAt, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
 import { expirationFields } from './keys.js';
+
+export const ROTATION_ACTIONS = {
+  RotateKeyOnDemand: { scope: 'own key', states: 'use', quota: 5, run: rotateKeyOnDemand },
+  EnableKeyRotation: {
+    scope: 'own key',
+    states: 'rotation',
+    quota: 15,
+    logs: ['RotationPeriodInDays'],
+    run: enableKeyRotation,
+  },
+  DisableKeyRotation: {
+    scope: 'own key',
+    states: 'rotation',
+    quota: 5,
+    run: (kms, request) => changeRotation(kms, request, undefined),
+  },
+  GetKeyRotationStatus: {
+    scope: 'any key',
+    states: 'any',
+    quota: 1_000,
+    run: getKeyRotationStatus,
+  },
+  ListKeyRotations: {
+    scope: 'own key',
+    states: 'any',
+    quota: 100,
+    logs: ['IncludeKeyMaterial'],
+    run: listKeyRotations,
+  },
+} satisfies KmsActions;
 
 const LIST_LIMIT = 100;
 const DEFAULT_PERIOD_DAYS = 365;
 
 /** The new material encrypts from now on, and previous ones still decrypt. */
-export async function rotateKeyOnDemand(
+async function rotateKeyOnDemand(
   kms: KmsContext,
   request: KmsRequest<'RotateKeyOnDemand'>,
 ): Promise<KmsResponse> {
@@ -128,7 +158,7 @@ function auditRotation(
 
 function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): StoredKey {
   const key = findAuthorized(kms, request);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (!isSymmetric(key)) {
     const reason = `keys of spec ${key.spec} cannot be rotated`;
     throw new ExplainedError('UnsupportedOperationException', reason);
@@ -163,7 +193,7 @@ function refuseReplica(key: StoredKey, action: string): void {
 }
 
 /** The period starts now, even if rotation was enabled before. */
-export async function enableKeyRotation(
+async function enableKeyRotation(
   kms: KmsContext,
   request: KmsRequest<'EnableKeyRotation'>,
 ): Promise<KmsResponse> {
@@ -172,11 +202,6 @@ export async function enableKeyRotation(
   const period = ['kms:RotationPeriodInDays', [String(RotationPeriodInDays)]] as const;
   return changeRotation(kms, request, rotation, { keys: () => [period] });
 }
-
-export const disableKeyRotation = (
-  kms: KmsContext,
-  request: KmsRequest<'DisableKeyRotation'>,
-): Promise<KmsResponse> => changeRotation(kms, request, undefined);
 
 async function changeRotation(
   kms: KmsContext,
@@ -187,7 +212,7 @@ async function changeRotation(
   const key = findAuthorized(kms, request, details);
   requireAutomaticRotation(key);
   refuseReplica(key, request.action);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   if (!rotation && !key.rotation) return {};
   await kms.records.change(request.call, changeWithReplicas(kms.records, key, { rotation }));
   return {};
@@ -197,7 +222,7 @@ async function changeRotation(
  * Rotation is reported as off for keys that are pending deletion, and for specs that cannot rotate.
  * On-demand rotations finish within their request, so none is ever in progress.
  */
-export async function getKeyRotationStatus(
+async function getKeyRotationStatus(
   kms: KmsContext,
   request: KmsRequest<'GetKeyRotationStatus'>,
 ): Promise<KmsResponse> {
@@ -235,7 +260,7 @@ export async function rotateDueKey(kms: KmsContext, due: DueKey, call: Call): Pr
   });
 }
 
-export async function listKeyRotations(
+async function listKeyRotations(
   kms: KmsContext,
   request: KmsRequest<'ListKeyRotations'>,
 ): Promise<KmsResponse> {

@@ -6,7 +6,7 @@ import type { EcSpec, SignInput } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { signInput } from '../keys/signing.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { requireUse } from '../keys/key.js';
@@ -14,7 +14,12 @@ import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
-export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<KmsResponse> {
+export const SIGNATURE_ACTIONS = {
+  Sign: { scope: 'any key', states: 'use', quota: 'asymmetric', run: sign },
+  Verify: { scope: 'any key', states: 'use', quota: 'asymmetric', run: verify },
+} satisfies KmsActions;
+
+async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<KmsResponse> {
   const { key, material, input } = signingKey(kms, request);
   const vault = requirePairVault(getVault(kms, material));
   const signature = await vault.sign(material.hsmKey, input, request.call);
@@ -27,7 +32,7 @@ export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promis
   };
 }
 
-export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<KmsResponse> {
+async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<KmsResponse> {
   const { key, material, input } = signingKey(kms, request);
   const { params, call } = request;
   const signature = rawSignature(key, input, params.Signature);
@@ -47,10 +52,10 @@ interface SigningKey {
 }
 
 function signingKey(kms: KmsContext, request: KmsRequest<'Sign' | 'Verify'>): SigningKey {
-  const { params, action } = request;
+  const { params } = request;
   const { key, alias } = findKey(kms.records, request, params.KeyId);
   authorizeKey(kms, request, key, { alias, keys: () => conditionKeys(params) });
-  requireUse(key, action, 'SIGN_VERIFY', params.SigningAlgorithm);
+  requireUse(key, request, 'SIGN_VERIFY', params.SigningAlgorithm);
   return { key, material: currentMaterial(kms, key), input: signInput(key, params) };
 }
 

@@ -7,7 +7,13 @@ import { changeKey } from '../keys/key-change.js';
 import { pageByName } from '../keys/pagination.js';
 import type { StoredKey, Tag } from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+
+export const TAG_ACTIONS = {
+  TagResource: { scope: 'own key', states: 'attach', quota: 10, run: tagResource },
+  UntagResource: { scope: 'own key', states: 'attach', quota: 5, run: untagResource },
+  ListResourceTags: { scope: 'own key', states: 'any', quota: 2_000, run: listResourceTags },
+} satisfies KmsActions;
 
 const LIST_LIMIT = 50;
 
@@ -39,12 +45,12 @@ function findTagged(
   details: AccessDetails,
 ): StoredKey {
   const key = findAuthorized(kms, request, details);
-  requireState(key, request.action);
+  requireState(key, request.rules);
   return key;
 }
 
 /** Replaces the values of existing tags. */
-export async function tagResource(
+async function tagResource(
   kms: KmsContext,
   request: KmsRequest<'TagResource'>,
 ): Promise<KmsResponse> {
@@ -58,7 +64,7 @@ export async function tagResource(
 }
 
 /** Ignores unknown tag keys, as AWS does. */
-export async function untagResource(
+async function untagResource(
   kms: KmsContext,
   request: KmsRequest<'UntagResource'>,
 ): Promise<KmsResponse> {
@@ -72,7 +78,7 @@ export async function untagResource(
 }
 
 /** Sorted by key, so that markers stay valid when tags change. */
-export async function listResourceTags(
+async function listResourceTags(
   kms: KmsContext,
   request: KmsRequest<'ListResourceTags'>,
 ): Promise<KmsResponse> {

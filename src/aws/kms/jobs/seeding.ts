@@ -13,7 +13,7 @@ import { addGrant, type GrantRecord, type GrantTerms } from '../records/grant-re
 import { requireGrantable } from '../grants/grant-terms.js';
 import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import { keyQuota, toKeyMetadata, newKey } from '../actions/keys.js';
-import { addReplica } from '../actions/replication.js';
+import { addReplica, REPLICATION_ACTIONS } from '../actions/replication.js';
 import { summarizeImports } from '../keys/imported-materials.js';
 import { requireState } from '../keys/key.js';
 import { findPrimary } from '../keys/related-keys.js';
@@ -177,7 +177,7 @@ async function seedReplica(
   const key = records.key(seed.account, seed.primaryRegion ?? '', seed.id);
   assert(key, 'a key is seeded before its replicas');
   const primary = records.key(seed.account, findPrimary(records, key).region, seed.id) ?? key;
-  requireState(primary, 'ReplicateKey');
+  requireState(primary, REPLICATION_ACTIONS.ReplicateKey);
   const own: KeyRecord = { ...base, state: seed.isEnabled ? 'Enabled' : 'Disabled' };
   const replica = await addReplica(kms, call, primary, own, (record) =>
     joinParts(...aliasAndGrantParts(kms, record, seed), SEED_SIZE),

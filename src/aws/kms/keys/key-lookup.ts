@@ -43,31 +43,18 @@ export function findKey(records: RecordCache, lookup: LookupContext, given: stri
  */
 export function findKeyById(
   records: RecordCache,
-  request: Pick<KmsRequest, 'action' | 'caller' | 'resource'>,
+  request: Pick<KmsRequest, 'action' | 'caller' | 'resource' | 'rules'>,
   given: string,
 ): StoredKey {
-  const { caller, action } = request;
+  const { caller, action, rules } = request;
   if (isKmsKeyId(given)) return keyById(records, caller.principal.account, request, given);
   const { account, resource } = splitArn(caller, given);
   if (!resource.startsWith('key/')) throw invalidKeyId(given);
   const key = keyById(records, account, request, resource.slice('key/'.length));
-  if (account === caller.principal.account || worksAcrossAccounts(action)) return key;
+  if (account === caller.principal.account || rules.scope === 'any key') return key;
   request.resource ??= key.arn;
   throw undisclosed(request, `${describeAccountLimit(`kms:${action}`)}.`);
 }
-
-/** AWS KMS permissions, "Cross-account use": reading metadata, grants and cryptography. */
-const ACROSS_ACCOUNTS =
-  /^(DescribeKey|GetPublicKey|GetKeyRotationStatus|(Create|Retire|Revoke)Grant|ListGrants)$/;
-const CRYPTOGRAPHY =
-  /^(Encrypt|Decrypt|ReEncrypt|Sign|Verify|Generate(DataKey|Mac)|DeriveShared|(En|De)capsulate)/;
-
-/**
- * Whether a permission on a key can be given to other accounts. If not, naming other accounts in
- * the key policy has no effect.
- */
-export const worksAcrossAccounts = (permission: string): boolean =>
-  ACROSS_ACCOUNTS.test(permission) || CRYPTOGRAPHY.test(permission);
 
 export const describeAccountLimit = (permission: string): string =>
   `${permission} is only allowed within the key's account, regardless of policies`;

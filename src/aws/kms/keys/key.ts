@@ -1,27 +1,7 @@
 import { KeyspanError } from '../../../core/errors.js';
-import type { KmsAction } from '../../../protocol/aws/kms.js';
 import type { KeyState, KeyUsage, Origin } from '../../../protocol/aws/kms-fields.js';
 import { requireAlgorithm, type KeyKind } from '../formats/key-spec.js';
-
-/** Actions that are refused in the same key states. */
-type StateGroup =
-  /** cryptographic operations and on-demand rotation */
-  | 'use'
-  /** EnableKey, DisableKey */
-  | 'switch'
-  /** tags, aliases, description */
-  | 'attach'
-  | 'delete'
-  | 'grant'
-  /** automatic rotation, after the check that the key supports it */
-  | 'rotation'
-  /** allowed for disabled keys, as in AWS, although AWS's table of key states says otherwise */
-  | 'public-key'
-  | 'import'
-  | 'replicate'
-  /** UpdatePrimaryRegion */
-  | 'move'
-  | 'cancel';
+import type { ActionRules, KmsRequest, StateGroup } from '../requests/request.js';
 
 const CREATING = { Creating: 'is creating.' } as const;
 const UPDATING = { Updating: 'is updating.' } as const;
@@ -38,6 +18,7 @@ const NOT_PENDING = 'is not pending deletion.';
  * rejects the group. States that are not listed allow it.
  */
 const REFUSALS: Readonly<Record<StateGroup, Partial<Record<KeyState, string>>>> = {
+  any: {},
   use: { ...CREATING, ...DISABLED, ...DELETION, ...IMPORT, Unavailable: 'is unavailable.' },
   switch: { ...CREATING, ...DELETION, ...IMPORT, ...UPDATING },
   attach: DELETION,
@@ -58,44 +39,6 @@ const REFUSALS: Readonly<Record<StateGroup, Partial<Record<KeyState, string>>>> 
   },
 };
 
-/** The group of each action that depends on the key's state. */
-export const STATE_GROUPS = {
-  CancelKeyDeletion: 'cancel',
-  CreateAlias: 'attach',
-  CreateGrant: 'grant',
-  Decapsulate: 'use',
-  Decrypt: 'use',
-  DeriveSharedSecret: 'use',
-  DisableKey: 'switch',
-  DisableKeyRotation: 'rotation',
-  EnableKey: 'switch',
-  EnableKeyRotation: 'rotation',
-  Encapsulate: 'use',
-  Encrypt: 'use',
-  GenerateDataKey: 'use',
-  GenerateDataKeyPair: 'use',
-  GenerateDataKeyPairWithoutPlaintext: 'use',
-  GenerateDataKeyWithoutPlaintext: 'use',
-  GenerateMac: 'use',
-  GetParametersForImport: 'import',
-  GetPublicKey: 'public-key',
-  ImportKeyMaterial: 'import',
-  ReEncrypt: 'use',
-  ReplicateKey: 'replicate',
-  RotateKeyOnDemand: 'use',
-  ScheduleKeyDeletion: 'delete',
-  Sign: 'use',
-  TagResource: 'attach',
-  UntagResource: 'attach',
-  /** applies to the alias's new target; the state of the old one does not matter */
-  UpdateAlias: 'attach',
-  UpdateKeyDescription: 'attach',
-  UpdatePrimaryRegion: 'move',
-  Verify: 'use',
-  VerifyMac: 'use',
-} as const satisfies Partial<Record<KmsAction, StateGroup>>;
-export type StatefulAction = keyof typeof STATE_GROUPS;
-
 interface KeyInState {
   readonly arn: string;
   readonly state: KeyState;
@@ -104,8 +47,8 @@ interface KeyInState {
 }
 
 /** @throws DisabledException, KMSInvalidStateException */
-export function requireState(key: KeyInState, action: StatefulAction): void {
-  const refusal = REFUSALS[STATE_GROUPS[action]][key.transition ?? key.state];
+export function requireState(key: KeyInState, { states }: ActionRules): void {
+  const refusal = REFUSALS[states][key.transition ?? key.state];
   if (refusal === undefined) return;
   const isDisabled = refusal === DISABLED.Disabled;
   const code = isDisabled ? 'DisabledException' : 'KMSInvalidStateException';
@@ -128,11 +71,11 @@ export function requireOrigin(
  */
 export function requireUse(
   key: KeyInState & KeyKind,
-  action: StatefulAction,
+  { action, rules }: Pick<KmsRequest, 'action' | 'rules'>,
   usage: KeyUsage,
   algorithm: string,
 ): void {
-  requireState(key, action);
+  requireState(key, rules);
   requireUsage(key, usage, action);
   requireAlgorithm(key, algorithm);
 }

@@ -7,18 +7,16 @@ import { THROTTLED } from './vault-errors.js';
 /** Requests per second by action: true for AWS's quotas, or numbers that override them. */
 export type QuotaSettings = boolean | Readonly<Record<string, number>>;
 
-/** Cryptographic operations with symmetric keys share one quota. */
-const SYMMETRIC = 'cryptographic operations';
-const SYMMETRIC_ACTIONS: ReadonlySet<string> = new Set([
-  'Decrypt',
-  'Encrypt',
-  'GenerateDataKey',
-  'GenerateDataKeyWithoutPlaintext',
-  'GenerateMac',
-  'GenerateRandom',
-  'ReEncrypt',
-  'VerifyMac',
-]);
+/**
+ * An action's quota (developer guide, request quotas): its own requests per second, or a quota that
+ * it shares with other cryptographic operations.
+ */
+export type Quota = number | 'symmetric' | 'asymmetric' | 'key pairs';
+
+const SYMMETRIC = { name: 'cryptographic operations', rate: 10_000 };
+const FAMILY_RATE = 1_000;
+/** for a request that needs an asymmetric algorithm and names none */
+const NO_FAMILY_RATE = 5;
 
 /** Asymmetric keys share one quota per family. The request's algorithm determines the family. */
 const FAMILIES: readonly (readonly [RegExp, string])[] = [
@@ -43,36 +41,6 @@ const PAIR_QUOTAS: ReadonlyMap<unknown, number> = new Map([
   ['RSA_4096', 0.1],
 ]);
 const OTHER_PAIRS = { name: 'data key pairs', rate: 25 };
-
-/**
- * Requests per second (developer guide, request quotas); MANAGEMENT applies to actions that are not
- * listed.
- */
-const MANAGEMENT = 5;
-const QUOTAS: Readonly<Record<string, number>> = {
-  [SYMMETRIC]: 10_000,
-  ...Object.fromEntries(FAMILIES.map(([, name]) => [name, 1_000])),
-  CreateGrant: 50,
-  DeleteAlias: 15,
-  DescribeKey: 2_000,
-  EnableKeyRotation: 15,
-  GetKeyPolicy: 1_000,
-  GetKeyRotationStatus: 1_000,
-  GetParametersForImport: 0.25,
-  GetPublicKey: 2_000,
-  ListAliases: 500,
-  ListGrants: 100,
-  ListKeyPolicies: 100,
-  ListKeyRotations: 100,
-  ListKeys: 500,
-  ListResourceTags: 2_000,
-  ListRetirableGrants: 100,
-  PutKeyPolicy: 15,
-  RetireGrant: 30,
-  RevokeGrant: 30,
-  ScheduleKeyDeletion: 15,
-  TagResource: 10,
-};
 
 interface Bucket {
   /** requests that are allowed now */
@@ -103,9 +71,11 @@ export class RequestQuotas {
   take(
     place: { readonly account: string; readonly region: string },
     action: string,
+    quota: Quota,
     params?: unknown,
   ): void {
-    const { name, rate } = this.#findQuota(action, (params ?? {}) as Record<string, unknown>);
+    const given = (params ?? {}) as Record<string, unknown>;
+    const { name, rate } = this.#findQuota(action, quota, given);
     const capacity = Math.max(1, rate);
     const now = this.#monotonic();
     const bucket = this.#bucket(`${place.account}/${place.region}/${name}`, { capacity, now });
@@ -118,20 +88,21 @@ export class RequestQuotas {
 
   #findQuota(
     action: string,
+    quota: Quota,
     params: Readonly<Record<string, unknown>>,
   ): { readonly name: string; readonly rate: number } {
     const own = this.#overrides[action];
     if (own !== undefined) return { name: action, rate: own };
-    if (action.startsWith('GenerateDataKeyPair')) {
+    if (quota === 'key pairs') {
       const spec = params['KeyPairSpec'];
       const rate = PAIR_QUOTAS.get(spec);
       return rate === undefined ? OTHER_PAIRS : { name: `data key pairs ${String(spec)}`, rate };
     }
     const algorithm = ALGORITHMS.map((name) => params[name]).find((one) => typeof one === 'string');
     const family = algorithm && FAMILIES.find(([pattern]) => pattern.test(algorithm));
-    if (family) return { name: family[1], rate: QUOTAS[family[1]] ?? MANAGEMENT };
-    const name = SYMMETRIC_ACTIONS.has(action) ? SYMMETRIC : action;
-    return { name, rate: QUOTAS[name] ?? MANAGEMENT };
+    if (family) return { name: family[1], rate: FAMILY_RATE };
+    if (quota === 'symmetric') return SYMMETRIC;
+    return { name: action, rate: quota === 'asymmetric' ? NO_FAMILY_RATE : quota };
   }
 
   /**

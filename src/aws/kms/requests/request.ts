@@ -1,20 +1,22 @@
 import type { X509Certificate } from 'node:crypto';
 import type { CredentialAttributes } from '../../../audit/api-call.js';
 import type { Events } from '../../../audit/events.js';
+import type { AuditRules } from '../../../audit/logged-fields.js';
 import type { Call } from '../../../core/call.js';
 import type { Clock } from '../../../core/clock.js';
+import type { CompletionResult } from '../../../core/completion.js';
 import type { VaultDirectory } from '../../../core/vault.js';
 import type { Identities } from '../../../auth/policies/identities.js';
 import type { Principal } from '../../../auth/principal.js';
 import type { RequestOrigin } from '../../../auth/request-origin.js';
-import type { KmsAction, KmsParams } from '../../../protocol/aws/kms.js';
+import type { KmsAction, KmsAnswer, KmsParams } from '../../../protocol/aws/kms.js';
 import type { Connections, KeyStoreStep } from '../key-store-connections.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { GrantTokens } from '../tokens/grant-tokens.js';
 import type { ImportTokens } from '../tokens/import-tokens.js';
 import type { KeyUsage } from '../cache/last-use.js';
 import type { StoredKey } from '../records/records.js';
-import type { QuotaSettings } from './request-quotas.js';
+import type { Quota, QuotaSettings } from './request-quotas.js';
 import type { WrappingKeyRecords } from '../records/wrapping-key-records.js';
 
 /** The caller and its region. The principal's account owns what the request creates. */
@@ -82,6 +84,7 @@ export interface KmsContext {
 /** A validated request. */
 export interface KmsRequest<A extends KmsAction = KmsAction> {
   readonly action: A;
+  readonly rules: ActionRules;
   readonly params: KmsParams<A>;
   /** the value of CreateKey's tag `_custom_key_material_`, which `params` does not contain */
   readonly customMaterial?: string | undefined;
@@ -115,11 +118,55 @@ export interface RelatedCall {
 /** A response with AWS's field names. Blobs are bytes, and timestamps are seconds since 1970. */
 export type KmsResponse = Record<string, unknown>;
 
-/**
- * Runs one action: find the key, authorize, check state and usage, execute. Called again with the
- * same request after a commit conflict.
- */
-export type Operation<A extends KmsAction> = (
-  kms: KmsContext,
-  request: KmsRequest<A>,
-) => Promise<KmsResponse>;
+/** Actions that are refused in the same key states (src/aws/kms/keys/key.ts). */
+export type StateGroup =
+  /** never refused */
+  | 'any'
+  /** cryptographic operations and on-demand rotation */
+  | 'use'
+  /** EnableKey, DisableKey */
+  | 'switch'
+  /** tags, aliases, description */
+  | 'attach'
+  | 'delete'
+  | 'grant'
+  /** automatic rotation, after the check that the key supports it */
+  | 'rotation'
+  /** allowed for disabled keys, as in AWS, although AWS's table of key states says otherwise */
+  | 'public-key'
+  | 'import'
+  | 'replicate'
+  /** UpdatePrimaryRegion */
+  | 'move'
+  | 'cancel';
+
+/** The parts of an action's declaration that do not depend on its schema. */
+export interface ActionRules extends AuditRules {
+  /** what its permission applies to: no key, the keys of the caller's account, or any account's */
+  readonly scope: 'account' | 'own key' | 'any key';
+  /** the key states in which `requireState` and `requireUse` refuse it */
+  readonly states: StateGroup;
+  readonly quota: Quota;
+  /** for an action that `reads`: only the leader can answer it */
+  readonly needsLeader?: true;
+  /** data that an HSM rejects is the caller's invalid ciphertext, not an internal error */
+  readonly decrypts?: true;
+}
+
+/** All that KMS knows about an action, besides its schema in src/protocol/aws/kms.ts. */
+export interface Declaration<A extends KmsAction = KmsAction> extends ActionRules {
+  readonly logs?: readonly (string & (keyof KmsParams<A> | keyof KmsAnswer<A>))[];
+  readonly defaults?: Partial<KmsParams<A>>;
+  /**
+   * Finds the key, authorizes, checks state and usage, and executes. Called again with the same
+   * request after a commit conflict.
+   */
+  readonly run: (kms: KmsContext, request: KmsRequest<A>) => Promise<KmsResponse>;
+  /** rebuilds the response to a repeated request, if it is too long or too secret to store */
+  readonly replay?: (
+    kms: KmsContext,
+    request: KmsRequest<A>,
+    kept: CompletionResult,
+  ) => KmsResponse;
+}
+export type KmsActions = { readonly [A in KmsAction]?: Declaration<A> };

@@ -9,7 +9,8 @@ import {
 
 /** The request in which an internal error occurred. */
 export interface ErrorContext {
-  readonly action: string;
+  /** see `ActionRules.decrypts` */
+  readonly decrypts?: true | undefined;
   /** the ARN of the key, if one was found */
   readonly resource?: string | undefined;
 }
@@ -17,13 +18,6 @@ export interface ErrorContext {
 const INTERNAL = 'The request could not be completed. Try again.';
 export const THROTTLED =
   'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.';
-
-const DECRYPTING: ReadonlySet<string> = new Set([
-  'Decapsulate',
-  'Decrypt',
-  'ImportKeyMaterial',
-  'ReEncrypt',
-]);
 
 /** AWS returns no message for an invalid ciphertext. */
 export const invalidCiphertext = (cause?: unknown): KeyspanError =>
@@ -45,7 +39,7 @@ export function toKmsError(error: unknown, place: ErrorContext): KeyspanError | 
 
 function translate(
   error: KeyspanError,
-  { action, resource }: ErrorContext,
+  { decrypts, resource }: ErrorContext,
 ): { code: ErrorCode; message?: string } {
   switch (error.code) {
     case 'VaultUnavailable':
@@ -61,7 +55,7 @@ function translate(
     case 'VaultBusy':
       return { code: 'ThrottlingException', message: THROTTLED };
     case 'VaultDataInvalid':
-      return DECRYPTING.has(action)
+      return decrypts
         ? { code: 'InvalidCiphertextException', message: '' }
         : { code: 'KMSInternalException', message: INTERNAL };
     case 'VaultUnsupported':

@@ -1,18 +1,15 @@
 import { describe, expect, test } from 'vitest';
-import {
-  requireState,
-  requireUsage,
-  STATE_GROUPS,
-  type StatefulAction,
-} from '../../../../src/aws/kms/keys/key.js';
+import { requireState, requireUsage } from '../../../../src/aws/kms/keys/key.js';
+import { getDeclaration } from '../../../../src/aws/kms/action-table.js';
+import { KMS_ACTIONS, type KmsAction } from '../../../../src/protocol/aws/kms.js';
 import { KEY_STATES, type KeyState } from '../../../../src/protocol/aws/kms-fields.js';
 
 const arn = 'arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab';
 
 /** The outcome of an action in a key state: the exception and its message, or `ok`. */
-function answer(state: KeyState, action: StatefulAction): string {
+function answer(state: KeyState, action: KmsAction): string {
   try {
-    requireState({ arn, state }, action);
+    requireState({ arn, state }, getDeclaration(action));
     return 'ok';
   } catch (error) {
     const { code, message } = error as { code: string; message: string };
@@ -48,7 +45,7 @@ const BRING_IN = [CREATING, 'ok', 'ok', DELETION, 'ok', REPLICAS, 'ok', 'ok'];
 const REPLICATE = [CREATING, 'ok', DISABLED, DELETION, IMPORT, REPLICAS, 'ok', UPDATING];
 const MOVE = [CREATING, 'ok', DISABLED, DELETION, IMPORT, REPLICAS, 'ok', 'ok'];
 
-const TABLE: readonly (readonly [StatefulAction, readonly string[]])[] = [
+const TABLE: readonly (readonly [KmsAction, readonly string[]])[] = [
   [
     'CancelKeyDeletion',
     [
@@ -112,7 +109,9 @@ describe("key states refuse actions as in AWS's table", () => {
   });
 
   test('no action is left out', () => {
-    expect(TABLE.map(([action]) => action)).toEqual(Object.keys(STATE_GROUPS));
+    const actions = Object.keys(KMS_ACTIONS) as KmsAction[];
+    const stateful = actions.filter((action) => getDeclaration(action).states !== 'any');
+    expect(TABLE.map(([action]) => action)).toEqual(stateful);
   });
 });
 

@@ -4,17 +4,22 @@ import {
   RequestQuotas,
   type QuotaSettings,
 } from '../../../../src/aws/kms/requests/request-quotas.js';
+import { getDeclaration } from '../../../../src/aws/kms/action-table.js';
+import type { KmsAction } from '../../../../src/protocol/aws/kms.js';
 import { KmsFixture } from '../../../support/kms/kms-fixture.js';
 
 const LOCATION = { account: '111122223333', region: 'eu-central-1' };
 const MESSAGE =
   'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.';
 
+const take = (quotas: RequestQuotas, action: KmsAction, params: object, place = LOCATION): void =>
+  quotas.take(place, action, getDeclaration(action).quota, params);
+
 interface Scene {
   /** sends `count` requests at time `now`, and returns how many are admitted */
   readonly admit: (
     now: number,
-    action: string,
+    action: KmsAction,
     count: number,
     location?: typeof LOCATION,
   ) => number;
@@ -29,7 +34,7 @@ function scene(settings: Exclude<QuotaSettings, false> = true): Scene {
       let passed = 0;
       for (let n = 0; n < count; n += 1) {
         try {
-          quotas.take(location, action);
+          take(quotas, action, {}, location);
           passed += 1;
         } catch (error) {
           expect(error).toMatchObject({ code: 'ThrottlingException', message: MESSAGE });
@@ -41,7 +46,7 @@ function scene(settings: Exclude<QuotaSettings, false> = true): Scene {
 }
 
 describe('a quota', () => {
-  test.each<[string, object, number]>([
+  test.each<[KmsAction, object, number]>([
     ['Sign', { SigningAlgorithm: 'RSASSA_PSS_SHA_256' }, 1_000],
     ['Sign', { SigningAlgorithm: 'ECDSA_SHA_256' }, 1_000],
     ['Encrypt', { EncryptionAlgorithm: 'RSAES_OAEP_SHA_1' }, 1_000],
@@ -50,21 +55,21 @@ describe('a quota', () => {
     ['GenerateDataKeyPair', { KeyPairSpec: 'ECC_NIST_P256' }, 25],
   ])('for %s with %o is %d requests', (action, params, count) => {
     const quotas = new RequestQuotas(true, () => 0);
-    for (let n = 0; n < count; n += 1) quotas.take(LOCATION, action, params);
-    expect(() => quotas.take(LOCATION, action, params)).toThrow(MESSAGE);
+    for (let n = 0; n < count; n += 1) take(quotas, action, params);
+    expect(() => take(quotas, action, params)).toThrow(MESSAGE);
   });
 
   test('for one family of keys is shared by their actions', () => {
     const quotas = new RequestQuotas(true, () => 0);
     for (let n = 0; n < 1_000; n += 1) {
-      quotas.take(LOCATION, 'Verify', { SigningAlgorithm: 'RSASSA_PSS_SHA_512' });
+      take(quotas, 'Verify', { SigningAlgorithm: 'RSASSA_PSS_SHA_512' });
     }
     const decrypt = { EncryptionAlgorithm: 'RSAES_OAEP_SHA_256' };
-    expect(() => quotas.take(LOCATION, 'Decrypt', decrypt)).toThrow(MESSAGE);
-    quotas.take(LOCATION, 'Sign', { SigningAlgorithm: 'ED25519_SHA_512' });
+    expect(() => take(quotas, 'Decrypt', decrypt)).toThrow(MESSAGE);
+    take(quotas, 'Sign', { SigningAlgorithm: 'ED25519_SHA_512' });
   });
 
-  test.each<[string, number]>([
+  test.each<[KmsAction, number]>([
     ['CreateKey', 5],
     ['CreateAlias', 5],
     ['CreateGrant', 50],

@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../../../src/core/assert.js';
 import { ERRORS, KeyspanError, type ErrorCode } from '../../../../src/core/errors.js';
+import { getDeclaration } from '../../../../src/aws/kms/action-table.js';
 import { toKmsError } from '../../../../src/aws/kms/requests/vault-errors.js';
 
-const context = { action: 'Encrypt', resource: 'arn:aws:kms:eu-central-1:111122223333:key/k' };
+const context = { resource: 'arn:aws:kms:eu-central-1:111122223333:key/k' };
 
 describe('toKmsError', () => {
   test.each<[ErrorCode, string, string]>([
@@ -29,8 +30,8 @@ describe('toKmsError', () => {
 
   test('data that cannot be decrypted is an invalid ciphertext only for actions that decrypt', () => {
     const cause = new KeyspanError('VaultDataInvalid');
-    for (const action of ['Decrypt', 'ReEncrypt']) {
-      const error = toKmsError(cause, { ...context, action });
+    for (const action of ['Decrypt', 'ReEncrypt'] as const) {
+      const error = toKmsError(cause, { ...context, ...getDeclaration(action) });
       expect(error).toMatchObject({ code: 'InvalidCiphertextException', message: '' });
     }
     expect(toKmsError(cause, context)).toMatchObject({ code: 'KMSInternalException' });
