@@ -6,6 +6,8 @@ export interface RequestOrigin {
   readonly isSecure?: boolean | undefined;
   /** aws:UserAgent */
   readonly userAgent?: string | undefined;
+  /** aws:Referer */
+  readonly referer?: string | undefined;
   /**
    * kms:ViaService: the service that calls on behalf of its user, such as
    * s3.us-east-1.amazonaws.com

@@ -37,6 +37,8 @@ const KEYS: ReadonlyMap<string, (caller: RequestAttributes) => Value> = new Map(
   ['aws:epochtime', ({ nowMs }) => String(Math.floor(nowMs / 1_000))],
   ['aws:securetransport', ({ origin }) => origin?.isSecure?.toString()],
   ['aws:useragent', ({ origin }) => origin?.userAgent],
+  // a service that calls for its user does not pass the header on
+  ['aws:referer', ({ origin }) => (origin?.viaService === undefined ? origin?.referer : undefined)],
   ['aws:sourcearn', ({ origin }) => origin?.sourceArn],
   ['aws:sourcevpc', ({ origin }) => origin?.sourceVpc],
   ['aws:sourceip', ({ origin }) => (isDirect(origin) ? origin?.sourceIp : undefined)],

@@ -1,79 +1,70 @@
 import { encodeCborItem } from '../../core/cbor/encode.js';
-import type { ErrorCode } from '../../core/errors.js';
-import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
-import { toXml } from '../../protocol/aws/query.js';
+import { formatXml, REST_XML, type XmlFields } from '../../protocol/aws/xml.js';
+import type { Received } from './codec.js';
+import { findQueryApi } from './query-codec.js';
+import { isQueryRequest, readSigningName, readTarget } from './request-head.js';
+import { toAnswer, type AwsAnswer } from './response.js';
+import type { AwsService } from './service.js';
+
+const TARGET_PREFIX = /^[\w.]{1,128}$/;
+/** the relatives of S3 that sign under names of their own */
+const S3 = /^s3(?:express|-object-lambda|-outposts)$/;
+const XML_SERVICES: ReadonlySet<string> = new Set(['cloudfront', 'route53']);
 
 /**
  * `AWS_ENDPOINT_URL` sends every service to Keyspan. A request for one that Keyspan lacks is
  * refused in that service's protocol, because clients cannot show any other error to their users.
+ * The signature is not verified: services sign in their own ways, and this reveals nothing.
+ * @returns undefined unless the request is for such a service
  */
-
-export interface OtherRequest {
-  /** as `readSigningName` finds it, or else from `X-Amz-Target` */
-  readonly service: string;
-  readonly headers: HeaderValues;
-  /** the request has the shape of the Query protocol */
-  readonly isQuery: boolean;
-  readonly requestId: string;
-  /** for the JSON protocols and the audit log */
-  readonly code: ErrorCode;
-}
-
-export interface Refusal {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: string | Uint8Array;
-}
-
-/** The end of a credential scope, in a header or percent-encoded in a query. */
-const SCOPE = /(?:\/|%2F)([\w.-]{1,64})(?:\/|%2F)aws4_request/i;
-/** the relatives of S3 that sign under names of their own */
-const S3 = /^s3(?:express|-object-lambda|-outposts)$/;
-const REST_XML: ReadonlySet<string> = new Set(['cloudfront', 'route53']);
-
-/** The service that a request's signature names. The signature is not verified. */
-export function readSigningName(headers: HeaderValues, url: string): string | undefined {
-  const [authorization = url] = headers.get('authorization') ?? [];
-  return SCOPE.exec(authorization)?.[1];
+export function refuseOtherService(
+  received: Received,
+  services: readonly AwsService[],
+): { readonly code: string; readonly answer: AwsAnswer } | undefined {
+  const { head } = received;
+  const target = readTarget(head);
+  const prefix = target.slice(0, Math.max(target.lastIndexOf('.'), 0));
+  if (services.some((one) => one.target === prefix)) return undefined;
+  const signed = readSigningName(head);
+  // some actions of other services, such as Cognito's logins, are not signed
+  const name = signed ?? TARGET_PREFIX.exec(prefix)?.[0];
+  if (name === undefined || services.some((one) => one.signingName === name)) return undefined;
+  if (isQueryRequest(head) && findQueryApi(received)) return undefined;
+  const code = signed ? 'UnknownOperationException' : 'MissingAuthenticationTokenException';
+  return { code, answer: encodeRefusal(name, received, code) };
 }
 
 /** Says that Keyspan lacks the service, with a status that SDKs do not retry. */
-export function refuseOtherService(request: OtherRequest): Refusal {
-  const { service, headers, isQuery, requestId: RequestId } = request;
+function encodeRefusal(service: string, received: Received, code: string): AwsAnswer {
+  const { head, requestId: RequestId } = received;
   const Message =
     `Keyspan does not emulate the AWS service "${service}", only KMS, CloudHSM, IAM, STS, ` +
     'S3 and part of EC2. Give this client another endpoint than Keyspan.';
+  const xml = (status: number, root: XmlFields): AwsAnswer =>
+    toAnswer(status, 'text/xml', formatXml(root, REST_XML), RequestId);
   // their control APIs have the errors of other XML services
-  const isS3Control = S3.test(service) && headers.has('x-amz-account-id');
-  if (S3.test(service) && !isS3Control) {
+  if (S3.test(service) && !head.headers.has('x-amz-account-id')) {
     return xml(501, { Error: { Code: 'NotImplemented', Message, RequestId } });
   }
-  const error = { Code: 'InvalidAction', Message };
-  if (isQuery || isS3Control || REST_XML.has(service)) {
-    return xml(400, { ErrorResponse: { Error: { Type: 'Sender', ...error }, RequestId } });
+  if (isQueryRequest(head) || S3.test(service) || XML_SERVICES.has(service)) {
+    const Error = { Type: 'Sender', Code: 'InvalidAction', Message };
+    return xml(400, { ErrorResponse: { Error, RequestId } });
   }
-  return document(request, Message);
+  return encodeDocument(received, { __type: code, message: Message });
 }
 
-const xml = (status: number, root: Parameters<typeof toXml>[0]): Refusal => ({
-  status,
-  headers: { 'content-type': 'text/xml' },
-  body: `<?xml version="1.0" encoding="UTF-8"?>\n${toXml(root)}`,
-});
-
 /** The error of AWS JSON 1.0 and 1.1, REST-JSON, and their CBOR counterparts. */
-function document({ headers: requestHeaders, code }: OtherRequest, message: string): Refusal {
-  const [given = ''] = requestHeaders.get('content-type') ?? [];
+function encodeDocument(
+  { head: { headers }, requestId }: Received,
+  error: { __type: string; message: string },
+): AwsAnswer {
+  const [given = ''] = headers.get('content-type') ?? [];
   const [awsType] = /^application\/x-amz-(?:json|cbor)-1\.[01]/.exec(given) ?? [];
-  const isSmithyCbor = requestHeaders.get('smithy-protocol')?.includes('rpc-v2-cbor') === true;
+  const isSmithyCbor = headers.get('smithy-protocol')?.includes('rpc-v2-cbor') === true;
   const type = isSmithyCbor ? 'application/cbor' : (awsType ?? 'application/json');
-  const error = { __type: code, message };
-  return {
-    status: 400,
-    headers: {
-      'content-type': type,
-      ...(isSmithyCbor ? { 'smithy-protocol': 'rpc-v2-cbor' } : { 'x-amzn-ErrorType': code }),
-    },
-    body: type.includes('cbor') ? encodeCborItem(error) : JSON.stringify(error),
-  };
+  const body = type.includes('cbor') ? encodeCborItem(error) : JSON.stringify(error);
+  const answer = toAnswer(400, type, body, requestId);
+  if (isSmithyCbor) answer.headers.push('smithy-protocol', 'rpc-v2-cbor');
+  else answer.headers.push('x-amzn-ErrorType', error['__type']);
+  return answer;
 }

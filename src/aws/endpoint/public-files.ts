@@ -2,6 +2,7 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
+import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 
 /** A plain file name: no separator, not hidden, no `..`. */
@@ -17,6 +18,7 @@ export async function servePublicFile(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
+  response.setHeader('x-amzn-RequestId', newRequestId());
   const name = PATH.exec(request.url ?? '')?.[1];
   const content = name === undefined ? undefined : await readRegular(join(directory, name));
   if (!content) {

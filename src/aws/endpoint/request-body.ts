@@ -18,6 +18,12 @@ export function limitBodyTime(request: IncomingMessage, response: ServerResponse
   request.on('close', () => clearTimeout(timer));
 }
 
+/** Reads the rest of a body, because many clients read no response until they have sent it. */
+export function discardBody(request: IncomingMessage, response: ServerResponse): void {
+  request.unpipe().resume();
+  if (!request.complete) limitBodyTime(request, response);
+}
+
 /**
  * Reads a body, or returns undefined if it exceeds `maxBytes`.
  * @throws Error if the client disconnects or exceeds the limit many times over

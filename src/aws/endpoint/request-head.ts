@@ -45,3 +45,25 @@ export function isQueryRequest(head: RequestHead): boolean {
   const [type = ''] = headers.get('content-type') ?? [];
   return method === 'POST' && type.startsWith('application/x-www-form-urlencoded');
 }
+
+/** The end of a credential scope, in a header or percent-encoded in a query. */
+const SCOPE = /(?:\/|%2F)([\w.-]{1,64})(?:\/|%2F)aws4_request/i;
+/** The access key and the region of Signature Version 4, in the same places. */
+const CREDENTIAL = /Credential=([\w.-]{1,128})(?:\/|%2F)\d{8}(?:\/|%2F)([\w-]{1,64})(?:\/|%2F)/i;
+const VERSION_2_KEY = /(?:^AWS |[?&]AWSAccessKeyId=)([\w.-]{1,128})(?:[:&]|$)/;
+
+const findSignature = ({ headers, target }: RequestHead): string =>
+  headers.get('authorization')?.[0] ?? target;
+
+/** The service that a request's signature names. The signature is not verified. */
+export const readSigningName = (head: RequestHead): string | undefined =>
+  SCOPE.exec(findSignature(head))?.[1];
+
+/** The access key and the region that a request's signature names, also unverified. */
+export function readCredential(
+  head: RequestHead,
+): Record<'accessKeyId' | 'region', string | undefined> {
+  const signature = findSignature(head);
+  const [, accessKeyId, region] = CREDENTIAL.exec(signature) ?? VERSION_2_KEY.exec(signature) ?? [];
+  return { accessKeyId, region };
+}

@@ -1,4 +1,47 @@
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { LIMITS } from '../../core/limits.js';
+import type { AwsAnswer } from './response.js';
+
+/** @returns a promise only for a stream; if that fails, the connection must be closed */
+export function sendAnswer(response: ServerResponse, answer: AwsAnswer): Promise<void> | undefined {
+  const { status, headers, body } = answer;
+  const isStream = typeof body !== 'string' && Symbol.asyncIterator in body;
+  if (isStream) return sendStream(response, answer, body);
+  response.writeHead(status, headers);
+  if (typeof body === 'string') sendBody(response, body);
+  else response.end(body);
+  return undefined;
+}
+
+/** Many clients read no response before their upload is complete. */
+export function sendAfterBody(
+  request: IncomingMessage,
+  response: ServerResponse,
+  answer: AwsAnswer,
+): void {
+  const send = (): void => {
+    // a body that came too late has been answered by `limitBodyTime`
+    if (!response.headersSent) void sendAnswer(response, answer);
+  };
+  if (request.readableEnded) send();
+  else request.once('end', send).resume();
+}
+
+async function sendStream(
+  response: ServerResponse,
+  { status, headers }: AwsAnswer,
+  body: AsyncIterable<Uint8Array> & AsyncDisposable,
+): Promise<void> {
+  await using stream = body;
+  response.writeHead(status, headers);
+  for await (const chunk of stream) {
+    if (response.destroyed) return;
+    if (response.write(chunk)) continue;
+    const isInTime = await waitFor(response, 'drain', LIMITS.s3_download_stall_ms);
+    if (!isInTime) return void response.destroy();
+  }
+  response.end();
+}
 
 /**
  * Writes the headers and body as one chunk. `end(body)` would add an empty chunk, and writing
@@ -12,4 +55,18 @@ export function sendBody(response: ServerResponse, body: string): void {
   response.write(body);
   socket.uncork();
   response.end();
+}
+
+/** @returns false unless the stream emits the event or closes in time */
+export function waitFor(stream: NodeJS.EventEmitter, event: string, ms: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const finish = (isInTime: boolean): void => {
+      clearTimeout(timer);
+      stream.off(event, succeed).off('close', succeed);
+      resolve(isInTime);
+    };
+    const succeed = (): void => finish(true);
+    const timer = setTimeout(finish, Math.max(0, ms), false);
+    stream.on(event, succeed).on('close', succeed);
+  });
 }

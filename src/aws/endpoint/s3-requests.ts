@@ -1,15 +1,6 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { readSigningName } from './other-services.js';
-import { isQueryRequest, readTarget, type RequestHead } from './request-head.js';
-
-/** An endpoint that reads the bodies of its requests and writes its responses itself. */
-export interface StreamingEndpoint {
-  /**
-   * Answers the request, also if it fails. It sends `100 Continue` when it needs the body, and
-   * limits the time that it waits for the client.
-   */
-  serve(request: IncomingMessage, response: ServerResponse, head: RequestHead): Promise<void>;
-}
+import { formatXml, REST_XML, type XmlFields } from '../../protocol/aws/xml.js';
+import type { Received } from './codec.js';
+import { isQueryRequest, readSigningName, readTarget, type RequestHead } from './request-head.js';
 
 /** Keyspan's own unsigned routes. Buckets with these names are reached by signed requests. */
 const OWN_ROUTES = /^\/(?:ping$|public\/)/;
@@ -20,7 +11,7 @@ export function isS3Request(head: RequestHead): boolean {
   const { method, target, headers } = head;
   // all requests of the JSON and Query protocols, unless they are presigned
   if (method === 'POST' && target === '/') return false;
-  const signed = readSigningName(headers, target);
+  const signed = readSigningName(head);
   if (signed !== undefined) return signed === 's3';
   if (readTarget(head) !== '' || isQueryRequest(head)) return false;
   const [authorization] = headers.get('authorization') ?? [];
@@ -28,4 +19,24 @@ export function isS3Request(head: RequestHead): boolean {
   if (authorization !== undefined) return authorization.startsWith('AWS ');
   if (VERSION_2_QUERY.test(target)) return true;
   return target !== '/' && !OWN_ROUTES.test(target) && !headers.has('smithy-protocol');
+}
+
+/**
+ * A client sends the whole URL to what it takes for a proxy (RFC 9112, section 3.2.2). That lets it
+ * use host names that it cannot resolve. Nothing is ever forwarded.
+ */
+export const toOriginForm = (head: RequestHead): RequestHead => ({
+  ...head,
+  target: head.target.replace(/^http:\/\/[^/]+/i, ''),
+});
+
+/** S3 Control signs as S3, and names the account in a header. */
+export const isControlRequest = (head: RequestHead): boolean =>
+  head.headers.has('x-amz-account-id') && toOriginForm(head).target.startsWith('/v20180820/');
+
+export function formatS3Error(fields: XmlFields, { head, requestId: RequestId }: Received): string {
+  const root = isControlRequest(head)
+    ? { ErrorResponse: { Error: fields, RequestId } }
+    : { Error: { ...fields, RequestId } };
+  return formatXml(root, REST_XML);
 }

@@ -2,10 +2,13 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { CredentialAttributes } from '../../audit/api-call.js';
 import type { Call } from '../../core/call.js';
+import { deadlineIn, within } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
 import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
+import type { AwsAnswer } from './response.js';
 
 /** The caller and region established by a request's signature. */
 export interface AwsCaller {
@@ -25,10 +28,10 @@ export function toAwsCaller(
   return { principal, region, origin, credentials: { accessKeyId, issuedAtMs, sourceIdentity } };
 }
 
-/** One AWS service offered by the server. */
+/** One AWS service of the JSON or the Query protocol. */
 export interface AwsService {
-  /** the prefix of `X-Amz-Target` in its requests */
-  readonly target: string;
+  /** the prefix of `X-Amz-Target` in its requests; absent for the services of `QUERY_APIS` */
+  readonly target?: string;
   /** its name in credential scopes */
   readonly signingName: string;
   /** whether its operations enforce the call's deadline themselves */
@@ -41,14 +44,6 @@ export interface AwsService {
   readonly load: () => AwsOperations | Promise<AwsOperations>;
 }
 
-/** One AWS service that speaks the Query protocol. */
-export interface AwsQueryService extends Omit<AwsService, 'target'> {
-  /** the API version that its requests name */
-  readonly version: string;
-  /** the XML namespace of its responses */
-  readonly namespace: string;
-}
-
 export interface AwsOperations {
   /**
    * Authorizes, runs and audits one request.
@@ -56,6 +51,31 @@ export interface AwsOperations {
    * @throws KeyspanError with an AWS code
    */
   perform(action: string, params: unknown, caller: AwsCaller, call: Call): Promise<object>;
+}
+
+/** A request whose signature has been verified. */
+export interface ActionRequest {
+  readonly requestId: string;
+  readonly service: AwsService;
+  readonly action: string;
+  readonly params: unknown;
+  readonly caller: AwsCaller;
+}
+
+/** Runs a request within its deadline. It also encodes the result, which saves an `await`. */
+export async function performAction<R extends ActionRequest>(
+  request: R,
+  encode: (result: object, request: R) => AwsAnswer,
+): Promise<AwsAnswer> {
+  const { requestId, service, action, params, caller } = request;
+  const loaded = service.load();
+  // awaiting even a resolved promise costs a turn of the event loop
+  const operations = loaded instanceof Promise ? await loaded : loaded;
+  const isSlow = service.isSlow?.(action, params) === true;
+  const { request_timeout_ms: usual, key_generation_timeout_ms: long } = LIMITS;
+  const deadline = deadlineIn(isSlow ? long : usual);
+  const work = operations.perform(action, params, caller, { requestId, deadline });
+  return encode(await (service.keepsDeadlines ? work : within(work, deadline, action)), request);
 }
 
 /**
@@ -84,11 +104,12 @@ const getSourceIp = ({ remoteAddress: address }: Socket): string | undefined =>
 export function readOrigin(
   socket: Socket,
   headers: HeaderValues,
-  { trustServiceHeader = false }: { readonly trustServiceHeader?: boolean } = {},
+  { trustServiceHeader }: { readonly trustServiceHeader?: boolean | undefined } = {},
 ): RequestOrigin {
-  const [userAgent] = headers.get('user-agent') ?? [];
+  const userAgent = headers.get('user-agent')?.[0];
+  const referer = headers.get('referer')?.[0];
   // an object literal is faster than a spread, and this runs for every request
-  const direct = { sourceIp: getSourceIp(socket), isSecure: isSecure(socket), userAgent };
+  const direct = { sourceIp: getSourceIp(socket), isSecure: isSecure(socket), userAgent, referer };
   if (!trustServiceHeader) return direct;
   const claimed = (name: keyof typeof ORIGIN_HEADERS): string | undefined => {
     const values = headers.get(ORIGIN_HEADERS[name]);

@@ -16,11 +16,13 @@ export const HTTP_TIMEOUTS = {
  * The refusals are also the backpressure: node:http stops reading from a connection while enough
  * finished responses wait behind an unfinished one, and has no other public way to do so. Over TLS
  * it may close the connection instead, when decrypted bytes reach its paused parser.
- * @param refusal the JSON body of a refusal
+ * @param refusal sends a refusal, or is its JSON body
  */
-export function limitPipelining(serve: RequestListener, refusal: object = {}): RequestListener {
-  const body = JSON.stringify(refusal);
-  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+export function limitPipelining(
+  serve: RequestListener,
+  refusal: RequestListener | object = {},
+): RequestListener {
+  const refuse = typeof refusal === 'function' ? (refusal as RequestListener) : sendJson(refusal);
   const backlog = new Backlog();
   return (request, response) => {
     // a response gets the socket when all earlier ones have been sent
@@ -30,11 +32,16 @@ export function limitPipelining(serve: RequestListener, refusal: object = {}): R
     if (backlog.size >= LIMITS.pipelined_responses_max) return void socket.destroy();
     if (backlog.add(socket, response) > LIMITS.pipelined_requests_max) {
       request.resume();
-      response.writeHead(429, headers).end(body);
-      return;
+      return refuse(request, response);
     }
     response.once('socket', () => queueMicrotask(() => serve(request, response)));
   };
+}
+
+function sendJson(refusal: object): RequestListener {
+  const body = JSON.stringify(refusal);
+  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+  return (_, response) => void response.writeHead(429, headers).end(body);
 }
 
 /** Counts the responses that wait for their connection. */

@@ -2,7 +2,7 @@ import { toClusterView } from '../../cluster/clusters.js';
 import type { ClusterView } from '../../cluster/records/api-description.js';
 import { operationsAt } from '../../aws/endpoint/audited-operations.js';
 import type { AwsServerOptions } from '../../aws/endpoint/server.js';
-import type { AwsOperations, AwsQueryService, AwsService } from '../../aws/endpoint/service.js';
+import type { AwsOperations, AwsService } from '../../aws/endpoint/service.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import { isSilent } from '../../protocol/aws/kms.js';
 import { isSlow } from '../../protocol/aws/slow-requests.js';
@@ -18,10 +18,15 @@ export interface AwsOptions extends DaemonContext, LeaderServices {
 /** The services of the AWS endpoint. All but KMS are loaded at their first request. */
 export const createAwsServices = (
   options: AwsOptions,
-): Pick<AwsServerOptions, 'services' | 'queryServices' | 's3'> => ({
-  s3: options.s3.loadEndpoint,
-  services: [createKmsService(options.kms), createCloudHsmService(options)],
-  queryServices: [createStsService(options), createIamService(options), createEc2Service(options)],
+): Pick<AwsServerOptions, 'services' | 's3'> => ({
+  s3: options.s3.loadCodec,
+  services: [
+    createKmsService(options.kms),
+    createCloudHsmService(options),
+    createStsService(options),
+    createIamService(options),
+    createEc2Service(options),
+  ],
 });
 
 export function createKmsService(kms: Kms): AwsService {
@@ -54,21 +59,16 @@ function createCloudHsmService(options: AwsOptions): AwsService {
   return { target: 'BaldrApiService', signingName: 'cloudhsm', load: once(open) };
 }
 
-function createStsService({ callers, simulated, events, log }: AwsOptions): AwsQueryService {
+function createStsService({ callers, simulated, events, log }: AwsOptions): AwsService {
   const open = async (): Promise<AwsOperations> => {
     const { stsService } = await import('../../aws/iam/sts.js');
     const { directory, sessions, acceptsAny: rootMayAssume } = callers;
     return stsService({ directory, sessions, simulated, rootMayAssume }, { events, log });
   };
-  return {
-    version: '2011-06-15',
-    namespace: 'https://sts.amazonaws.com/doc/2011-06-15/',
-    signingName: 'sts',
-    load: once(open),
-  };
+  return { signingName: 'sts', load: once(open) };
 }
 
-function createIamService(options: AwsOptions): AwsQueryService {
+function createIamService(options: AwsOptions): AwsService {
   const { callers, simulated, events, log } = options;
   const open = async (): Promise<AwsOperations> => {
     const { iamService } = await import('../../aws/iam/iam.js');
@@ -76,15 +76,10 @@ function createIamService(options: AwsOptions): AwsQueryService {
     const parts = { directory: callers.directory, simulated, findServiceResources: findResources };
     return iamService(parts, { events, log });
   };
-  return {
-    version: '2010-05-08',
-    namespace: 'https://iam.amazonaws.com/doc/2010-05-08/',
-    signingName: 'iam',
-    load: once(open),
-  };
+  return { signingName: 'iam', load: once(open) };
 }
 
-function createEc2Service(options: AwsOptions): AwsQueryService {
+function createEc2Service(options: AwsOptions): AwsService {
   const { config, hsms, callers, simulated, events, log } = options;
   const open = async (): Promise<AwsOperations> => {
     const { ec2Service } = await import('../../aws/ec2/ec2.js');
@@ -98,12 +93,7 @@ function createEc2Service(options: AwsOptions): AwsQueryService {
       log,
     });
   };
-  return {
-    version: '2016-11-15',
-    namespace: 'http://ec2.amazonaws.com/doc/2016-11-15/',
-    signingName: 'ec2',
-    load: once(open),
-  };
+  return { signingName: 'ec2', load: once(open) };
 }
 
 function once(open: () => Promise<AwsOperations>): AwsService['load'] {

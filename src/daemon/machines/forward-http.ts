@@ -5,7 +5,8 @@ import type { TLSSocket } from 'node:tls';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { limitBodyTime } from '../../aws/endpoint/request-body.js';
+import { discardBody } from '../../aws/endpoint/request-body.js';
+import { askToRetry } from '../../aws/endpoint/retry-later.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { AWS, CONFIRM } from './calls.js';
 import type { Machine } from './machine.js';
@@ -69,11 +70,6 @@ async function relay(
   answer.once('end', () => discardBody(request, response)).pipe(response);
 }
 
-function discardBody(request: IncomingMessage, response: ServerResponse): void {
-  request.unpipe().resume();
-  if (!request.complete) limitBodyTime(request, response);
-}
-
 /** These describe the tunnel, not the client's connection. */
 function withoutConnectionHeaders(raw: readonly string[]): string[] {
   const isKept = (name = ''): boolean =>
@@ -81,16 +77,8 @@ function withoutConnectionHeaders(raw: readonly string[]): string[] {
   return raw.filter((_, at) => isKept(raw[at - (at % 2)]));
 }
 
-/** Answers 503, which AWS's SDKs retry. */
 function refuse(request: IncomingMessage, response: ServerResponse, message: string): void {
   if (response.headersSent) return void response.destroy();
-  const isJson = request.headers['x-amz-target'] !== undefined;
-  const isQuery = request.headers['content-type']?.startsWith('application/x-www-form-urlencoded');
-  const error = `<Error><Code>ServiceUnavailable</Code><Message>${message}</Message></Error>`;
-  const xml = isQuery ? `<ErrorResponse>${error}</ErrorResponse>` : error;
-  const body = isJson ? JSON.stringify({ __type: 'ServiceUnavailableException', message }) : xml;
   discardBody(request, response);
-  const type = isJson ? 'application/x-amz-json-1.1' : 'text/xml';
-  response.writeHead(503, { 'content-type': type, 'content-length': Buffer.byteLength(body) });
-  response.end(body);
+  askToRetry(request, response, 503, message);
 }

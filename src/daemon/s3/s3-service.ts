@@ -3,8 +3,7 @@ import { rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Clusters } from '../../cluster/clusters.js';
-import type { StreamingEndpoint } from '../../aws/endpoint/s3-requests.js';
-import type { AccessKeys } from '../../auth/callers/credentials.js';
+import type { Codec } from '../../aws/endpoint/codec.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { S3 } from '../../aws/s3/s3.js';
@@ -12,18 +11,18 @@ import type { DaemonContext } from '../context.js';
 
 interface S3Parts {
   readonly kms: Kms;
-  readonly callers: { readonly keys: AccessKeys; readonly directory: Identities };
+  readonly callers: { readonly directory: Identities };
   readonly clusters: Clusters;
 }
 
-/** S3 and its endpoint, whose code is loaded when it is first needed. */
+/** S3 and its codec, whose code is loaded when it is first needed. */
 export class S3Service implements AsyncDisposable {
   readonly #context: DaemonContext;
   readonly #parts: S3Parts;
   /** named after the store, so that installations that share a directory keep apart */
   readonly #directory: string;
   #s3: Promise<S3> | undefined;
-  #endpoint: Promise<StreamingEndpoint> | undefined;
+  #codec: Promise<Codec> | undefined;
 
   constructor(context: DaemonContext, parts: S3Parts) {
     const { config, store } = context;
@@ -36,8 +35,7 @@ export class S3Service implements AsyncDisposable {
     return (this.#s3 ??= this.#openS3());
   }
 
-  readonly loadEndpoint = (): Promise<StreamingEndpoint> =>
-    (this.#endpoint ??= this.#openEndpoint());
+  readonly loadCodec = (): Promise<Codec> => (this.#codec ??= this.#openCodec());
 
   /** Deletes in the background the files that an earlier daemon has left behind. */
   start(): void {
@@ -82,22 +80,13 @@ export class S3Service implements AsyncDisposable {
     });
   }
 
-  async #openEndpoint(): Promise<StreamingEndpoint> {
-    const { config, clock, events, log } = this.#context;
-    const [s3, { S3Endpoint }] = await Promise.all([
+  async #openCodec(): Promise<Codec> {
+    const { bind, names } = this.#context.config;
+    const [s3, { restXmlCodec }] = await Promise.all([
       this.load(),
-      import('../../aws/s3/endpoint/endpoint.js'),
+      import('../../aws/s3/endpoint/rest-xml-codec.js'),
     ]);
-    return new S3Endpoint({
-      s3,
-      keys: this.#parts.callers.keys,
-      names: ['localhost', hostname(), config.bind, ...config.names].map((one) =>
-        one.toLowerCase(),
-      ),
-      trustServiceHeader: config.trustServiceHeader,
-      real: () => clock.real(),
-      events,
-      log,
-    });
+    const hosts = ['localhost', hostname(), bind, ...names].map((one) => one.toLowerCase());
+    return restXmlCodec(s3, hosts);
   }
 }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { queryFields, readQuery, toXml } from '../../../src/protocol/aws/query.js';
+import { queryFields, readQuery } from '../../../src/protocol/aws/query.js';
+import { formatXml, QUERY_XML } from '../../../src/protocol/aws/xml.js';
 import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
 import { IAM_REQUESTS } from '../../../src/protocol/aws/iam.js';
 import { STS_REQUESTS } from '../../../src/protocol/aws/sts.js';
@@ -54,7 +55,10 @@ describe('fields', () => {
 test('a response is valid XML with any content', () => {
   const Text = '<a href="x">&amp;</a>\u0000\ud800\r\n';
   expect(
-    toXml({ Text, None: undefined, List: ['a', 1, true], At: new Date(0), Inner: { Empty: [] } }),
+    formatXml(
+      { Text, None: undefined, List: ['a', 1, true], At: new Date(0), Inner: { Empty: [] } },
+      QUERY_XML,
+    ),
   ).toBe(
     '<Text>&lt;a href=&quot;x&quot;&gt;&amp;amp;&lt;/a&gt;\ufffd\ufffd&#xD;\n</Text>' +
       '<List><member>a</member><member>1</member><member>true</member></List>' +

@@ -45,7 +45,6 @@ const QUERY_KEYS = ['delimiter', 'max-keys', 'prefix'];
 /** The keys that repeat a header or a query parameter. */
 export const describeRequest = ({ headers, query }: S3Request): Conditions =>
   toConditions([
-    ['aws:referer', headers.get('referer')],
     ...HEADER_KEYS.map((name) => [`s3:${name}`, headers.get(name)] as const),
     ...QUERY_KEYS.map((name) => [`s3:${name}`, query.get(name) ?? undefined] as const),
   ]);

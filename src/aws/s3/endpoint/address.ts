@@ -4,6 +4,7 @@ import { percentDecode, type HeaderValues } from '../../../protocol/aws/canonica
 import { invalidArgument, s3Error, unsupported } from '../errors.js';
 import { HEADER_VALUE } from '../formats/metadata.js';
 import type { RequestHead } from '../../endpoint/request-head.js';
+import { isControlRequest } from '../../endpoint/s3-requests.js';
 
 /** What a request's URL and headers say, before its signature is verified. */
 export interface Address {
@@ -19,10 +20,6 @@ export interface Address {
 }
 
 const CONTROL_TAGS = /^\/v20180820\/tags\/arn:aws:s3:::([^/]+)$/;
-
-/** S3 Control signs as S3, and names the account in a header. */
-export const isControlRequest = ({ headers, target }: RequestHead): boolean =>
-  headers.has('x-amz-account-id') && target.startsWith('/v20180820/');
 
 /**
  * @param names this endpoint's own host names, in lower case

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { monotonic } from '../../../core/clock.js';
 import { LIMITS } from '../../../core/limits.js';
+import { waitFor } from '../../endpoint/response-body.js';
 import { invalidArgument, invalidRequest, s3Error, unsupported } from '../errors.js';
 import type { RequestBody } from '../request.js';
 import { decodeChunks } from './aws-chunked.js';
@@ -80,20 +81,6 @@ async function* receive(
     if (!isInTime) throw s3Error('RequestTimeout');
     waitedMs += monotonic() - beganMs;
   }
-}
-
-/** @returns false unless the stream emits the event or closes in time */
-export function waitFor(stream: NodeJS.EventEmitter, event: string, ms: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const finish = (isInTime: boolean): void => {
-      clearTimeout(timer);
-      stream.off(event, succeed).off('close', succeed);
-      resolve(isInTime);
-    };
-    const succeed = (): void => finish(true);
-    const timer = setTimeout(finish, Math.max(0, ms), false);
-    stream.on(event, succeed).on('close', succeed);
-  });
 }
 
 async function* requireLength(

@@ -17,6 +17,7 @@ import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { FIRST_REGION } from '../records/buckets.js';
 import type { S3Caller } from '../request.js';
 import type { RequestHead } from '../../endpoint/request-head.js';
+import { NO_BODY } from '../../endpoint/response.js';
 import type { Address } from './address.js';
 
 export const CONTENT_SHA256 = 'x-amz-content-sha256';
@@ -42,8 +43,6 @@ export interface SignatureCheck {
   /** real time in milliseconds since 1970 */
   readonly nowMs: number;
 }
-
-const NO_BODY = new Uint8Array();
 
 /**
  * Verifies Signature Version 4 by S3's rules: the path is not normalized, and the signature covers

@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { decodeChunks } from '../../../../src/aws/s3/endpoint/aws-chunked.js';
 import { openBody } from '../../../../src/aws/s3/endpoint/request-body.js';
-import { send } from '../../../../src/aws/s3/endpoint/response.js';
+import { sendAnswer } from '../../../../src/aws/endpoint/response-body.js';
 import { deriveSigningKey } from '../../../../src/protocol/aws/signing.js';
 
 /** The example of the S3 API reference, "Transferring payload in multiple chunks". */
@@ -101,7 +101,11 @@ describe('a slow client', () => {
       },
       [Symbol.asyncDispose]: release,
     };
-    const sent = send(response as unknown as ServerResponse, { body }, 'id');
+    const sent = sendAnswer(response as unknown as ServerResponse, {
+      status: 200,
+      headers: [],
+      body,
+    });
     await vi.advanceTimersByTimeAsync(LIMITS.s3_download_stall_ms - 1);
     expect(response.destroyed).toBe(false);
     await vi.advanceTimersByTimeAsync(LIMITS.s3_download_stall_ms);

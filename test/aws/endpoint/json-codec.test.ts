@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
 import { ERRORS, isInternal, KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
 import { EC2_ERRORS } from '../../../src/core/errors/ec2.js';
-import { errorAnswer } from '../../../src/aws/endpoint/response.js';
+import { jsonError } from '../../../src/aws/endpoint/json-codec.js';
+
+const REQUEST = { requestId: 'one' };
 
 test.each<[ErrorCode, number, object]>([
   ['CloudHsmInvalidRequestException', 400, { Message: 'why' }],
@@ -23,15 +25,15 @@ test.each<[ErrorCode, number, object]>([
   ['RequestEntityTooLargeException', 413, { message: 'why' }],
   ['InternalFailure', 500, { message: 'why' }],
 ])('%s', (code, status, fields) => {
-  const answer = errorAnswer(new KeyspanError(code, 'why'));
-  expect({ ...answer, body: JSON.parse(answer.body) as object }).toEqual({
+  const answer = jsonError(new KeyspanError(code, 'why'), REQUEST);
+  expect({ status: answer.status, body: JSON.parse(answer.body as string) as object }).toEqual({
     status,
     body: { __type: code, ...fields },
   });
 });
 
 test('omits the message field of an error without a message', () => {
-  const { status, body } = errorAnswer(new KeyspanError('InvalidCiphertextException', ''));
+  const { status, body } = jsonError(new KeyspanError('InvalidCiphertextException', ''), REQUEST);
   expect([status, body]).toEqual([400, '{"__type":"InvalidCiphertextException"}']);
 });
 

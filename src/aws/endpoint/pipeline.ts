@@ -1,0 +1,129 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Events } from '../../audit/events.js';
+import type { AccessKeys } from '../../auth/callers/credentials.js';
+import type { Clock } from '../../core/clock.js';
+import { KeyspanError } from '../../core/errors.js';
+import { newRequestId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
+import type { Codec, Exchange } from './codec.js';
+import { jsonCodec } from './json-codec.js';
+import { refuseOtherService } from './other-services.js';
+import { queryCodec } from './query-codec.js';
+import { discardBody, readBody } from './request-body.js';
+import { isQueryRequest, readCredential, type RequestHead } from './request-head.js';
+import { sendAfterBody, sendAnswer } from './response-body.js';
+import { NO_BODY, type AwsAnswer, type Failure } from './response.js';
+import { readOrigin, type AwsService } from './service.js';
+import { refuseRemotePage } from './web-page.js';
+
+export interface PipelineOptions {
+  readonly services: readonly AwsService[];
+  readonly keys: AccessKeys;
+  /**
+   * whether to trust a caller's claim that it comes through another service (kms:ViaService); for
+   * tests only
+   */
+  readonly trustServiceHeader?: boolean | undefined;
+  readonly clock: Pick<Clock, 'real'>;
+  readonly events: Events;
+  readonly log: Logger;
+}
+
+const TOO_LARGE = `A request must not be larger than ${LIMITS.request_size_max_bytes} bytes.`;
+
+/** The path of every AWS request: it admits, verifies, performs, audits a refusal, and responds. */
+export class Pipeline {
+  readonly #options: PipelineOptions;
+  readonly #json: Codec;
+  readonly #query: Codec;
+  readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
+  readonly #buffered = { inflight: 0, max: LIMITS.aws_inflight_max };
+  /** counted separately, so that slow uploads cannot get KMS throttled */
+  readonly #streamed = { inflight: 0, max: LIMITS.s3_inflight_max };
+
+  constructor(options: PipelineOptions) {
+    this.#options = options;
+    this.#json = jsonCodec(options.services);
+    this.#query = queryCodec(options.services);
+  }
+
+  /** requests in progress, without those that are streamed */
+  get inflight(): number {
+    return this.#buffered.inflight;
+  }
+
+  /** @param streaming the codec of a request whose service reads the body itself */
+  async serve(
+    request: IncomingMessage,
+    response: ServerResponse,
+    head: RequestHead,
+    streaming?: Promise<Codec>,
+  ): Promise<void> {
+    const requestId = newRequestId();
+    const origin = readOrigin(request.socket, head.headers, this.#options);
+    const exchange = { request, response, requestId, head, origin, body: NO_BODY as Uint8Array };
+    const load = streaming ? this.#streamed : this.#buffered;
+    load.inflight += 1;
+    try {
+      const codec = streaming ? await streaming : isQueryRequest(head) ? this.#query : this.#json;
+      // other services may get large uploads, but a Query request names its service in the body
+      if (codec === this.#json && this.#refuseOther(exchange)) return;
+      const body = streaming ? NO_BODY : await readBody(request, LIMITS.request_size_max_bytes);
+      exchange.body = body ?? NO_BODY;
+      if (codec === this.#query && this.#refuseOther(exchange)) return;
+      // a request beyond the limit is refused without queueing
+      const isFull = load.inflight > load.max;
+      if (!isFull) await this.#turns.next();
+      let verified: object | undefined;
+      let answer: AwsAnswer;
+      try {
+        refuseRemotePage(head.headers);
+        if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
+        if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
+        verified = codec.verify(exchange, this.#options.keys, this.#options.clock.real());
+        answer = await codec.perform(verified);
+      } catch (cause) {
+        const error = this.#toPublicError(codec, cause, requestId);
+        if (!verified) this.#auditRefusal(codec, exchange, error);
+        answer = codec.encodeError(error, exchange);
+      }
+      const sending = sendAnswer(response, answer);
+      if (sending) await sending;
+      if (!request.complete) discardBody(request, response);
+    } catch (err) {
+      // a broken request is the client's doing; otherwise only a short body can still tell it
+      const level = err === request.errored ? 'debug' : 'error';
+      this.#options.log[level]({ err, requestId }, 'an AWS request could not be answered');
+      response.destroy();
+    } finally {
+      load.inflight -= 1;
+    }
+  }
+
+  #toPublicError(codec: Codec, err: unknown, requestId: string): Failure {
+    const error = codec.toPublicError(err);
+    if (error.cause === err) this.#options.log.error({ err, requestId }, 'an AWS request failed');
+    return error;
+  }
+
+  /** Audits a request with what it claims to be. The services audit those that reach them. */
+  #auditRefusal(codec: Codec, exchange: Exchange, { code, message }: Failure): void {
+    const { head, requestId, origin } = exchange;
+    const { sourceIp: peer, userAgent } = origin;
+    const asked = codec.readAction(exchange);
+    const call = asked && { ...asked, ...readCredential(head), requestId, userAgent, message };
+    this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
+  }
+
+  /** @returns whether the request is for a service that Keyspan lacks */
+  #refuseOther(exchange: Exchange): boolean {
+    const refusal = refuseOtherService(exchange, this.#options.services);
+    if (!refusal) return false;
+    const { request, response, origin } = exchange;
+    this.#options.events.refusalEvent({ door: 'aws', peer: origin.sourceIp, code: refusal.code });
+    sendAfterBody(request, response, refusal.answer);
+    return true;
+  }
+}
