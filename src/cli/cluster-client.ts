@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { KeyspanClient, type KmsActions } from '../client/client.js';
+import type { KeyspanClient, KmsActions } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import { findHome, type Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
@@ -21,12 +21,14 @@ export async function connectToCluster(
   const home = findHome(options.home);
   const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
   const { cluster } = options;
-  const [status, { ca, ...certificate }, named] = await Promise.all([
+  const [status, { ca, ...certificate }, named, client] = await Promise.all([
     callAdmin(home, 'Status'),
     readPems(home),
     cluster === undefined ? undefined : callAdmin(home, 'ClusterEndpoints', { cluster }),
+    // the help and completion load this file too, and need neither TLS nor WebSocket
+    import('../client/client.js'),
   ]);
-  return await KeyspanClient.connect({
+  return await client.KeyspanClient.connect({
     endpoints: named?.websocket ?? orderEndpoints(status),
     ca: named?.trustAnchor ?? ca,
     ...(credentials ? { credentials } : certificate),

@@ -1,4 +1,4 @@
-import { decryptStream } from '../../client/client.js';
+import { decryptStream } from '../../client/envelope.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { CallerOptions } from '../caller.js';
 import { sendFile } from '../cluster-client.js';

@@ -1,4 +1,4 @@
-import { encryptStream } from '../../client/client.js';
+import { encryptStream } from '../../client/envelope.js';
 import type { CallerOptions } from '../caller.js';
 import { sendFile } from '../cluster-client.js';
 import type { Command } from '../command.js';

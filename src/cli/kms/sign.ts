@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { ServiceError } from '../../client/client.js';
+import { ServiceError } from '../../client/service-error.js';
 import { ecdsaFromDer, ecdsaToDer } from '../../core/cryptography/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
