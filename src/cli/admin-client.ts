@@ -6,7 +6,18 @@ import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning } from '../core/system/process-identity.js';
-import type { AdminAction, AdminResults } from '../protocol/keyspan/admin.js';
+import type { HsmSessionAction } from '../protocol/hsm/session.js';
+import type { ADMIN_ACTIONS, AdminAction, AdminResults } from '../protocol/keyspan/admin.js';
+import type { Exact, Json, JsonRequest } from '../protocol/schema.js';
+
+export type OperatorRequest<A extends AdminAction> = JsonRequest<(typeof ADMIN_ACTIONS)[A]>;
+/** Only the results of HSM users' actions contain bytes. */
+export type OperatorResult<A extends AdminAction> = A extends HsmSessionAction
+  ? Json<AdminResults[A]>
+  : AdminResults[A];
+
+/** The actions that need no parameters. */
+type BareAction = { [A in AdminAction]: {} extends OperatorRequest<A> ? A : never }[AdminAction];
 
 /** System error codes that mean no daemon is listening. */
 const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
@@ -16,19 +27,26 @@ const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
  * @throws ServiceError if the daemon rejects the request; KeyspanError (KeyspanNotRunning,
  * KeyspanConnection, KeyspanDeadlineExceeded) if it does not respond
  */
-export async function callAdmin<A extends AdminAction>(
+export function callAdmin<A extends BareAction>(home: Home, action: A): Promise<OperatorResult<A>>;
+export function callAdmin<A extends AdminAction, P extends OperatorRequest<A>>(
   home: Home,
   action: A,
-  params: object = {},
+  params: Exact<P, OperatorRequest<A>>,
+  timeoutMs?: number,
+): Promise<OperatorResult<A>>;
+export async function callAdmin(
+  home: Home,
+  action: AdminAction,
+  params: unknown = {},
   timeoutMs: number = LIMITS.admin_timeout_ms,
-): Promise<AdminResults[A]> {
+): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const message = { method: 'POST', body: JSON.stringify(params), signal };
     const { status, body } = await exchange(home.adminSocket, `/v1/${action}`, message);
     const answer = JSON.parse(body) as { error?: unknown };
     if (status !== 200) throw readServiceError(answer.error);
-    return answer as AdminResults[A];
+    return answer;
   } catch (error) {
     throw explain(error, { home, action, late: signal.aborted });
   }
@@ -38,14 +56,14 @@ export async function callAdmin<A extends AdminAction>(
  * Like `callAdmin`, but for actions whose duration grows with the number of keys. It keeps waiting
  * as long as the daemon responds to status requests.
  */
-export async function callLongRunning<A extends AdminAction>(
+export async function callLongRunning<A extends AdminAction, P extends OperatorRequest<A>>(
   home: Home,
   action: A,
-  params: object,
+  params: Exact<P, OperatorRequest<A>>,
   probeMs: number = LIMITS.admin_timeout_ms,
-): Promise<AdminResults[A]> {
+): Promise<OperatorResult<A>> {
   const ended = new AbortController();
-  const work = callAdmin(home, action, params, LIMITS.admin_long_timeout_ms);
+  const work = callAdmin<A, P>(home, action, params, LIMITS.admin_long_timeout_ms);
   try {
     return await Promise.race([work, rejectWhenUnresponsive(home, probeMs, ended.signal)]);
   } finally {

@@ -1,6 +1,7 @@
 import type { CredentialSource, Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
+import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
 import { callAdmin } from './admin-client.js';
 import type { ClusterOptions } from './global-options.js';
 
@@ -29,7 +30,7 @@ export function getCredentialSource(home: Home, as: string): CredentialSource {
  */
 export function nameCaller(as: string | undefined): {
   as?: string | undefined;
-  accessKey?: object;
+  accessKey?: OperatorAccessKey;
 } {
   if (as !== ENVIRONMENT) return { as };
   const { accessKeyId, sessionToken } = environmentCredentials('--as env');

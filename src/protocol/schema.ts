@@ -60,8 +60,37 @@ type ObjectOf<M> = {
   readonly [K in Exclude<keyof M, OptionalKeys<M>>]: M[K] extends Schema<infer T> ? T : never;
 } & { readonly [K in OptionalKeys<M>]?: M[K] extends Schema<infer T> ? T : never };
 
+type DefaultKeys<M> = { [K in keyof M]: M[K] extends Fallback<unknown> ? K : never }[keyof M];
+
+/** The schema of an object, whose fields `D` have defaults. */
+export interface ObjectSchema<T, D> extends Schema<T> {
+  /** exists only for the compiler */
+  readonly defaults?: D;
+}
+
+/** A value as it is written in JSON, where bytes are base64 and an id is any string. */
+export type Json<T> = T extends object
+  ? T extends Uint8Array | string
+    ? string
+    : { [K in keyof T]: Json<T[K]> }
+  : T;
+
+/** What a caller sends in JSON to satisfy an object's schema. It may omit fields with defaults. */
+export type JsonRequest<F> =
+  F extends ObjectSchema<infer T, infer D>
+    ? Json<Omit<T, D & keyof T> & Partial<Pick<T, D & keyof T>>>
+    : never;
+
+/**
+ * A `P` without fields that `T` lacks. Schemas refuse unknown fields, which the compiler otherwise
+ * finds only in an object literal.
+ */
+export type Exact<P, T> = P & { readonly [K in Exclude<keyof P, keyof T>]: never };
+
 /** An object with these fields and no others. */
-export function object<M extends Record<string, Schema<unknown>>>(fields: M): Schema<ObjectOf<M>> {
+export function object<M extends Record<string, Schema<unknown>>>(
+  fields: M,
+): ObjectSchema<ObjectOf<M>, DefaultKeys<M>> {
   const schemas = Object.entries(fields).map(([name, schema]) => fieldSchema(name, schema));
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {

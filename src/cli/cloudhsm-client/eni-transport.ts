@@ -2,8 +2,9 @@ import { join } from 'node:path';
 import { KeyspanClient } from '../../client/client.js';
 import { KeyspanError } from '../../core/errors.js';
 import { homeDirectory } from '../../core/system/home.js';
-import { isKeyCreation, type HsmSessionAction } from '../../protocol/hsm/session.js';
 import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
+import { isKeyCreation, type HsmSessionAction } from '../../protocol/hsm/session.js';
+import type { OperatorRequest, OperatorResult } from '../admin-client.js';
 import { usageError } from '../cloudhsm/context.js';
 import type { Transport } from '../cloudhsm/transport.js';
 import { loadClusters, type ConfiguredCluster } from './configured-cluster.js';
@@ -41,12 +42,16 @@ export class EniTransport implements Transport {
     return await (await this.#select(undefined)).findId();
   }
 
-  async call<A extends HsmSessionAction>(action: A, params: Params): Promise<HsmSessionResults[A]> {
+  async call<A extends HsmSessionAction>(
+    action: A,
+    request: OperatorRequest<A>,
+  ): Promise<OperatorResult<A>> {
+    const params = request as Params;
     const cluster = this.#logins.get(params.session ?? '') ?? (await this.#select(params.cluster));
     const client = await this.#connect(cluster);
     const { keyAvailabilityCheck, retries } = cluster.settings;
-    const send = async (fields: object): Promise<HsmSessionResults[A]> =>
-      (await client.call(action, fields, { retries })).result as unknown as HsmSessionResults[A];
+    const send = async (fields: object): Promise<OperatorResult<A>> =>
+      (await client.call(action, fields, { retries })).result as unknown as OperatorResult<A>;
     if (action !== 'KeyFind' && !isKeyCreation(action)) {
       const result = await send(params);
       if (action === 'UserLogin')

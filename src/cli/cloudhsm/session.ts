@@ -1,7 +1,8 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { CliRole, HsmSessionAction } from '../../protocol/hsm/session.js';
-import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
+import type { Exact } from '../../protocol/schema.js';
+import type { OperatorRequest, OperatorResult } from '../admin-client.js';
 import { OperatorTransport, type Transport } from './transport.js';
 
 /** One user's login. */
@@ -24,6 +25,8 @@ export interface Credentials {
 
 /** Actions that need a login. */
 type LoginAction = Exclude<HsmSessionAction, 'UserLogin' | 'ClusterActivate'>;
+/** The request of such an action, without the login. */
+type UserRequest<A extends LoginAction> = Omit<OperatorRequest<A>, 'session'>;
 /** Actions that need no login. */
 type PublicAction =
   | 'HsmInfo'
@@ -65,10 +68,12 @@ export class Session {
   async query<A extends PublicAction>(
     action: A,
     cluster = this.cluster,
-  ): Promise<HsmSessionResults[A]> {
+  ): Promise<OperatorResult<A>> {
     const login = await this.loginOn(cluster);
     const asked = { cluster: cluster ?? login?.cluster, session: login?.token };
-    return await this.#removeIfEnded(login, () => this.call(action, asked));
+    return await this.#removeIfEnded(login, () =>
+      this.transport.call(action, asked as OperatorRequest<A>),
+    );
   }
 
   /**
@@ -113,14 +118,15 @@ export class Session {
    * @param cluster the cluster named by the command, if any; a user must be logged in to it
    * @throws KeyspanError, ServiceError HsmNotLoggedIn without a login
    */
-  async act<A extends LoginAction>(
+  async act<A extends LoginAction, P extends UserRequest<A>>(
     action: A,
-    params: object,
+    params: Exact<P, UserRequest<A>>,
     cluster = this.cluster,
-  ): Promise<HsmSessionResults[A]> {
+  ): Promise<OperatorResult<A>> {
     const login = await this.#requireLogin(cluster);
+    const request: unknown = { session: login.token, ...params };
     return await this.#removeIfEnded(login, () =>
-      this.call(action, { session: login.token, ...params }),
+      this.transport.call(action, request as OperatorRequest<A>),
     );
   }
 
@@ -150,7 +156,10 @@ export class Session {
     if (at >= 0) this.#logins.splice(at, 1);
   }
 
-  call<A extends HsmSessionAction>(action: A, params: object): Promise<HsmSessionResults[A]> {
+  call<A extends HsmSessionAction, P extends OperatorRequest<A>>(
+    action: A,
+    params: Exact<P, OperatorRequest<A>>,
+  ): Promise<OperatorResult<A>> {
     return this.transport.call(action, params);
   }
 }

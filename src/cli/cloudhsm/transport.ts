@@ -2,8 +2,7 @@ import { join } from 'node:path';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
-import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
-import { callAdmin } from '../admin-client.js';
+import { callAdmin, type OperatorRequest, type OperatorResult } from '../admin-client.js';
 
 /** How commands reach the HSMs. */
 export interface Transport {
@@ -13,7 +12,10 @@ export interface Transport {
   open?(cluster: string | undefined): Promise<void>;
   /** The id of the cluster that a command uses if it names none. */
   findDefaultCluster(): Promise<string | undefined>;
-  call<A extends HsmSessionAction>(action: A, params: object): Promise<HsmSessionResults[A]>;
+  call<A extends HsmSessionAction>(
+    action: A,
+    params: OperatorRequest<A>,
+  ): Promise<OperatorResult<A>>;
   close?(): Promise<void>;
 }
 
@@ -33,7 +35,10 @@ export class OperatorTransport implements Transport {
     return (await callAdmin(this.#home, 'Status')).cluster?.id;
   }
 
-  call<A extends HsmSessionAction>(action: A, params: object): Promise<HsmSessionResults[A]> {
+  call<A extends HsmSessionAction>(
+    action: A,
+    params: OperatorRequest<A>,
+  ): Promise<OperatorResult<A>> {
     // allow as much time as a request may wait for an unresponsive HSM
     return callAdmin(this.#home, action, params, LIMITS.join_timeout_ms);
   }

@@ -89,7 +89,7 @@ async function importBackup(
   using input = existsSync(file)
     ? DaemonFile.forInput(file, LIMITS.backup_file_max_bytes)
     : new DaemonFile(file, resolve(file));
-  const params = { path: input.path, ...(region !== undefined && { region }) };
+  const params = { path: input.path, region };
   const backup = await input.during(
     importWithPassphrases(findHome(options.home), params, passphrases),
   );
@@ -100,10 +100,10 @@ async function importBackup(
 /** Tries the passphrases in order. */
 async function importWithPassphrases(
   home: Home,
-  params: object,
+  params: { readonly path: string; readonly region: string | undefined },
   passphrases: readonly string[],
 ): Promise<BackupStatus> {
-  const [passphrase, ...others] = passphrases;
+  const [passphrase = '', ...others] = passphrases;
   try {
     return await callLongRunning(home, 'BackupImport', { ...params, passphrase });
   } catch (error) {

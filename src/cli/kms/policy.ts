@@ -64,12 +64,7 @@ export function define(program: Command): void {
       severalPairs,
       {},
     )
-    .handle((options: ExplainOptions, command) => {
-      if ((options.as ?? options.principal) === undefined) {
-        command.error("error: required option '--principal <arn>' not specified");
-      }
-      return explainPolicy(options);
-    });
+    .handle(explainPolicy);
 }
 
 function parseAction(text: string): string {
@@ -79,8 +74,10 @@ function parseAction(text: string): string {
 }
 
 /** @returns the exit code: 0 if allowed, 1 if denied */
-async function explainPolicy(options: ExplainOptions): Promise<number> {
+async function explainPolicy(options: ExplainOptions, command: Command): Promise<number> {
   const { as, principal = as, action, key, context = {}, condition = {} } = options;
+  if (principal === undefined)
+    command.error("error: required option '--principal <arn>' not specified");
   const { accessKey } = nameCaller(as);
   const question = {
     principal,

@@ -1,8 +1,18 @@
 import { REGION } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { keyReference } from '../hsm/key-schemas.js';
-import { anything, flag, int, object, optional, orElse, text } from '../schema.js';
-import type { AdminAction, AdminResults } from './admin.js';
+import {
+  anything,
+  flag,
+  int,
+  object,
+  optional,
+  orElse,
+  text,
+  type Json,
+  type JsonRequest,
+} from '../schema.js';
+import type { ADMIN_ACTIONS, AdminAction, AdminResults } from './admin.js';
 import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
 
 /**
@@ -143,5 +153,8 @@ export interface ViewResults extends ObjectViewResults {
 }
 
 type SharedAction = (typeof READING_ACTIONS | typeof BUTTON_ACTIONS)[number];
-export type ConsoleResults = ViewResults & Pick<AdminResults, SharedAction>;
+export type ConsoleResults = Json<ViewResults & Pick<AdminResults, SharedAction>>;
 export type ConsoleAction = keyof ConsoleResults;
+export type ConsoleRequest<A extends ConsoleAction> = JsonRequest<
+  (typeof CONSOLE_VIEWS & typeof ADMIN_ACTIONS)[A]
+>;

@@ -92,6 +92,11 @@ describe('token files', () => {
   test.each([
     ['no data', { signatures: [] }, /it has no approval_data$/],
     ['no list of signatures', { approval_data: 'c2ln' }, /it has no list of signatures$/],
+    [
+      'an unknown role',
+      { approval_data: 'c2ln', signatures: [{ username: 'a', role: 'boss', signature: 'c2ln' }] },
+      /a signature's role must be one of /,
+    ],
     ['no username', { approval_data: 'c2ln', signatures: [{}] }, /a signature has no username$/],
     [
       'invalid base64',

@@ -6,12 +6,18 @@ import { type HashName, HASH_NAMES } from '../../../core/cryptography/hashes.js'
 import { muHash } from '../../../core/cryptography/post-quantum.js';
 import { extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import { readSignature } from '../../../core/text/input-pem.js';
+import type {
+  SignMechanism,
+  UNWRAP_KINDS,
+  WrapMechanism,
+} from '../../../protocol/hsm/mechanisms.js';
 import { usageError, type Context } from '../context.js';
 import { readAttributes } from './key-filter.js';
 import {
   commonParams,
   hexBlob,
   findReference,
+  parseQuorum,
   type KeyOptions,
   type KeyCreationOptions,
 } from './key-commands.js';
@@ -48,13 +54,13 @@ function parseNumber(name: string, text: string): number {
   return Number(text);
 }
 
-/** A mechanism in the daemon's format. */
-interface Mechanism {
-  readonly name: string;
-  readonly hash?: HashName;
-}
+type SignName = SignMechanism['name'];
+type WrapName = WrapMechanism['name'];
 
-function parseMechanism(name: string, options: MechanismOptions): Mechanism {
+function parseMechanism<N extends SignName | WrapName>(
+  name: N,
+  options: MechanismOptions,
+): { readonly name: N; readonly hash?: HashName } {
   // ML-DSA has only one hash, which is built into the mechanism
   if (name === 'ml-dsa') return { name };
   const { hashFunction, mgf, saltLength, tagLengthBits, aad, iv } = options;
@@ -84,9 +90,9 @@ export interface SignOptions extends KeyOptions, MechanismOptions, DataOptions {
  */
 async function signing(
   context: Context,
-  name: string,
+  name: SignName,
   options: SignOptions,
-): Promise<SignedData & { readonly key: string; readonly mechanism: Mechanism }> {
+): Promise<SignedData & { readonly key: string; readonly mechanism: SignMechanism }> {
   const { dataType = 'raw', keyFilter, clusterId } = options;
   const mechanism = parseMechanism(name, options);
   let found: string | undefined;
@@ -108,7 +114,7 @@ async function signing(
 /** `crypto sign` */
 export async function sign(
   context: Context,
-  mechanism: string,
+  mechanism: SignName,
   options: SignOptions,
 ): Promise<unknown> {
   const approval = readApprovalParam(options);
@@ -120,7 +126,7 @@ export async function sign(
 /** `crypto verify` */
 export async function verify(
   context: Context,
-  mechanism: string,
+  mechanism: SignName,
   options: SignOptions & { readonly signature?: string; readonly signaturePath?: string },
 ): Promise<unknown> {
   const given = { data: options.signature, dataPath: options.signaturePath };
@@ -141,7 +147,7 @@ export async function verify(
 /** `key wrap` */
 export async function wrap(
   context: Context,
-  mechanism: string,
+  mechanism: WrapName,
   options: KeyOptions &
     MechanismOptions & {
       readonly payloadFilter: readonly string[];
@@ -161,12 +167,11 @@ export async function wrap(
   const wrapping = await findReference(context, options, options.wrappingFilter);
   const params = { payload, wrapping, ...asked };
   const { data, iv } = await context.session.act('KeyWrap', params, options.clusterId);
-  const bytes = (text: unknown): Buffer => Buffer.from(String(text), 'base64');
-  if (path !== undefined) writePrivateFile(path, bytes(data));
+  if (path !== undefined) writePrivateFile(path, Buffer.from(data, 'base64'));
   return {
     payload_key_reference: payload,
     wrapping_key_reference: wrapping,
-    ...(iv && { iv: `0x${bytes(iv).toString('hex')}` }),
+    ...(iv && { iv: `0x${Buffer.from(iv, 'base64').toString('hex')}` }),
     ...(path === undefined && { wrapped_key_data: data }),
   };
 }
@@ -174,13 +179,13 @@ export async function wrap(
 /** `key unwrap` */
 export async function unwrap(
   context: Context,
-  mechanism: string,
+  mechanism: WrapName,
   options: KeyCreationOptions &
     MechanismOptions &
     DataOptions & {
       readonly filter: readonly string[];
       readonly label: string;
-      readonly keyTypeClass: string;
+      readonly keyTypeClass: (typeof UNWRAP_KINDS)[number];
       readonly attributes?: readonly string[];
       readonly manageKeyQuorumValue?: string;
       readonly useKeyQuorumValue?: string;
@@ -194,7 +199,8 @@ export async function unwrap(
     data: readData(options, '--data', LIMITS.cli_data_file_max_bytes),
     kind,
     key: { label, attributes: readAttributes(options.attributes) },
-    ...commonParams(options, { manage, use }),
+    ...commonParams(options),
+    ...parseQuorum({ manage, use }),
     ...readApprovalParam(options),
   };
   const wrapping = await findReference(context, options, options.filter);

@@ -3,6 +3,7 @@ import { readPublicKeyPem } from '../../../core/text/input-keys.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CURVE_NAMES, curveNamed, isCurve } from '../../../core/cryptography/curves.js';
 import { ML_DSA_SETS, mlDsaName } from '../../../core/cryptography/post-quantum.js';
+import type { KeyQuorum, PairSpec } from '../../../protocol/hsm/session.js';
 import type { HsmSessionResults } from '../../../protocol/hsm/session-results.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { readAttributes, readFilter } from './key-filter.js';
@@ -23,7 +24,7 @@ type Key = Found['keys'][number];
 
 const UNCHECKED_VARIABLE = 'CLOUDHSM_DISABLE_KEY_AVAILABILITY_CHECK';
 
-const availabilityCheckParams = ({ disableKeyAvailabilityCheck }: KeyOptions): object =>
+const availabilityCheckParams = ({ disableKeyAvailabilityCheck }: KeyOptions) =>
   disableKeyAvailabilityCheck || process.env[UNCHECKED_VARIABLE] === 'true'
     ? { availabilityCheck: false }
     : {};
@@ -121,24 +122,19 @@ interface Quorum {
   readonly use?: string | undefined;
 }
 
-export function commonParams(options: KeyCreationOptions, quorum: Quorum = {}): object {
+export function commonParams(options: KeyCreationOptions) {
   const { session: sessionKey, shareCryptoUsers: share } = options;
-  return {
-    sessionKey,
-    ...(share && { share }),
-    ...parseQuorum(quorum),
-    ...availabilityCheckParams(options),
-  };
+  return { sessionKey, share, ...availabilityCheckParams(options) };
 }
 
 /** Requires both quorum values or neither. The HSM validates their range. */
-function parseQuorum({ manage, use }: Quorum): object {
+export function parseQuorum({ manage, use }: Quorum): { quorum?: KeyQuorum } {
   if (manage === undefined && use === undefined) return {};
   if (manage === undefined || use === undefined) {
     throw usageError('The manage key and use key quorum values must be given together');
   }
-  const [first, second] = [manage, use].map((text) => readCount('A quorum value', text, 0));
-  return { quorum: { manage: first, use: second } };
+  const read = (text: string): number => readCount('A quorum value', text, 0);
+  return { quorum: { manage: read(manage), use: read(use) } };
 }
 
 /** `key generate-symmetric aes|generic-secret` */
@@ -158,7 +154,8 @@ export async function generateSymmetric(
   const params = {
     spec: { type, length },
     key: { label, attributes: readAttributes(options.attributes) },
-    ...commonParams(options, { manage, use }),
+    ...commonParams(options),
+    ...parseQuorum({ manage, use }),
   };
   return await session.act('KeyGenerate', params, options.clusterId);
 }
@@ -175,7 +172,7 @@ export interface PairOptions extends KeyCreationOptions {
 
 async function generatePair(
   { session }: Context,
-  spec: object,
+  spec: PairSpec,
   options: PairOptions,
 ): Promise<unknown> {
   const { managePrivateKeyQuorumValue: manage, usePrivateKeyQuorumValue: use } = options;
@@ -191,7 +188,8 @@ async function generatePair(
         label: options.privateLabel,
         attributes: readAttributes(options.privateAttributes),
       },
-      ...commonParams(options, { manage, use }),
+      ...commonParams(options),
+      ...parseQuorum({ manage, use }),
     },
     options.clusterId,
   );
@@ -246,7 +244,7 @@ export async function importPem(
     type: options.keyTypeClass === 'ec-public' ? 'ec' : 'rsa',
     key: { label, attributes: readAttributes(options.attributes) },
     ...commonParams(options),
-  };
+  } as const;
   const { key } = await session.act('KeyImport', params, clusterId);
   return { key, message: 'Successfully imported key' };
 }

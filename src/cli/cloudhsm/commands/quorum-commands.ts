@@ -1,4 +1,4 @@
-import type { QuorumService } from '../../../protocol/hsm/session.js';
+import type { AdminService, QuorumService } from '../../../protocol/hsm/session.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { findReference, type KeyOptions } from './key-commands.js';
 import { writeApproval, writeUnsigned } from '../files/token-files.js';
@@ -43,7 +43,7 @@ export function listValues({ session }: Context, options: ClusterOptions): Promi
 export async function setValue(
   { session }: Context,
   options: ClusterOptions & {
-    readonly service: string;
+    readonly service: AdminService;
     readonly value: string;
     readonly approval?: string;
   },

@@ -43,7 +43,7 @@ export async function activate(
 }
 
 /** Reads the approval parameter from the token file, if one was given. */
-export const readApprovalParam = ({ approval }: { readonly approval?: string }): object =>
+export const readApprovalParam = ({ approval }: { readonly approval?: string }) =>
   approval === undefined ? {} : { approval: readApproval(approval) };
 
 /** `user create`: creates the user on every reachable HSM. Admins only. */
@@ -114,8 +114,7 @@ export async function changeMfa(
   const user = await withNewPassword(context, { ...options, password });
   const common = { ...user, changeQuorum, ...readApprovalParam(options) };
   if (token === undefined) return await session.act('UserChangeMfa', common, clusterId);
-  const asked = { service: 'registration' };
-  const { tokens } = await session.act('QuorumGenerate', asked, clusterId);
+  const { tokens } = await session.act('QuorumGenerate', { service: 'registration' }, clusterId);
   const signed = await requestSignatures(terminal, tokens, token);
   const publicKey = await requestPublicKey(terminal);
   return await session.act('UserChangeMfa', { ...common, publicKey, tokens: signed }, clusterId);

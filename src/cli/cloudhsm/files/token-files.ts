@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
 import { parseBase64 } from '../../../core/bytes.js';
 import type { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import { readInputFile } from '../../../core/text/input-file.js';
 import { decodeJson } from '../../../core/text/input-json.js';
-import { LIMITS } from '../../../core/limits.js';
 import { printable } from '../../../core/text/printable-text.js';
+import { CLI_ROLES, type Approval } from '../../../protocol/hsm/user-schemas.js';
+import type { Json } from '../../../protocol/schema.js';
 import { usageError } from '../context.js';
 import { writePrivateFile } from './user-files.js';
 
@@ -16,11 +18,11 @@ const VERSION = '2.0';
 
 /** A token of one HSM in base64. */
 interface HsmToken {
-  readonly token: unknown;
+  readonly token: string;
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
-const decodeBase64 = (text: unknown): Buffer => Buffer.from(String(text), 'base64');
+const decodeBase64 = (text: string): Buffer => Buffer.from(text, 'base64');
 const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
 /** Writes the unsigned tokens of all HSMs, for MFA or for registering a key. */
@@ -44,9 +46,7 @@ export function readSigned(
   const { tokens } = readDocument(path);
   if (!Array.isArray(tokens) || tokens.length === 0)
     throw invalidTokenFile(path, 'it holds no tokens');
-  const known = new Map(
-    given.map(({ token }) => [base64(sha256(decodeBase64(token))), String(token)]),
-  );
+  const known = new Map(given.map(({ token }) => [base64(sha256(decodeBase64(token))), token]));
   return tokens.map((one: unknown) => {
     const { approval_data: data, unsigned, signed } = (one ?? {}) as Record<string, unknown>;
     const token = readBase64(data) ?? known.get(readBase64(unsigned) ?? '');
@@ -74,18 +74,8 @@ export function writeApproval(
   });
 }
 
-/** An approval as a parameter of an operation. */
-export interface ApprovalFile {
-  readonly data: string;
-  readonly signatures: readonly {
-    readonly username: string;
-    readonly role?: string;
-    readonly signature: string;
-  }[];
-}
-
 /** @throws KeyspanError KeyspanUsage, FileError, InputError */
-export function readApproval(path: string): ApprovalFile {
+export function readApproval(path: string): Json<Approval> {
   const { approval_data, signatures } = readDocument(path);
   const data = readBase64(approval_data);
   if (data === undefined) throw invalidTokenFile(path, 'it has no approval_data');
@@ -96,7 +86,10 @@ export function readApproval(path: string): ApprovalFile {
     const signature = readBase64(signed);
     if (signature === undefined)
       throw invalidTokenFile(path, `the signature of ${username} is not base64`);
-    return { username, signature, ...(typeof role === 'string' && role !== '' && { role }) };
+    if (typeof role !== 'string' || role === '') return { username, signature };
+    const known = CLI_ROLES.find((name) => name === role);
+    if (known) return { username, signature, role: known };
+    throw invalidTokenFile(path, `a signature's role must be one of ${CLI_ROLES.join(', ')}`);
   });
   return { data, signatures: read };
 }

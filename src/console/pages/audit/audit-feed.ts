@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import type { AuditPage } from '../../../protocol/keyspan/console-api.js';
+import type { AuditPage, ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
 import { call, type ApiError } from '../state/api.js';
 import { useRepeated, useSettled } from '../state/query.js';
 import { toRow, type AuditRow } from './audit-rows.js';
@@ -26,7 +26,7 @@ interface Feed {
 }
 
 /** Keeps the newest matching records, and asks only for later ones until the filter changes. */
-export function useAuditFeed(search: object, isPaused: boolean): Feed {
+export function useAuditFeed(search: ConsoleRequest<'AuditSearch'>, isPaused: boolean): Feed {
   const filter = useSettled(JSON.stringify(search));
   const [feed, setFeed] = useState<Feed>({});
   const latest = useRef(feed);
@@ -36,7 +36,7 @@ export function useAuditFeed(search: object, isPaused: boolean): Feed {
     if (isPaused && before.rows) return;
     try {
       const page = await call('AuditSearch', {
-        ...(JSON.parse(filter) as object),
+        ...(JSON.parse(filter) as typeof search),
         after: before.newest,
       });
       if (isCurrent()) setFeed({ ...addPage(before, page), filter });

@@ -21,4 +21,4 @@ export function addHsm({ id, isOwn }: Pick<Cluster, 'id' | 'isOwn'>, az?: string
 export const startLoad = (key?: string): Action =>
   defineAction(`keyspan load start${options({ key })}`, 'LoadStart', { key });
 
-export const stopLoad = (): Action => defineAction('keyspan load stop', 'LoadStop');
+export const stopLoad = (): Action => defineAction('keyspan load stop', 'LoadStop', {});

@@ -44,7 +44,7 @@ export function changeKmsUser(
   passwords: { admin: string; kmsuser: string },
 ): Action {
   const admin = { cluster, username: 'admin', role: 'admin' } as const;
-  const user = { username: 'kmsuser', role: 'crypto-user' };
+  const user = { username: 'kmsuser', role: 'crypto-user' } as const;
   const action = verb === 'create' ? 'UserCreate' : 'UserChangePassword';
   return {
     command: cloudhsmCli(admin, `user ${verb}${options(user)} --password "$KMSUSER_PASSWORD"`),

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { SignMechanism } from '../../../protocol/hsm/mechanisms.js';
 import type { DescribedKey, KeyUser } from '../../../protocol/hsm/session-results.js';
 import { ActionButton } from '../components/action-button.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
@@ -99,7 +100,7 @@ function Attributes({ described }: { described: DescribedKey }) {
 }
 
 /** For each key type, a mechanism and the options that `cloudhsm-cli` needs for it. */
-const MECHANISMS: Readonly<Record<string, readonly [{ name: string; hash?: string }, string]>> = {
+const MECHANISMS: Readonly<Record<string, readonly [SignMechanism, string]>> = {
   rsa: [{ name: 'rsa-pkcs', hash: 'sha256' }, ' --hash-function sha256'],
   ec: [{ name: 'ecdsa', hash: 'sha256' }, ' --hash-function sha256'],
   ed25519: [{ name: 'ed25519' }, ''],
@@ -120,19 +121,17 @@ function TryUserKey({
     MECHANISMS[String(attributes['curve'] === 'ed25519' ? 'ed25519' : attributes['key-type'])] ??
     [];
   if (!mechanism) return <OnlySigning />;
-  const request = <A extends 'KeySign' | 'KeyVerify'>(
-    action: A,
-    more: { signature?: string } = {},
-  ) => {
-    const fields = { data: toBase64(message.value), ...more };
-    const words = `crypto ${action === 'KeySign' ? 'sign' : 'verify'} ${mechanism.name}${flags}`;
-    const command = cloudhsmCli(
+  const format = (verb: string, fields: Record<string, string>): string =>
+    cloudhsmCli(
       user,
-      words + options({ 'key-filter': `key-reference=${key}`, ...fields }),
+      `crypto ${verb} ${mechanism.name}${flags}` +
+        options({ 'key-filter': `key-reference=${key}`, ...fields }),
     );
-    return defineAction(command, action, { session, key, mechanism, ...fields });
-  };
-  const verify = request('KeyVerify', { signature: signature.value.trim() });
+  const data = toBase64(message.value);
+  const signed = { data, signature: signature.value.trim() };
+  const using = { session, key, mechanism };
+  const sign = defineAction(format('sign', { data }), 'KeySign', { ...using, data });
+  const verify = defineAction(format('verify', signed), 'KeyVerify', { ...using, ...signed });
   return (
     <Panel title="Try it" aside={mechanism.name}>
       <TextField label="Message" {...message} />
@@ -141,8 +140,8 @@ function TryUserKey({
         {attributes['class'] === 'private-key' ? (
           <ActionButton
             class="primary"
-            action={request('KeySign')}
-            onDone={(result) => signature.onInput(String(result.signature))}
+            action={sign}
+            onDone={(result) => signature.onInput(result.signature)}
           >
             Sign
           </ActionButton>

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { DescribedKey } from '../../../protocol/hsm/session-results.js';
+import type { KeyFilter } from '../../../protocol/hsm/session.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command } from '../components/command.js';
 import { TextField } from '../components/fields.js';
@@ -72,7 +73,7 @@ const LogOut = ({ login: { session } }: { login: Login }) => (
   </ActionButton>
 );
 
-function toFilter(search: string): object | undefined {
+function toFilter(search: string): KeyFilter | undefined {
   if (/^0x[\da-f]{16}$/i.test(search)) return { reference: search.toLowerCase() };
   return search === '' ? undefined : { attributes: { label: search } };
 }

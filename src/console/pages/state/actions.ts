@@ -1,5 +1,10 @@
 import { signal } from '@preact/signals';
-import type { ConsoleAction, ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import type {
+  ConsoleAction,
+  ConsoleRequest,
+  ConsoleResults,
+} from '../../../protocol/keyspan/console-api.js';
+import type { Exact } from '../../../protocol/schema.js';
 import { call, type ApiError } from './api.js';
 import { refreshQueries } from './query.js';
 
@@ -9,13 +14,13 @@ export interface Action<T = unknown> {
   readonly run: () => Promise<T>;
 }
 
-export const defineAction = <A extends ConsoleAction>(
+export const defineAction = <A extends ConsoleAction, P extends ConsoleRequest<A>>(
   command: string,
   action: A,
-  params: object = {},
+  params: Exact<P, ConsoleRequest<A>>,
 ): Action<ConsoleResults[A]> => ({
   command,
-  run: () => call(action, params),
+  run: () => call<A, P>(action, params),
 });
 
 /** Runs actions one after another, and stops at the first that fails. */

@@ -1,4 +1,9 @@
-import type { ConsoleAction, ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import type {
+  ConsoleAction,
+  ConsoleRequest,
+  ConsoleResults,
+} from '../../../protocol/keyspan/console-api.js';
+import type { Exact } from '../../../protocol/schema.js';
 import { forgetSecret, secret } from './secret.js';
 
 /** Long enough for a new HSM to join a cluster with many keys. */
@@ -30,9 +35,9 @@ export async function request(path: string, options: RequestInit): Promise<Respo
  * Runs an action of the daemon. Bytes are base64 strings in both directions.
  * @throws ApiError
  */
-export async function call<A extends ConsoleAction>(
+export async function call<A extends ConsoleAction, P extends ConsoleRequest<A>>(
   action: A,
-  params: object = {},
+  params: Exact<P, ConsoleRequest<A>>,
 ): Promise<ConsoleResults[A]> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const response = await request(action, { method: 'POST', body: JSON.stringify(params), signal });

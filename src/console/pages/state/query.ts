@@ -1,6 +1,11 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
-import type { ConsoleAction, ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import type {
+  ConsoleAction,
+  ConsoleRequest,
+  ConsoleResults,
+} from '../../../protocol/keyspan/console-api.js';
+import type { Exact } from '../../../protocol/schema.js';
 import { call, type ApiError } from './api.js';
 import { connection } from './live.js';
 
@@ -23,15 +28,16 @@ export interface Query<T> {
  * Keeps the result of a reading action up to date.
  * @param params undefined to ask nothing
  */
-export function useQuery<A extends ConsoleAction>(
+export function useQuery<A extends ConsoleAction, P extends ConsoleRequest<A>>(
   action: A,
-  params: object | undefined,
+  params: Exact<P, ConsoleRequest<A>> | undefined,
 ): Query<ConsoleResults[A]> {
   const [query, setQuery] = useState<Query<ConsoleResults[A]>>({});
   const body = useSettled(JSON.stringify(params) as string | undefined);
   useRepeated(REFRESH_MS, [action, body], async (isCurrent) => {
     if (body === undefined) return setQuery({});
-    const next: typeof query = await call(action, JSON.parse(body) as object).then(
+    const sent = JSON.parse(body) as NonNullable<typeof params>;
+    const next: typeof query = await call<A, P>(action, sent).then(
       (data) => ({ data }),
       (error: ApiError) => ({ error }),
     );
