@@ -1,4 +1,5 @@
 import { LIMITS } from '../core/limits.js';
+import { backoff } from '../core/tasks/backoff.js';
 
 /**
  * Decides which ENI to try next and how long to wait first. It uses no clock or socket. Endpoints
@@ -69,9 +70,13 @@ export class Failover {
   }
 }
 
+export const reconnectMs = backoff({
+  firstMs: LIMITS.client_backoff_first_ms,
+  maxMs: LIMITS.client_backoff_max_ms,
+});
+
 /** Exponential back-off with jitter: half of the step is fixed, half is random. */
 export function backoffMs(attempt: number, random: () => number = Math.random): number {
-  const doubled = LIMITS.client_backoff_first_ms * 2 ** Math.min(attempt - 1, 16);
-  const step = Math.min(LIMITS.client_backoff_max_ms, doubled);
+  const step = reconnectMs(attempt - 1);
   return step / 2 + (step / 2) * random();
 }

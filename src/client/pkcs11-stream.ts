@@ -14,6 +14,7 @@ import {
 } from '../protocol/keyspan/client-frames.js';
 import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
+import { reconnectMs } from './failover.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
@@ -86,8 +87,7 @@ class StreamConnection {
   /** Keeps reconnecting until an ENI responds or the daemon no longer has the stream. */
   async #resume(): Promise<void> {
     const deadline = deadlineIn(LIMITS.p11_resume_timeout_ms);
-    let waitMs: number = LIMITS.client_backoff_first_ms;
-    while (!this.stream.destroyed) {
+    for (let retries = 0; !this.stream.destroyed; retries += 1) {
       try {
         return await this.connect();
       } catch (error) {
@@ -96,8 +96,7 @@ class StreamConnection {
           return;
         }
       }
-      await pause(waitMs);
-      waitMs = Math.min(2 * waitMs, LIMITS.client_backoff_max_ms);
+      await pause(reconnectMs(retries));
     }
   }
   async #open(url: URL): Promise<void> {

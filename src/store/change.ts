@@ -1,4 +1,4 @@
-import { KeyspanError, isKeyspanError } from '../core/errors.js';
+import { isKeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { Entry, Store } from './store.js';
@@ -20,41 +20,40 @@ export function changeValue(
 ): Promise<number> {
   const queue = queues.get(store) ?? new KeyedQueue();
   queues.set(store, queue);
-  return queue.run(key, () => change(store, key, to));
+  const change = async (): Promise<number> => {
+    const entry = await store.get(key);
+    const compares = [{ key, modRevision: entry?.modRevision ?? null }];
+    return await store.commit({ compares, writes: [{ op: 'put', key, value: to(entry) }] });
+  };
+  return queue.run(key, () => retryOnConflict(change));
 }
 
-async function change(
-  store: Store,
-  key: string,
-  to: (entry: Entry | undefined) => Uint8Array,
-): Promise<number> {
-  for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
-    const entry = await store.get(key);
-    const value = to(entry);
-    const compare = { key, modRevision: entry?.modRevision ?? null };
-    try {
-      return await store.commit({ compares: [compare], writes: [{ op: 'put', key, value }] });
-    } catch (error) {
-      if (!isKeyspanError(error, 'StoreConflict')) throw error;
-    }
+/** Waits for a commit. Returns false if it met a conflict, and so wrote nothing. */
+export async function tryCommit(commit: Promise<unknown>): Promise<boolean> {
+  try {
+    await commit;
+    return true;
+  } catch (error) {
+    if (isKeyspanError(error, 'StoreConflict')) return false;
+    throw error;
   }
-  throw new KeyspanError('StoreConflict');
 }
 
 /**
- * Runs `work` again after each StoreConflict, up to `commit_attempts_max` times in all.
+ * Runs `work` again after each StoreConflict, up to `attempts` times in all.
  * @param beforeRetry catches up with the change that caused the conflict
  */
 export async function retryOnConflict<T>(
   work: () => Promise<T>,
   beforeRetry?: () => Promise<void>,
+  attempts: number = LIMITS.commit_attempts_max,
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await work();
     } catch (error) {
       const isConflict = isKeyspanError(error, 'StoreConflict');
-      if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
+      if (!isConflict || attempt >= attempts) throw error;
       await beforeRetry?.();
     }
   }

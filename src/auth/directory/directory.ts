@@ -6,6 +6,7 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import { retryOnConflict } from '../../store/change.js';
 import { Quotas } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
@@ -205,7 +206,7 @@ export class Directory implements Identities, AsyncDisposable {
     };
     await retryOnConflict(commit, async () => {
       await this.#quotas.refresh();
-      await waitFor((await this.#store.range(KEYSPACE.iam, { limit: 1 })).revision);
+      await waitFor(await currentRevision(this.#store));
     });
   }
 

@@ -10,9 +10,10 @@ import {
 } from 'node:crypto';
 import { unwrapPadded, wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { importPublicKey, deriveSpki } from '../../core/cryptography/spki.js';
 import type { WrappedMaskingKeys } from '../../protocol/hsm/member-frames.js';
+import { tryCommit } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { certifyBackupKey, type KeyAndCertificate } from '../trust/certificates.js';
@@ -104,12 +105,8 @@ export class BackupKey {
     });
     const certificate = certifyBackupKey({ hardware, publicKey: pair.publicKey });
     const made = { certificate, privateKey: pair.privateKey };
-    try {
-      await this.#store.commit(this.#secrets.newAuthority(NAME, made));
-    } catch (error) {
-      // another daemon created the key first, so use that one
-      if (!isKeyspanError(error, 'StoreConflict')) throw error;
-    }
+    // if another daemon created the key first, that one is used
+    await tryCommit(this.#store.commit(this.#secrets.newAuthority(NAME, made)));
     return await this.#secrets.authority(NAME);
   }
 }

@@ -1,8 +1,10 @@
-import { deadlineIn, hasPassed, pause, remainingMs, type Deadline } from '../../core/deadline.js';
+import { deadlineIn, hasPassed, remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { BackupId, ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
+import { BackgroundJob } from '../../core/tasks/background-job.js';
+import { backoff } from '../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Store } from '../../store/store.js';
 import {
@@ -25,6 +27,11 @@ export interface BackupJobsOptions extends BackupRequestsOptions {
   readonly log: Logger;
 }
 
+const retryMs = backoff({
+  firstMs: LIMITS.backup_retry_first_ms,
+  maxMs: LIMITS.backup_retry_max_ms,
+});
+
 /**
  * Takes automatic backups (after a cluster is activated, after an HSM joins or leaves, and daily)
  * and removes expired ones. Missed backups are taken when a daemon starts. Only the daemon that
@@ -32,15 +39,13 @@ export interface BackupJobsOptions extends BackupRequestsOptions {
  */
 export class BackupJobs implements AsyncDisposable {
   readonly #options: BackupJobsOptions;
-  readonly #closing = new AbortController();
+  readonly #job = new BackgroundJob();
   readonly #turns = new KeyedQueue<ClusterId>({ waiting: 16, refusal: 'KeyspanRefused' });
   readonly #requested = new Set<ClusterId>();
   /** when each cluster last changed */
   readonly #changedAt = new Map<ClusterId, Deadline>();
   /** the growing back-off for each cluster whose last backup failed */
-  readonly #retries = new Map<ClusterId, { readonly ms: number; readonly until: Deadline }>();
-  #awake = new AbortController();
-  #work: Promise<void> = Promise.resolve();
+  readonly #retries = new Map<ClusterId, { readonly count: number; readonly until: Deadline }>();
 
   constructor(options: BackupJobsOptions) {
     this.#options = options;
@@ -48,7 +53,7 @@ export class BackupJobs implements AsyncDisposable {
 
   start(): void {
     for (const { id } of this.#options.clusters()) this.#changedAt.set(id, deadlineIn(0));
-    this.#work = this.#runLoop();
+    this.#job.start(() => this.#runPass());
   }
 
   /**
@@ -58,12 +63,12 @@ export class BackupJobs implements AsyncDisposable {
   request(cluster: ClusterId): void {
     this.#requested.add(cluster);
     this.#changedAt.set(cluster, deadlineIn(0));
-    this.#awake.abort();
+    this.#job.wake();
   }
 
   /** Checks the schedule immediately, after the simulated clock has been moved. */
   wake(): void {
-    this.#awake.abort();
+    this.#job.wake();
   }
 
   /**
@@ -92,24 +97,19 @@ export class BackupJobs implements AsyncDisposable {
     return [...ledger.all()].every(([key, { state }]) => state !== 'live' || keys.has(key));
   }
 
-  async #runLoop(): Promise<void> {
-    const { signal } = this.#closing;
-    while (!signal.aborted) {
-      this.#awake = new AbortController();
-      const either = AbortSignal.any([this.#awake.signal, signal]);
-      for (const cluster of this.#options.clusters()) {
-        if (signal.aborted) return;
-        await this.#backUpIfDue(cluster);
-      }
-      await this.#purge().catch((error: unknown) => {
-        this.#options.log.warn({ err: error }, 'old backups could not be removed');
-      });
-      const isUnsettled = this.#options
-        .clusters()
-        .some((one) => this.#canBackUp(one) && !isSettled(one, this.#changedAt.get(one.id)));
-      const { backup_poll_interval_ms: later, backup_quiet_poll_ms: soon } = LIMITS;
-      await pause(isUnsettled ? soon : later, either);
+  /** @returns the delay until the next pass, in milliseconds */
+  async #runPass(): Promise<number> {
+    for (const cluster of this.#options.clusters()) {
+      if (this.#job.signal.aborted) return 0;
+      await this.#backUpIfDue(cluster);
     }
+    await this.#purge().catch((error: unknown) => {
+      this.#options.log.warn({ err: error }, 'old backups could not be removed');
+    });
+    const isUnsettled = this.#options
+      .clusters()
+      .some((one) => this.#canBackUp(one) && !isSettled(one, this.#changedAt.get(one.id)));
+    return isUnsettled ? LIMITS.backup_quiet_poll_ms : LIMITS.backup_poll_interval_ms;
   }
 
   async #backUpIfDue(cluster: RunningCluster): Promise<void> {
@@ -122,12 +122,11 @@ export class BackupJobs implements AsyncDisposable {
       await this.#take(cluster);
       this.#retries.delete(id);
     } catch (error) {
-      if (this.#closing.signal.aborted) return;
+      if (this.#job.signal.aborted) return;
       log.warn({ err: error, cluster: id }, 'a backup failed and will be retried');
       this.#requested.add(id);
-      const doubled = 2 * (this.#retries.get(id)?.ms ?? LIMITS.backup_retry_first_ms / 2);
-      const ms = Math.min(doubled, LIMITS.backup_retry_max_ms);
-      this.#retries.set(id, { ms, until: deadlineIn(ms) });
+      const count = this.#retries.get(id)?.count ?? 0;
+      this.#retries.set(id, { count: count + 1, until: deadlineIn(retryMs(count)) });
     }
   }
 
@@ -177,7 +176,7 @@ export class BackupJobs implements AsyncDisposable {
         const path = backups.getPath(id);
         const sealing = backups.getSealing(id);
         const { backupKey } = backups;
-        const { signal } = this.#closing;
+        const { signal } = this.#job;
         const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, signal, log };
         await cluster.faults?.step('backup.begun');
         lost = (await takeBackup(what)).length;
@@ -218,8 +217,7 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort();
-    await this.#work;
+    await this.#job[Symbol.asyncDispose]();
   }
 }
 

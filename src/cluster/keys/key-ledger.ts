@@ -1,9 +1,11 @@
 import { joinParts, type CommitPart, type Put } from '../../core/commit.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { isHsmKeyId, type ClusterId, type HsmKeyId } from '../../core/ids.js';
 import { bytes, int, named, nullable, object, oneOf, type Infer } from '../../protocol/schema.js';
+import { tryCommit } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Entry, Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
@@ -211,8 +213,7 @@ export class KeyLedger implements AsyncDisposable {
 
   /** Waits until this ledger has caught up with the store. */
   async refresh(): Promise<void> {
-    const { revision } = await this.#store.range(KEYSPACE.ledger(this.#cluster), { limit: 1 });
-    await this.#entries.waitFor(revision);
+    await this.#entries.waitFor(await currentRevision(this.#store));
   }
 
   /** Waits until this ledger has reached a store revision. */
@@ -311,14 +312,8 @@ export class KeyLedger implements AsyncDisposable {
     });
   }
 
-  async #tryCommit(part: CommitPart): Promise<boolean> {
-    try {
-      await this.#entries.waitFor(await this.#store.commit(part));
-      return true;
-    } catch (error) {
-      if (isKeyspanError(error, 'StoreConflict')) return false;
-      throw error;
-    }
+  #tryCommit(part: CommitPart): Promise<boolean> {
+    return tryCommit(this.#store.commit(part).then((revision) => this.#entries.waitFor(revision)));
   }
 
   #key(id: HsmKeyId): string {

@@ -2,6 +2,7 @@ import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { newRequestId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { inBatches } from '../../core/tasks/batch.js';
 import type { PreparedKey } from '../../core/vault.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Store } from '../../store/store.js';
@@ -101,8 +102,8 @@ async function deleteExcess(
 ): Promise<readonly HsmKeyId[]> {
   const size = LIMITS.store_commit_writes_max;
   const excess = obsolete.slice(0, Math.max(0, obsolete.length + added - size));
-  for (let at = 0; at < excess.length; at += size) {
-    await store.commit(joinParts(...excess.slice(at, at + size).map((id) => ledger.tombstone(id))));
+  for (const ids of inBatches(excess, size)) {
+    await store.commit(joinParts(...ids.map((id) => ledger.tombstone(id))));
   }
   return obsolete.slice(excess.length);
 }

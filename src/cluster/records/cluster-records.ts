@@ -1,8 +1,7 @@
 import { joinParts, type CommitPart } from '../../core/commit.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { isHsmId, type ClusterId, type HsmId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
-import { changeValue } from '../../store/change.js';
+import { changeValue, retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { readAll } from '../../store/scan.js';
 import type { Store } from '../../store/store.js';
@@ -82,7 +81,7 @@ export class ClusterRecords {
     readonly also?: (record: ClusterRecord) => ClusterRecord;
   }): Promise<ClusterRecord> {
     const key = KEYSPACE.cluster(this.#id);
-    for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
+    return await retryOnConflict(async () => {
       const entry = await this.#store.get(key);
       if (!entry) throw new KeyspanError('StoreCorrupt', `${key} is missing`);
       const before = decodeCluster(entry.value);
@@ -103,9 +102,9 @@ export class ClusterRecords {
       if (leave) parts.push(this.#leaving(leave));
       if (change.deletedEni) parts.push(deleteInterface(before, change.deletedEni));
       if (change.part) parts.push(change.part);
-      if (await this.#tryCommit(joinParts(...parts))) return record;
-    }
-    throw new KeyspanError('StoreConflict');
+      await this.#store.commit(joinParts(...parts));
+      return record;
+    });
   }
 
   #joining(join: { readonly record: HsmRecord; readonly secret: CommitPart }): CommitPart[] {
@@ -140,16 +139,6 @@ export class ClusterRecords {
   async forgetRemoved(id: HsmId): Promise<void> {
     const key = KEYSPACE.removedHsm(this.#id, id);
     await this.#store.commit({ compares: [], writes: [{ op: 'delete', key }] });
-  }
-
-  async #tryCommit(part: CommitPart): Promise<boolean> {
-    try {
-      await this.#store.commit(part);
-      return true;
-    } catch (error) {
-      if (isKeyspanError(error, 'StoreConflict')) return false;
-      throw error;
-    }
   }
 
   async #change<T>(

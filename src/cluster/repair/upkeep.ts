@@ -1,6 +1,7 @@
 import { pause } from '../../core/deadline.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { BackgroundJob } from '../../core/tasks/background-job.js';
 import type { ClusterCheck } from '../../protocol/keyspan/admin.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import {
@@ -35,8 +36,7 @@ export class Upkeep implements AsyncDisposable {
   readonly #repairs = new Map<HsmId, Promise<void>>();
   /** HSMs that were reported again while they were being repaired */
   readonly #again = new Set<HsmId>();
-  readonly #closing = new AbortController();
-  #rounds: Promise<void> = Promise.resolve();
+  readonly #job = new BackgroundJob();
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
@@ -49,21 +49,16 @@ export class Upkeep implements AsyncDisposable {
 
   /** Starts the periodic repair rounds. */
   start(): void {
-    this.#rounds = this.#runLoop();
-  }
-
-  async #runLoop(): Promise<void> {
-    const { lease, log } = this.#options;
-    const { signal } = this.#closing;
-    for (;;) {
-      await pause(this.#options.syncMs ?? LIMITS.repair_interval_ms, signal);
-      if (signal.aborted) return;
+    const { lease, log, syncMs = LIMITS.repair_interval_ms } = this.#options;
+    const pass = async (): Promise<number> => {
       try {
         if (await lease.hold()) await this.round();
       } catch (error) {
         log.warn({ err: error }, 'a round of repairs failed');
       }
-    }
+      return syncMs;
+    };
+    this.#job.start(pass, syncMs);
   }
 
   /** Repairs all active HSMs, and discards deleted keys. */
@@ -71,7 +66,7 @@ export class Upkeep implements AsyncDisposable {
     const { startup, tokens, age, members, log } = this.#options;
     const sound = new Set<Member>();
     for (const member of members()) {
-      if (this.#closing.signal.aborted) return;
+      if (this.#job.signal.aborted) return;
       if (!member.channel) continue;
       try {
         if (await tokens.repair(member)) sound.add(member);
@@ -87,14 +82,14 @@ export class Upkeep implements AsyncDisposable {
 
   /** Requests a repair of an HSM. If it is already being repaired, another repair follows. */
   report(member: Member, reason: string, requestId?: string): void {
-    if (this.#closing.signal.aborted) return;
+    if (this.#job.signal.aborted) return;
     if (this.#repairs.has(member.id)) {
       this.#again.add(member.id);
       return;
     }
     const { log, startup } = this.#options;
     log.warn({ hsm: member.id, reason, requestId }, 'the HSM is being repaired');
-    const repair = pause(LIMITS.repair_pause_ms, this.#closing.signal)
+    const repair = pause(LIMITS.repair_pause_ms, this.#job.signal)
       .then(async () => {
         if (member.isReachable) await startup.catchUp(member);
       })
@@ -112,7 +107,7 @@ export class Upkeep implements AsyncDisposable {
    */
   changed(ids: readonly HsmKeyId[]): void {
     const { ledger, age, members, records } = this.#options;
-    if (age.isBehind || this.#closing.signal.aborted) return;
+    if (age.isBehind || this.#job.signal.aborted) return;
     for (const id of ids) {
       const entry = ledger.get(id);
       if (entry?.state === 'tombstone') this.#discardDeleted(id);
@@ -145,7 +140,7 @@ export class Upkeep implements AsyncDisposable {
    */
   async #discardAll(): Promise<void> {
     const { members, ledger, discarder, age } = this.#options;
-    if (this.#closing.signal.aborted) return;
+    if (this.#job.signal.aborted) return;
     if (age.isBehind || !members().every((member) => member.isReachable)) return;
     for (const [id, { state }] of ledger.all()) {
       const isDeleted = state === 'abandoned' || state === 'tombstone';
@@ -164,7 +159,7 @@ export class Upkeep implements AsyncDisposable {
     const initial = summarize(first, Math.min(needed(), members().length));
     if (initial.clean) return initial;
     // check again, because keys may have been in the middle of being copied
-    await pause(LIMITS.repair_pause_ms, this.#closing.signal);
+    await pause(LIMITS.repair_pause_ms, this.#job.signal);
     const both = commonDifferences(first, await this.#inspect());
     return summarize(both, Math.min(needed(), members().length));
   }
@@ -190,8 +185,7 @@ export class Upkeep implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort();
-    await Promise.all([this.#rounds, ...this.#repairs.values()]);
+    await Promise.all([this.#job[Symbol.asyncDispose](), ...this.#repairs.values()]);
     await this.#options.lease[Symbol.asyncDispose]();
   }
 }

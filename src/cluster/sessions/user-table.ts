@@ -8,6 +8,7 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import type { Policies } from '../../protocol/hsm/quorum-frames.js';
+import { retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
@@ -349,7 +350,7 @@ export class UserTable {
 
   async #store(change: Change, commit?: Commit): Promise<Table> {
     const { age, members } = this.#options;
-    for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
+    return await retryOnConflict(async () => {
       if (age.isBehind) {
         throw new KeyspanError(
           'KeyspanRefused',
@@ -374,14 +375,9 @@ export class UserTable {
         }),
       );
       const table = { stamp, sealed, mtls: policies.mtls, hsms: Object.fromEntries(hsms) };
-      try {
-        await this.#write(table, modRevision, commit);
-        return table;
-      } catch (error) {
-        if (!isKeyspanError(error, 'StoreConflict')) throw error;
-      }
-    }
-    throw new KeyspanError('StoreConflict');
+      await this.#write(table, modRevision, commit);
+      return table;
+    });
   }
 
   /** Whether an HSM's policies differ from those that a change is about to store. */

@@ -71,3 +71,9 @@ export class Batch {
     this.#to = 0;
   }
 }
+
+/** Splits a list into lists of `size` items; the last may be shorter. */
+export function inBatches<T>(all: readonly T[], size: number): T[][] {
+  const count = Math.ceil(all.length / size);
+  return Array.from({ length: count }, (_, at) => all.slice(at * size, (at + 1) * size));
+}

@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import { backoff } from '../../core/tasks/backoff.js';
 import type { HsmState } from '../../protocol/keyspan/admin.js';
 
 /**
@@ -58,10 +59,10 @@ export const newLife = (intent: Intent): Life => ({
 const effects = (...list: SimpleEffect[]): Effect[] => list.map((name) => ({ do: name }));
 
 /** The delay before the next start: exponential backoff with a cap. */
-export function backoffMs(failures: number): number {
-  const ms = LIMITS.restart_backoff_first_ms * 2 ** Math.min(failures, 16);
-  return Math.min(ms, LIMITS.restart_backoff_max_ms);
-}
+export const backoffMs = backoff({
+  firstMs: LIMITS.restart_backoff_first_ms,
+  maxMs: LIMITS.restart_backoff_max_ms,
+});
 
 export function step(life: Life, event: LifeEvent): Step {
   switch (event.type) {

@@ -1,10 +1,13 @@
 import { deadlineIn, hasPassed, pause, remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { backoff } from '../../core/tasks/backoff.js';
 import type { StoreUrl } from '../../core/text/store-url.js';
 import { Endpoint } from './endpoint.js';
 import { TransientFailure } from './failures.js';
 import type { Calls } from './protocol.js';
+
+const attemptMs = backoff({ firstMs: LIMITS.etcd_attempt_ms, maxMs: LIMITS.etcd_attempt_max_ms });
 
 /** Sends one request to one member. */
 export type Send = <N extends keyof Calls>(name: N, request: Calls[N][0]) => Promise<Calls[N][1]>;
@@ -55,8 +58,7 @@ export class Connection implements Disposable {
   ): Promise<T> {
     const reasons = new Map<Endpoint, string>();
     for (let timeouts = 0; ;) {
-      const rounds = Math.floor(timeouts / this.#endpoints.length);
-      const grown = Math.min(LIMITS.etcd_attempt_ms * 2 ** rounds, LIMITS.etcd_attempt_max_ms);
+      const grown = attemptMs(Math.floor(timeouts / this.#endpoints.length));
       const timeoutMs = Math.min(grown, Math.max(remainingMs(deadline), LIMITS.etcd_attempt_ms));
       const [{ endpoint }, slow] = [this, deadlineIn(timeoutMs / 2)];
       try {

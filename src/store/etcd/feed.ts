@@ -2,10 +2,16 @@ import { monotonic } from '../../core/clock.js';
 import { hasPassed, pause, remainingMs, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { backoff } from '../../core/tasks/backoff.js';
 import { Condition } from '../../core/tasks/condition.js';
 import type { Connection } from './connection.js';
 import type { Layout } from './layout.js';
 import type { EtcdEvent, WatchResponse } from './protocol.js';
+
+const patienceMs = backoff({
+  firstMs: LIMITS.etcd_watch_stall_ms,
+  maxMs: LIMITS.etcd_attempt_max_ms,
+});
 
 export interface FeedOptions {
   readonly connection: Connection;
@@ -126,18 +132,18 @@ export class Feed {
   async #pursue(): Promise<void> {
     const { closed } = this.#options.connection;
     this.#isPursuing = true;
-    let [since, patienceMs] = [monotonic(), LIMITS.etcd_watch_stall_ms as number];
+    let [since, stalls] = [monotonic(), 0];
     while (this.#revision < this.#wanted && !closed.aborted) {
       const before = this.#revision;
       await pause(LIMITS.etcd_progress_ms, closed);
       if (this.#revision > before) {
-        [since, patienceMs] = [monotonic(), LIMITS.etcd_watch_stall_ms];
+        [since, stalls] = [monotonic(), 0];
       } else if (this.#announced <= before) {
         await this.#prompt();
         since = monotonic();
-      } else if (hasPassed(since + patienceMs)) {
+      } else if (hasPassed(since + patienceMs(stalls))) {
         this.#end('resume');
-        [since, patienceMs] = [monotonic(), Math.min(2 * patienceMs, LIMITS.etcd_attempt_max_ms)];
+        [since, stalls] = [monotonic(), stalls + 1];
       }
     }
     this.#isPursuing = false;

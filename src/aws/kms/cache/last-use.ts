@@ -2,11 +2,12 @@ import type { Events } from '../../../audit/events.js';
 import type { Clock } from '../../../core/clock.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { deadlineIn } from '../../../core/deadline.js';
-import { isKeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { inBatches } from '../../../core/tasks/batch.js';
 import { SharedRead } from '../../../core/tasks/shared-read.js';
 import type { Logger } from '../../../core/system/log.js';
 import { number, object, oneOf, text, type Infer } from '../../../protocol/schema.js';
+import { tryCommit } from '../../../store/change.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Store } from '../../../store/store.js';
 import { decodeValue, encodeValue } from '../../../store/value.js';
@@ -170,15 +171,11 @@ export class KeyUsage implements AsyncDisposable {
 
   async #commit(uses: readonly KeyUse[]): Promise<void> {
     const written = uses.map((use) => ({ use, record: use.record, part: this.#part(use) }));
-    try {
-      const { store } = this.#options;
-      const parts = written.map(({ part }) => part);
-      await store.commit(joinParts(...(store.isShared ? await keepNewer(store, parts) : parts)));
-    } catch (error) {
-      // a key was changed or deleted meanwhile: the next write includes it
-      if (isKeyspanError(error, 'StoreConflict')) return;
-      throw error;
-    }
+    const { store } = this.#options;
+    const parts = written.map(({ part }) => part);
+    const commit = joinParts(...(store.isShared ? await keepNewer(store, parts) : parts));
+    // if a key was changed or deleted meanwhile, the next write includes it
+    if (!(await tryCommit(store.commit(commit)))) return;
     for (const { use, record } of written) {
       // keep a key that was used again meanwhile
       if (use.record === record) this.forget(use.key.path);
@@ -219,11 +216,6 @@ function keepNewer(store: Store, parts: readonly CommitPart[]): Promise<CommitPa
   return Promise.all(parts.map(check));
 }
 
-function inBatches<T>(all: readonly T[], size: number): T[][] {
-  const count = Math.ceil(all.length / size);
-  return Array.from({ length: count }, (_, at) => all.slice(at * size, (at + 1) * size));
-}
-
 /**
  * When the installation started to track uses, in seconds since 1970. The first call stores it.
  * @throws StoreCorrupt, StoreClosed, StoreFailed
@@ -234,12 +226,7 @@ export async function trackingStart(store: Store, clock: Clock): Promise<number>
   if (entry) return decodeValue(entry.value, sinceRecord).at;
   const at = simulatedSeconds(clock);
   const value = encodeValue(VERSION, { at });
-  try {
-    const compares = [{ key, modRevision: null }];
-    await store.commit({ compares, writes: [{ op: 'put', key, value }] });
-    return at;
-  } catch (error) {
-    if (isKeyspanError(error, 'StoreConflict')) return trackingStart(store, clock);
-    throw error;
-  }
+  const compares = [{ key, modRevision: null }];
+  const isFirst = await tryCommit(store.commit({ compares, writes: [{ op: 'put', key, value }] }));
+  return isFirst ? at : await trackingStart(store, clock);
 }

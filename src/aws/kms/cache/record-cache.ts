@@ -13,6 +13,7 @@ import {
 } from '../../../core/ids.js';
 import { Quotas } from '../../../store/quotas.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
+import { currentRevision } from '../../../store/revision.js';
 import { WatchCache } from '../../../store/watch-cache.js';
 import type { Entry, Store } from '../../../store/store.js';
 import type { ConsistencyDelay } from './consistency-delay.js';
@@ -287,8 +288,7 @@ export class RecordCache implements AsyncDisposable {
 
   /** Waits until reads include everything that is in the store now. */
   async catchUp(deadline: Deadline): Promise<void> {
-    const { revision } = await this.#store.range(KEYSPACE.kms, { limit: 1 });
-    await this.waitFor(revision, deadline);
+    await this.waitFor(await currentRevision(this.#store), deadline);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

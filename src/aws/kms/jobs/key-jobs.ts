@@ -1,9 +1,11 @@
 import type { Call } from '../../../core/call.js';
-import { deadlineIn, pause } from '../../../core/deadline.js';
+import { deadlineIn } from '../../../core/deadline.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import { newRequestId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/system/log.js';
+import { BackgroundJob } from '../../../core/tasks/background-job.js';
+import { backoff } from '../../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../../core/tasks/keyed-queue.js';
 import type { Store } from '../../../store/store.js';
 import { DueKeys, duePath, type Due, type DueKey } from '../records/due-keys.js';
@@ -22,6 +24,11 @@ export interface KeyJobsOptions {
   /** while this returns true, no jobs run, because the store may be an outdated copy */
   readonly isHeld?: (() => boolean) | undefined;
 }
+
+const retryMs = backoff({
+  firstMs: LIMITS.kms_jobs_retry_first_ms,
+  maxMs: LIMITS.kms_jobs_retry_max_ms,
+});
 
 /** One pass over all due keys. */
 interface JobPass {
@@ -48,14 +55,12 @@ interface JobPass {
  */
 export class KeyJobs implements AsyncDisposable {
   readonly #options: KeyJobsOptions;
-  readonly #closing = new AbortController();
+  readonly #job = new BackgroundJob();
   /** Serializes the regions of one key, because each removal changes the primary key. */
   readonly #queue = new KeyedQueue();
   #due!: DueKeys;
-  #wakeUp = new AbortController();
-  /** the delay after a pass with failures, which grows each time */
-  #retryMs: number = LIMITS.kms_jobs_retry_first_ms;
-  #work: Promise<void> = Promise.resolve();
+  /** the number of consecutive passes with failures */
+  #retries = 0;
   /** callbacks to run when the next pass to start has finished */
   #waiting: (() => void)[] = [];
 
@@ -71,17 +76,22 @@ export class KeyJobs implements AsyncDisposable {
   }
 
   start(): void {
-    this.#work = this.#runPasses();
+    this.#job.start(async () => {
+      const waiting = this.#waiting.splice(0);
+      const restMs = await this.run();
+      for (const resolve of waiting) resolve();
+      return restMs;
+    });
   }
 
   /** Starts a pass now, because the simulated clock was moved or a key is due earlier. */
   wake(): void {
-    this.#wakeUp.abort();
+    this.#job.wake();
   }
 
   /** Starts a pass, and waits until it has tried all due keys. */
   async runDueJobs(): Promise<void> {
-    if (this.#closing.signal.aborted) return;
+    if (this.#job.signal.aborted) return;
     await new Promise<void>((resolve) => {
       this.#waiting.push(resolve);
       this.wake();
@@ -95,17 +105,6 @@ export class KeyJobs implements AsyncDisposable {
       if ('id' in due) keys.push(due);
     }
     return keys;
-  }
-
-  async #runPasses(): Promise<void> {
-    const { signal } = this.#closing;
-    while (!signal.aborted) {
-      this.#wakeUp = new AbortController();
-      const waiting = this.#waiting.splice(0);
-      const restMs = await this.run();
-      for (const resolve of waiting) resolve();
-      await pause(restMs, AbortSignal.any([this.#wakeUp.signal, signal]));
-    }
   }
 
   /**
@@ -144,7 +143,7 @@ export class KeyJobs implements AsyncDisposable {
 
   /** The next due key, in the order of dates. */
   #take(pass: JobPass): Due | undefined {
-    if (this.#closing.signal.aborted) return undefined;
+    if (this.#job.signal.aborted) return undefined;
     const due = this.#due.next(pass.last);
     if (!due) return undefined;
     const inMs = due.atMs - this.#options.kms.clock.simulated();
@@ -155,12 +154,11 @@ export class KeyJobs implements AsyncDisposable {
 
   #delayAfter(failures: number, inMs: number): number {
     if (failures === 0) {
-      this.#retryMs = LIMITS.kms_jobs_retry_first_ms;
+      this.#retries = 0;
       return Math.min(Math.ceil(inMs), LIMITS.kms_jobs_poll_ms);
     }
-    const restMs = Math.min(this.#retryMs, Math.ceil(inMs));
-    this.#retryMs = Math.min(2 * this.#retryMs, LIMITS.kms_jobs_retry_max_ms);
-    return restMs;
+    this.#retries += 1;
+    return Math.min(retryMs(this.#retries - 1), Math.ceil(inMs));
   }
 
   /** @returns false when it must be retried */
@@ -177,7 +175,7 @@ export class KeyJobs implements AsyncDisposable {
       log.info({ key: id }, 'processed a due key');
       return true;
     } catch (error) {
-      if (this.#closing.signal.aborted) return true;
+      if (this.#job.signal.aborted) return true;
       log.warn({ err: error, key: id }, 'could not process a due key; will retry');
       return false;
     }
@@ -226,8 +224,7 @@ export class KeyJobs implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort();
-    await this.#work;
+    await this.#job[Symbol.asyncDispose]();
     for (const resolve of this.#waiting.splice(0)) resolve();
     await this.#due[Symbol.asyncDispose]();
   }

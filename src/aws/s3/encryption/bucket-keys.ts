@@ -1,6 +1,7 @@
 import { formatBase64 } from '../../../core/bytes.js';
 import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
+import { currentRevision } from '../../../store/revision.js';
 import type { Watch } from '../../../store/store.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { EncryptionContext, KmsCalls, KmsCiphertext } from './kms-calls.js';
@@ -93,7 +94,7 @@ export class BucketKeys implements AsyncDisposable {
   }
 
   async #openWatches(): Promise<Watch[]> {
-    const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
+    const revision = await currentRevision(this.#store);
     const watches = await Promise.all(WATCHED.map((one) => this.#store.watch(one, revision)));
     // after a failure, the next request opens new watches
     for (const watch of watches) this.#follow(watch).catch(() => this[Symbol.asyncDispose]());

@@ -1,6 +1,7 @@
 import { deadlineIn, within } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
+import { currentRevision } from '../../../store/revision.js';
 import { scan } from '../../../store/scan.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue } from '../../../store/value.js';
@@ -72,14 +73,13 @@ export async function removeOrphans(
  * becomes the latest. The changes made during the scan are therefore added afterwards.
  */
 async function findReferences(store: RecordStore, signal: AbortSignal): Promise<References> {
-  const now = async (): Promise<number> => (await store.range(KEYSPACE.s3, { limit: 1 })).revision;
   const references = new References();
-  const begin = await now();
+  const begin = await currentRevision(store);
   for await (const entry of scan(store, KEYSPACE.s3)) {
     signal.throwIfAborted();
     references.add(entry);
   }
-  const end = await now();
+  const end = await currentRevision(store);
   if (end === begin) return references;
   await using watch = await store.watch(KEYSPACE.s3, begin);
   const catchUp = async (): Promise<References> => {

@@ -1,6 +1,7 @@
 import type { Compare, Write } from '../../../core/commit.js';
 import { deadlineIn, within } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
+import { divideWrites } from '../../../store/conditional-commit.js';
 import type { Store } from '../../../store/store.js';
 import { encodeValue } from '../../../store/value.js';
 
@@ -35,8 +36,5 @@ export const unchanged = (key: string, read?: { readonly modRevision: number }):
 
 /** Deletes any number of entries, in commits that every store accepts. */
 export async function removeAll(store: RecordStore, keys: readonly string[]): Promise<void> {
-  for (let at = 0; at < keys.length; at += LIMITS.store_commit_writes_max) {
-    const writes = keys.slice(at, at + LIMITS.store_commit_writes_max).map(remove);
-    await store.commit({ compares: [], writes });
-  }
+  for (const part of divideWrites(keys.map(remove))) await store.commit(part);
 }
