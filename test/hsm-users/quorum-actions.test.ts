@@ -1,9 +1,9 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
-import { needsOneMachine, NO_FAULTS } from '../support/machines/follower.js';
 import { QuorumClient, type WrittenApproval } from '../support/cluster/quorum-client.js';
 import { TokenSigner } from '../support/hsm/token-signer.js';
 import { refused } from '../support/refusal.js';
+import { needsOneMachine, NO_FAULTS } from '../support/machines/follower.js';
 
 const PASSWORD = 'password-1';
 const ENABLED = [{ strategy: 'token-sign', status: 'enabled' }];
@@ -129,6 +129,8 @@ describe('a second factor', () => {
   });
 
   test('can be repaired the same way when an HSM died during the change', async () => {
+    // the later tests log alice in without a second factor
+    onTestFinished(() => changeMfa(admin));
     needsOneMachine(NO_FAULTS);
     const action = { do: 'crash' };
     const rule = { operation: 'user-change-mfa', when: 'before', nth: 1, times: 1, action };
@@ -146,7 +148,6 @@ describe('a second factor', () => {
     await changeMfa(early, {}, one);
     await desk.without(ids.slice(2), () => changeMfa(admin, {}, two));
     expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
-    await changeMfa(admin);
   });
 
   test('can be changed together with the password', async () => {

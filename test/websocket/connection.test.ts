@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { KeyspanClient } from '../../src/client/client.js';
@@ -126,10 +125,9 @@ describe('the data plane', () => {
   });
 
   test('writes an audit line for each request, without passwords', async () => {
-    const file = `${daemon.home.audit}/audit.jsonl`;
     await socket.call('UserLogin', { ...admin, password: 'marked-password' });
     const line = await eventually(async () => {
-      const all = readFileSync(file, 'utf8').trim().split('\n');
+      const all = daemon.auditLog().trim().split('\n');
       return all.findLast((one) => one.includes('"UserLogin","code":"Hsm'));
     }, 'the audit line is written');
     expect(JSON.parse(line)).toMatchObject({
@@ -138,7 +136,7 @@ describe('the data plane', () => {
       principal: 'arn:aws:iam::123456789012:root',
       code: 'HsmCredentialsRefused',
     });
-    expect(readFileSync(file, 'utf8')).not.toContain('marked-password');
+    expect(daemon.auditLog()).not.toContain('marked-password');
     expect(daemon.log()).not.toContain('marked-password');
   });
 });

@@ -18,6 +18,7 @@ import { Sealer, loadInstallationKey } from '../../src/store/sealed.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { refusedUpgrade } from '../support/daemon/raw-socket.js';
 import { residentMiB } from '../support/faults/resident-memory.js';
+import { needsOneMachine } from '../support/machines/follower.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;
@@ -74,6 +75,7 @@ describe('refused connections', () => {
     'arn:aws:iam::123456789012:group/x',
     'urn:uuid:1',
   ])('a certificate without a principal gets 401: %s', async (name) => {
+    needsOneMachine('the test puts its own CA into the SQLite store');
     const identity = await certificateFor(name);
     expect(await refusedUpgrade({ url, ...daemon.pems(), ...identity })).toBe(401);
   });

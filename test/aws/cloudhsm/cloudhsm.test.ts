@@ -16,6 +16,7 @@ import {
 } from '../../support/aws/aws-request.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { parseMetrics } from '../../support/daemon/metrics-text.js';
+import { THROUGH_FOLLOWER } from '../../support/machines/follower.js';
 
 const ACCOUNT = '111122223333';
 const REGION = 'eu-west-1';
@@ -87,6 +88,8 @@ describe('DescribeClusters', () => {
     const age = Date.now() - (shown?.CreateTimestamp?.getTime() ?? 0);
     expect(age).toBeGreaterThanOrEqual(0);
     const subnets = shown?.Hsms?.map((hsm) => [hsm.AvailabilityZone, hsm.SubnetId]) ?? [];
+    // the leader's zone got a subnet when that machine joined
+    if (THROUGH_FOLLOWER) subnets.push([`${REGION}f`, expect.stringMatching(/^subnet-/) as string]);
     expect(shown?.SubnetMapping).toEqual(Object.fromEntries(subnets));
     expect(new Set(shown?.Hsms?.map(({ EniId }) => EniId)).size).toBe(2);
   });

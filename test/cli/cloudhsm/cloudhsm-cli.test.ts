@@ -11,6 +11,7 @@ import { cloudhsmCommand, type Printed } from '../../support/cluster/cloudhsm-li
 import { cloudhsmCli, keyspan, type Outcome } from '../../support/daemon/command.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 
 let daemon: DaemonFixture;
 let credentials: Required<CredentialsDocument>;
@@ -398,6 +399,7 @@ describe('when HSMs change state', () => {
   });
 
   test('a login expires when the daemon restarts, and commands that need no login still work', async () => {
+    needsOneMachine('logins are stored in etcd, and outlast a restart');
     const { username, password, role } = { ...credentials.admin, role: 'admin' };
     const params = { username, password, role };
     const { session } = await callAdmin(daemon.home, 'UserLogin', params);

@@ -12,6 +12,7 @@ import {
   PIN,
   SoftHsmFixture,
 } from '../../support/pkcs11/softhsm-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {
@@ -118,6 +119,7 @@ test('`cluster check` reports damage, and a repair restarts no HSM', async () =>
 });
 
 test('a file that changes between a call and its commit is not sealed', async () => {
+  needsOneMachine(NO_FAULTS);
   const scene = await prepare();
   const { client, session, object, slot, file } = scene;
   const action = { do: 'delay', ms: 1_000 };
@@ -150,6 +152,7 @@ test("a wrong PIN and the loss of SoftHSM2's other files are no damage", async (
 
 /** Puts back a copy of the store from before a change. */
 async function forgetChange(change: () => Promise<unknown>): Promise<void> {
+  needsOneMachine('the test puts an old copy of the SQLite store back');
   const { daemon, options } = fixture;
   await daemon.down();
   const copy = join(daemon.home.root, 'old-store');

@@ -2,7 +2,7 @@ import type { ImportGraph } from './import-graph.js';
 import type { SourceFile } from './tidy.js';
 
 /** Where the tests of the AWS services, key stores, HSM users and PKCS #11 are. */
-const PLACES = [
+export const PLACES = [
   'test/aws/',
   'test/cli/cloudhsm',
   'test/cli/pkcs11',
@@ -24,9 +24,9 @@ const PLACES = [
 
 /** The part that every run of the suite repeats through a follower. Keep it under a minute. */
 export const QUICK_FOLLOWER_TESTS: readonly string[] = [
-  'test/clients/key-stores.test.ts',
+  'test/clients/iam.test.ts',
   'test/clients/kms-sdk.test.ts',
-  'test/client/hsm-session.test.ts',
+  'test/cluster/trust/mtls.test.ts',
   'test/pkcs11/server/objects.test.ts',
   'test/aws/s3/encryption.test.ts',
 ];
