@@ -29,6 +29,8 @@ export class InstallationEnis implements AsyncDisposable {
   #requiredServices: RequiredServices | undefined;
   #enis: ClusterEnis | undefined;
   #opening: Promise<void> | undefined;
+  /** whether `open` has been called; a leader may have had no HSM at that time */
+  #isDue = false;
   /** the key and certificate, if they were requested early */
   #tls: Promise<TlsIdentity | undefined> | undefined;
 
@@ -54,7 +56,9 @@ export class InstallationEnis implements AsyncDisposable {
   /** Opens or closes the ENI of an HSM whose state changed. */
   changed(hsm: HsmId, state: HsmState | undefined): void {
     this.#enis?.changed(hsm, state);
-    if (state === 'ACTIVE') this.#openEarly();
+    if (state !== 'ACTIVE') return;
+    if (this.#isDue) this.open().catch((error: unknown) => this.#report(error));
+    else this.#openEarly();
   }
 
   /**
@@ -62,6 +66,7 @@ export class InstallationEnis implements AsyncDisposable {
    * @throws KeyspanError KeyspanConfig if an ENI cannot listen
    */
   async open(): Promise<void> {
+    this.#isDue = true;
     await this.#opening?.catch(() => undefined);
     if (this.#serving && !this.#enis) await this.#open(this.#serving);
   }
@@ -84,9 +89,11 @@ export class InstallationEnis implements AsyncDisposable {
       return undefined;
     });
     if (!this.#requiredServices) return;
-    this.#open(cluster).catch((error: unknown) => {
-      log.error({ err: error }, 'could not open the ENIs');
-    });
+    this.#open(cluster).catch((error: unknown) => this.#report(error));
+  }
+
+  #report(error: unknown): void {
+    this.#options.log.error({ err: error }, 'could not open the ENIs');
   }
 
   #loadTls(cluster: RunningCluster): Promise<TlsIdentity> {

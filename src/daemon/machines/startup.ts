@@ -19,6 +19,9 @@ import { startReplica } from './replica.js';
 /** How long a start waits for this machine's own HSMs once another one can serve. */
 const SETTLE_MS = 5_000;
 
+const NO_CERTIFICATE =
+  "The leader did not create the cluster's certificate in time. Start the other machines.";
+
 interface HomeParts {
   readonly key: InstallationKey;
   /** the home's own store */
@@ -54,6 +57,7 @@ export async function startMachine(
   if (seed) await forwardSeed(machine, seed);
   const { hsms, status, open } = await startReplica(context, machine, local);
   await waitForHsms(start, hsms);
+  await waitUntil(start, NO_CERTIFICATE, () => !awaitsCertificate(hsms));
   await open();
   return { status };
 }
@@ -87,6 +91,10 @@ async function isLed({ roster, peers }: Machine): Promise<boolean> {
   const confirmed = peers.call(leader, CONFIRM, undefined, deadlineIn(LIMITS.request_timeout_ms));
   return await confirmed.then(() => true).catch(() => false);
 }
+
+/** Only the leader creates the key and certificate of the ENIs, and it needs the HSMs for that. */
+const awaitsCertificate = ({ clusters: { own } }: ServedClusters): boolean =>
+  own?.record.certificate === null && own.members.some(({ channel }) => channel);
 
 /** Waits for a new machine to get its HSM, and briefly for the HSMs that are expected. */
 async function waitForHsms(start: Start, { clusters }: ServedClusters): Promise<void> {
