@@ -61,7 +61,7 @@ export function define(program: Command): void {
     .handleLazily(async () => (await import('./module-commands.js')).pkcs11Show);
   group
     .add('trace', 'print each call of each application, with the reason for every refusal')
-    .option('--errors', 'print only the calls that fail')
+    .option('--errors', 'print only the calls that fail, without probes for attributes')
     .handleLazily(async () => (await import('./trace.js')).pkcs11Trace);
   group
     .add(

@@ -31,5 +31,9 @@ export function formatOutcome({ rv, reason, results, hsm }: TracedCall): string 
   return printable(`${rv}${details}${hsm === undefined ? '' : ` [${hsm}]`}`);
 }
 
+/** Names the program as syslog does, or else its connection. */
+export const formatCaller = ({ program, pid, application }: TracedCall): string =>
+  program === undefined ? `#${application}` : printable(`${program}[${pid}]`);
+
 export const formatTraceLine = (call: TracedCall): string =>
-  `${call.time.slice(11, 23)} #${call.application} ${formatCall(call)} -> ${formatOutcome(call)}`;
+  `${call.time.slice(11, 23)} ${formatCaller(call)} ${formatCall(call)} -> ${formatOutcome(call)}`;

@@ -25,7 +25,7 @@ export function createTracing(clusters: Clusters, log: Logger): Tracing {
     tracer,
     handlers: {
       Pkcs11Trace: (params) => tracer.read(params),
-      Pkcs11Refusals: async () => ({ calls: await tracer.lastRefusals() }),
+      Pkcs11Refusals: async () => ({ calls: await tracer.lastRefusals(), total: tracer.total }),
       Pkcs11CheckStart: async () => {
         const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
         check = new loaded.CloudHsmCheck();

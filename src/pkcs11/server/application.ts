@@ -10,6 +10,7 @@ import type { CloudHsmSettings } from '../../protocol/keyspan/client-frames.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
+import type { Program } from '../../protocol/p11/frames.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { TokenApplication } from '../softhsm/token-application.js';
 import type { Catalogs } from '../../cluster/objects/catalog.js';
@@ -85,6 +86,8 @@ export class Application {
   static #count = 0;
   /** identifies it in the trace */
   readonly id = ++Application.#count;
+  /** known only if it uses Keyspan's module */
+  program: Program | undefined;
   /** the request whose handler is starting; handlers use `call` before they first await */
   starting: ObservedRequest | undefined;
   readonly options: P11Options;

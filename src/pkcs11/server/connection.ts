@@ -18,6 +18,7 @@ import {
   isOverLimit,
   isQuiet,
   P11FrameReader,
+  readProgram,
   UNANSWERED_OPTION,
   type P11Frame,
 } from '../../protocol/p11/frames.js';
@@ -210,7 +211,8 @@ export class P11Connection {
 
   #take(frame: P11Frame): void {
     if (this.#isEnded) return;
-    const { version } = this.#application as Application;
+    const application = this.#application as Application;
+    const { version } = application;
     const { code, body, isCut } = frame;
     const isHeldInit = version === P11_DIALECT && isQuiet(frame);
     const request = {
@@ -221,6 +223,7 @@ export class P11Connection {
       hsmCall: undefined,
     };
     if (isHeldInit) this.#quiet.add(code);
+    if (request.call === 'C_Initialize') application.program ??= readProgram(frame);
     const session = this.#findSession(request) ?? this.#findTokenSession(request);
     const running = session?.tail
       ? this.#queue(session.tail, () => this.#run(code, request))

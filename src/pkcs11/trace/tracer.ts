@@ -18,6 +18,7 @@ import {
 } from './describe-call.js';
 import { explainReturnValue, findGivenReason } from './general-reasons.js';
 import { readLocalAnswer } from './local-answers.js';
+import { continuesListing, isAttributeProbe, mayBeValueProbe } from './probes.js';
 import { SoftHsmExplainer } from './softhsm-explainer.js';
 import { TraceBuffer, type PendingCall } from './trace-buffer.js';
 
@@ -42,10 +43,7 @@ const ROUTINE: ReadonlySet<number> = new Set([
 ]);
 
 const isRoutine = ({ call }: ObservedRequest, rv: number): boolean =>
-  ROUTINE.has(rv) ||
-  call === 'C_GetMechanismInfo' ||
-  call === 'C_WaitForSlotEvent' ||
-  (call === 'C_GetAttributeValue' && rv === CKR.ATTRIBUTE_TYPE_INVALID);
+  ROUTINE.has(rv) || call === 'C_GetMechanismInfo' || call === 'C_WaitForSlotEvent';
 
 /**
  * Records the calls of all applications for `keyspan pkcs11 trace`, and keeps the most recent
@@ -56,6 +54,9 @@ export class Tracer implements CallObserver, AsyncDisposable {
   readonly #calls = new TraceBuffer();
   readonly #errors = new TraceBuffer();
   readonly #lastRefusals: PendingCall[] = [];
+  /** each application's last call, if it may have been a probe for a sensitive value */
+  readonly #undecided = new WeakMap<Application, PendingCall>();
+  #total = 0;
   readonly #softHsm = new SoftHsmExplainer();
   #listener: ((call: FinishedCall) => void) | undefined;
 
@@ -69,6 +70,11 @@ export class Tracer implements CallObserver, AsyncDisposable {
    */
   get needsEveryCall(): boolean {
     return this.#calls.hasReader || this.#listener !== undefined;
+  }
+
+  /** the number of calls since the daemon started */
+  get total(): number {
+    return this.#total;
   }
 
   read({ from, errors }: { from?: number | undefined; errors: boolean }): Promise<TracePage> {
@@ -112,15 +118,33 @@ export class Tracer implements CallObserver, AsyncDisposable {
     const rv = findReturnValue(request, result);
     const isOk = rv === CKR.OK;
     if (isOk && application.tokens) this.#softHsm.noteSuccess(application.tokens, request);
-    const isKept = !isOk && !isRoutine(request, rv);
-    const isWanted = isKept || this.#calls.hasReader || (!isOk && this.#errors.hasReader);
+    this.#total += 1;
+    this.#decideProbe(application, request);
+    const isError = !isOk && !isAttributeProbe(request, rv);
+    const isKept = isError && !isRoutine(request, rv);
+    const isWanted = isKept || this.#calls.hasReader || (isError && this.#errors.hasReader);
     const call = isWanted ? this.#explain({ application, request, result, rv }) : undefined;
     this.#calls.add(call);
-    if (!isOk) this.#errors.add(call);
-    if (call && isKept && this.#lastRefusals.push(call) > LIMITS.p11_last_refusals_max) {
+    if (call && isKept) {
+      if (mayBeValueProbe(request, rv)) this.#undecided.set(application, call);
+      else this.#keepRefusal(call);
+    } else if (isError) this.#errors.add(call);
+    this.#listener?.({ application, request, result, rv });
+  }
+
+  /** An application that stops reading attributes after a refused value needed that value. */
+  #decideProbe(application: Application, next: ObservedRequest): void {
+    const refused = this.#undecided.get(application);
+    if (refused === undefined) return;
+    this.#undecided.delete(application);
+    if (!continuesListing(next)) this.#keepRefusal(refused);
+  }
+
+  #keepRefusal(call: PendingCall): void {
+    this.#errors.add(call);
+    if (this.#lastRefusals.push(call) > LIMITS.p11_last_refusals_max) {
       void this.#lastRefusals.shift();
     }
-    this.#listener?.({ application, request, result, rv });
   }
 
   #explain(finished: FinishedCall): PendingCall {
@@ -142,6 +166,7 @@ export function describeCall(finished: FinishedCall): TracedCall {
   return {
     time: new Date().toISOString(),
     application: application.id,
+    ...application.program,
     function: nameFunction(request),
     arguments: describeArguments(request),
     results: describeResults(request, result),

@@ -447,8 +447,8 @@ export interface AdminResults
   TokenList: { readonly tokens: readonly TokenStatus[] };
   TokenDelete: TokenStatus;
   Pkcs11Trace: TracePage;
-  /** the last refusals that are not routine, oldest first */
-  Pkcs11Refusals: { readonly calls: readonly TracedCall[] };
+  /** the last refusals that are not routine, oldest first, and the number of all calls */
+  Pkcs11Refusals: { readonly calls: readonly TracedCall[]; readonly total: number };
   Pkcs11CheckStart: Record<string, never>;
   Pkcs11CheckReport: CheckReport;
   ClockShow: ClockStatus;

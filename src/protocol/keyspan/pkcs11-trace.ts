@@ -11,6 +11,9 @@ export interface TracedCall {
   readonly time: string;
   /** the number of the application's connection, counted since the daemon started */
   readonly application: number;
+  /** the program's name and process id; absent unless it uses Keyspan's module */
+  readonly program?: string;
+  readonly pid?: number;
   readonly function: string;
   readonly arguments: TraceFields;
   readonly results: TraceFields;

@@ -7,7 +7,7 @@ export interface P11Frame {
   readonly code: number;
   /**
    * the name of the client's module; empty in replies. For its use in Keyspan's dialect, see
-   * `isQuiet`
+   * `isQuiet` and `readProgram`
    */
   readonly options: Buffer;
   readonly body: Buffer;
@@ -23,6 +23,18 @@ export const isQuiet = ({ options }: P11Frame): boolean => options.length === 1;
 
 /** The option byte of a quiet Init whose operation an HSM received directly and never answered. */
 export const UNANSWERED_OPTION = 2;
+
+/** The process at the other end of a connection, by its own account. */
+export interface Program {
+  readonly program: string;
+  readonly pid: number;
+}
+
+/** Reads the options of C_Initialize in Keyspan's dialect: "PID NAME". Older modules send none. */
+export function readProgram({ options }: P11Frame): Program | undefined {
+  const [, pid, program] = /^(\d{1,10}) (.{1,64})$/s.exec(options.toString()) ?? [];
+  return program === undefined ? undefined : { program, pid: Number(pid) };
+}
 
 const HEAD_BYTES = 12;
 /** enough for a request's call, signature and session */

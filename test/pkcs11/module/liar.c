@@ -153,7 +153,7 @@ static bool answer(int peer, bool is_first) {
   if (!read_all(peer, request, options + body)) return false;
   struct reader rest = {request + options, request + options + body, false};
   /* an Init that is sent ahead of a call gets a reply only if it fails */
-  if (options != 0 && roll(&dice, 4) != 0) return true;
+  if (options == 1 && roll(&dice, 4) != 0) return true;
   struct buffer reply;
   bool goes_on = roll(&dice, 500) != 0;
   buffer_begin(&reply);

@@ -138,6 +138,24 @@ describe.each(['pkcs11', 'cloudhsm', 'softhsm'] as const)('in the %s profile', (
     }
   });
 
+  test('probes for attributes are no errors, but a value that the application needed is', async () => {
+    await using user = await fixture.logIn();
+    const { client, session } = user;
+    const key = await client.create(session, aesKey(SECRET, { [CKA.SENSITIVE]: true }));
+    const ask = (type: number): Promise<unknown> =>
+      client.call('C_GetAttributeValue', [session, key, [{ type, capacity: 0 }]]);
+    const before = await callAdmin(home, 'Pkcs11Refusals');
+    const listing = await trace(async () => {
+      for (const type of [CKA.MODULUS, CKA.VALUE, CKA.LABEL]) await ask(type);
+    }, true);
+    expect(listing).toEqual([]);
+    expect((await callAdmin(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
+
+    const reading = await trace(() => ask(CKA.VALUE).then(() => client.logout(session)), true);
+    expect(reading).toMatchObject([{ rv: 'CKR_ATTRIBUTE_SENSITIVE' }]);
+    expect((await callAdmin(home, 'Pkcs11Refusals')).calls.at(-1)).toEqual(reading[0]);
+  });
+
   test('a small buffer is an error in the trace, but not one of the last refusals', async () => {
     await using user = await fixture.logIn();
     const { client, session } = user;
@@ -148,6 +166,6 @@ describe.each(['pkcs11', 'cloudhsm', 'softhsm'] as const)('in the %s profile', (
       await client.call('C_Digest', [session, PLAINTEXT, 8]);
     }, true);
     expect(calls).toMatchObject([{ function: 'C_Digest', rv: 'CKR_BUFFER_TOO_SMALL' }]);
-    expect(await callAdmin(home, 'Pkcs11Refusals')).toEqual(before);
+    expect((await callAdmin(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
   });
 });

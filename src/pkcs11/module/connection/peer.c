@@ -15,6 +15,7 @@
 #include "address.h"
 #include "bridge.h"
 #include "bytes.h"
+#include "program.h"
 #include "tables.h"
 
 #ifndef MSG_NOSIGNAL
@@ -115,20 +116,23 @@ static bool receive_is_full(int socket, int64_t deadline) {
 }
 
 /*
- * Offers our protocol version and sends C_Initialize. Servers that do not know the version reply
- * with a lower one.
+ * Offers our protocol version and sends C_Initialize, whose options name the program. Servers that
+ * do not know the version reply with a lower one.
  */
 static bool greet(int socket, bool *is_strict) {
   static const unsigned char REPLY[] = {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
                                         0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
   const char *signature = CALL_FORMATS[CALL_C_Initialize].request;
   unsigned char version = 0, reply[sizeof REPLY];
+  char program[PROGRAM_MAX];
+  size_t options = describe_program(program);
   struct buffer hello;
   buffer_begin(&hello);
   put_u8(&hello, DIALECT);
   put_u32(&hello, 1);
+  put_u32(&hello, (uint32_t)options);
   put_u32(&hello, 0);
-  put_u32(&hello, 0);
+  put_bytes(&hello, program, options);
   size_t body = hello.length;
   put_u32(&hello, CALL_C_Initialize);
   put_array(&hello, signature, strlen(signature));
@@ -137,7 +141,7 @@ static bool greet(int socket, bool *is_strict) {
   put_u8(&hello, 0);
   put_u8(&hello, 1);
   put_array(&hello, "", 1);
-  set_u32(hello.bytes + body - 4, (uint32_t)(hello.length - body));
+  set_u32(hello.bytes + body - options - 4, (uint32_t)(hello.length - body));
   int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
   bool is_heard = peer_send(socket, "", 0, hello.bytes, hello.length, deadline) == hello.length &&
                   receive(socket, &version, 1, deadline);
