@@ -2,7 +2,7 @@ name: Keyspan
 description: Runs an emulated CloudHSM cluster and KMS for the steps of a job
 inputs:
   options:
-    description: Options for `keyspan up`, such as --seed seed.yaml, on one or more lines
+    description: Options for `keyspan up`, such as --softhsm or --seed seed.yaml, on one or more lines
     default: ''
   run:
     description: >-

@@ -7,9 +7,11 @@ const compiler = new URL('../dist/pkcs11/module/compile.js', import.meta.url);
 if (existsSync(compiler)) {
   const { compileModule, compileSoftHsmModule, findModule, SOFTHSM_MODULE_NAME } =
     await import(compiler.href);
+  const redirect = await import(new URL('redirect-libraries.js', compiler).href);
   // npx also runs this script in a checkout
   await Promise.allSettled([
     findModule() ?? compileModule(),
     findModule(undefined, SOFTHSM_MODULE_NAME) ?? compileSoftHsmModule(),
+    redirect.findAuditLibrary() ?? redirect.compileAuditLibrary(),
   ]);
 }

@@ -11,8 +11,9 @@ import type {
 import { callAdmin } from './admin-client.js';
 import { formatSocketAddress, applicationSocket } from './pkcs11/module.js';
 import { applicationModule } from './pkcs11/own-module.js';
+import { answersForSoftHsm, redirectVariables } from './pkcs11/redirect-variables.js';
 
-/** All variables that `clientVariables` may return, in the same order. */
+/** All variables of Keyspan's own that `readVariables` may return, in the same order. */
 export const VARIABLES = [
   'KEYSPAN_HOME',
   'KEYSPAN_ENDPOINTS',
@@ -33,6 +34,9 @@ export const VARIABLES = [
   'KEYSPAN_P11_PIN',
   'KEYSPAN_P11_TOKEN',
   'KEYSPAN_P11_SLOT',
+  'KEYSPAN_SOFTHSM_SOCKET',
+  'KEYSPAN_SOFTHSM_LIBRARY',
+  'KEYSPAN_SOFTHSM_MODULE',
 ] as const;
 
 export const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
@@ -66,7 +70,10 @@ export async function readVariables(
     // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
   ]);
-  const variables = clientVariables({ home, status, credentials, token, module: module?.path });
+  const variables = {
+    ...clientVariables({ home, status, credentials, token, module: module?.path }),
+    ...(answersForSoftHsm(status) && (await redirectVariables(home))),
+  };
   if (cluster === undefined) return { status, variables };
   return { status, variables: { ...variables, ...(await clusterVariables(home, cluster)) } };
 }

@@ -99,6 +99,7 @@ const NOUNS: readonly Noun[] = [
   ['cloudhsm-cli', () => import('./cloudhsm/cloudhsm-cli.js')],
   ['cloudhsm-client', () => import('./cloudhsm-client/cloudhsm-client.js')],
   ['pkcs11 doctor', () => import('./pkcs11/pkcs11.js')],
+  ['softhsm', () => import('./softhsm/softhsm.js')],
   ['key', () => import('./kms/key.js')],
   ['call', () => import('./kms/call.js')],
   ['encrypt', () => import('./kms/encrypt.js')],

@@ -14,6 +14,7 @@ import { parse } from 'yaml';
 import { findHome } from '../../src/core/system/home.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { withNpmOnce } from '../support/manual/manual-examples.js';
+import { prepareToken } from '../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 interface Step {
@@ -103,6 +104,14 @@ test('it reads options of several lines, caches real paths, and adds only its co
   expect(job.commands).toEqual(['cloudhsm-cli', 'keyspan']);
   const root = realpathSync(packageFile('.'));
   expect(job.cached).toEqual([`${root}/node_modules`, `${root}/dist`]);
+});
+
+test("with --softhsm, the programs of the job's steps get Keyspan instead of SoftHSM2", () => {
+  const { SOFTHSM2_CONF } = prepareToken(temporaryDirectory());
+  const run = `LD_DEBUG=files SOFTHSM2_CONF=${SOFTHSM2_CONF} softhsm2-util --show-slots`;
+  const job = runAction({ options: '--hsms 1 --port 0 --softhsm', run });
+  expect(job, job.output).toMatchObject({ failed: false });
+  expect(job.output).toContain('libkeyspan_softhsm.so');
 });
 
 test('the action shows the log when the commands fail', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import { findHome } from '../../core/system/home.js';
-import { compileModule } from '../../pkcs11/module/compile.js';
+import { compileModule, defineString } from '../../pkcs11/module/compile.js';
 import { findStatus } from '../admin-client.js';
 import { environmentCredentials } from '../caller.js';
 import { usageError } from '../cloudhsm/context.js';
@@ -141,10 +141,9 @@ async function buildPrograms(layout: Layout): Promise<Map<string, string | Uint8
 }
 
 async function buildLibrary(bridge: string): Promise<Uint8Array> {
-  const escaped = [...Buffer.from(bridge)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`);
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-client-'));
   try {
-    return readFileSync(await compileModule(folder, [`-DBRIDGE="${escaped.join('')}"`]));
+    return readFileSync(await compileModule(folder, [defineString('BRIDGE', bridge)]));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -7,6 +7,7 @@ import type { Home } from '../../core/system/home.js';
 import { findModuleLibrary } from '../../core/system/module-profile.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
+import { fine, wrong, type Finding } from './finding.js';
 import {
   applicationSocket,
   clientVersion,
@@ -16,22 +17,8 @@ import {
   parseSocketAddress,
 } from './module.js';
 import { applicationModule, isFoundWithoutSocket } from './own-module.js';
+import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../requirements.js';
-
-/** The result of checking one prerequisite of PKCS #11 applications. */
-export interface Finding {
-  readonly what: string;
-  readonly isFine: boolean;
-  /** advice or information */
-  readonly advice?: string;
-}
-
-const fine = (what: string, advice?: string): Finding => ({
-  what,
-  isFine: true,
-  ...(advice !== undefined && { advice }),
-});
-const wrong = (what: string, advice: string): Finding => ({ what, isFine: false, advice });
 
 /** The limit for socket paths on Linux. */
 const SOCKET_PATH_MAX_BYTES = 107;
@@ -56,6 +43,7 @@ export async function diagnose(
     ...daemon(status),
     ...(await socket(home)),
     ...address(home, env),
+    ...(await diagnoseRedirect(home, status, env)),
     ...needed.filter(({ isFine }) => isFine),
     ...here,
   ];

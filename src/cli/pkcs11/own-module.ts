@@ -4,7 +4,14 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { readVersion } from '../../core/package-file.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import { homeDirectory, type Home } from '../../core/system/home.js';
-import { compileModule, findModule, moduleFolder } from '../../pkcs11/module/compile.js';
+import {
+  compileModule,
+  compileSoftHsmModule,
+  findModule,
+  moduleFolder,
+  SOFTHSM_MODULE_NAME,
+} from '../../pkcs11/module/compile.js';
+import { compileAuditLibrary, findAuditLibrary } from '../../pkcs11/module/redirect-libraries.js';
 import { clientModule, findClientModule } from './module.js';
 
 /** Keyspan's PKCS #11 module, which is compiled on the machine where it is installed. */
@@ -34,6 +41,17 @@ export async function applicationModule(
     return { path, reason: `${error.message} Applications use ${path} instead.` };
   }
 }
+
+/**
+ * Returns the build of the module that is loaded in SoftHSM2's place, compiling it if necessary.
+ * @throws KeyspanError KeyspanConfig without a C compiler
+ */
+export const softHsmModule = async (among: readonly string[] = folders()): Promise<string> =>
+  findModule(among, SOFTHSM_MODULE_NAME) ?? (await compileSoftHsmModule(writable(among)));
+
+/** Like `softHsmModule`, for the library that LD_AUDIT names. */
+export const auditLibrary = async (among: readonly string[] = folders()): Promise<string> =>
+  findAuditLibrary(among) ?? (await compileAuditLibrary(writable(among)));
 
 /** Whether Keyspan's module finds this installation without a variable that names its socket. */
 export function isFoundWithoutSocket({ root }: Home, env: Environment = {}): boolean {

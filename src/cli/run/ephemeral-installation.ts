@@ -19,6 +19,7 @@ import {
   type StartOptions,
 } from '../daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from '../files/temporary-folder.js';
+import { answersForSoftHsm } from '../pkcs11/redirect-variables.js';
 import { checkRequirements } from '../requirements.js';
 import { createTokens } from '../softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from '../softhsm/token-option.js';
@@ -34,7 +35,8 @@ export class EphemeralInstallation implements AsyncDisposable {
   #child: ChildProcess | undefined;
   #lifeline: Socket | undefined;
   #stopping: Promise<void> | undefined;
-  #isSofthsm = false;
+  #wrapsUtil = false;
+  #isRedirecting = false;
 
   private constructor(given: string | undefined) {
     this.#isTemporary = given === undefined;
@@ -82,17 +84,23 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     await createTokens(tokens, this.home);
-    this.#isSofthsm = status.tokens !== undefined;
+    this.#isRedirecting = answersForSoftHsm(status);
+    this.#wrapsUtil = status.tokens !== undefined && !this.#isRedirecting;
     // let this process exit even while the installation is running
     child.unref();
     lifeline?.unref();
     return status;
   }
 
+  /** whether programs that load SoftHSM2 get this installation */
+  get isRedirecting(): boolean {
+    return this.#isRedirecting;
+  }
+
   /** The environment variables for the command of `keyspan run`. Call it only once. */
   async variables(): Promise<Readonly<Record<string, string>>> {
     const { variables } = await readVariables(this.home);
-    if (!this.#isSofthsm) return variables;
+    if (!this.#wrapsUtil) return variables;
     return { ...variables, PATH: await wrapSofthsmUtil(this.home) };
   }
 

@@ -4,11 +4,11 @@ import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { withFile } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
-import type { CheckReport, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { CheckReport, Finding, TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { callAdmin } from '../admin-client.js';
 import type { ExitStatus } from '../child.js';
 import { findOutput, writeOutputFile } from '../files/file-target.js';
-import { formatCall, formatOutcome } from '../pkcs11/trace-text.js';
+import { formatCall, formatCaller, formatOutcome } from '../pkcs11/trace-text.js';
 import { EXIT, note, printError } from '../terminal/output.js';
 
 /** What `keyspan run` says about its command's PKCS #11 calls. */
@@ -19,6 +19,20 @@ export interface CheckOptions {
   readonly checkReport?: string | undefined;
   readonly checkFail?: boolean | undefined;
 }
+
+interface Installation {
+  readonly home: Home;
+  readonly isRedirecting: boolean;
+}
+
+const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
+const NOT_REDIRECTED = `${NOT_REACHED}:
+  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
+    For these, run: keyspan softhsm install
+  - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.`;
+const NOT_LOADED = `${NOT_REACHED}:
+  - it loads another module than $KEYSPAN_PKCS11_MODULE. If that is SoftHSM2, add --softhsm.
+  - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
 
 /** A daemon that hangs must not hold up the end of a failed run. */
 const REFUSALS_TIMEOUT_MS = 2_000;
@@ -43,37 +57,44 @@ export async function startCheck(home: Home, { check }: CheckOptions): Promise<v
 }
 
 /**
- * Prints the last refusals if the command failed, and the report of a check.
+ * Prints the last refusals if the command failed, the report of a check, and a warning if calls
+ * were expected and none came.
  * @returns how the run ends; the command's own failure takes precedence over the check's
  */
 export async function reportOnCalls(
-  home: Home,
+  { home, isRedirecting }: Installation,
   options: CheckOptions,
   ended: ExitStatus,
 ): Promise<ExitStatus> {
-  if (ended.code !== 0) await printLastRefusals(home);
+  const expectsCalls = isRedirecting || options.check !== undefined;
+  if (ended.code === 0 && !expectsCalls) return ended;
+  // the command may have stopped the daemon
+  const seen = await callAdmin(home, 'Pkcs11Refusals', {}, REFUSALS_TIMEOUT_MS).catch(
+    () => undefined,
+  );
+  if (seen && ended.code !== 0) printRefusals(seen.calls);
+  if (expectsCalls && seen?.total === 0) note(isRedirecting ? NOT_REDIRECTED : NOT_LOADED);
   if (options.check === undefined) return ended;
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
     const report = await callAdmin(home, 'Pkcs11CheckReport');
-    note(formatReport(report));
+    if (report.calls > 0) note(formatReport(report));
     if (options.checkReport !== undefined) {
       writeOutputFile(options.checkReport, `${JSON.stringify(report, null, 2)}\n`);
     }
-    return options.checkFail && report.findings.length > 0 ? failed : ended;
+    const isClean = report.calls > 0 && report.findings.length === 0;
+    return options.checkFail && !isClean ? failed : ended;
   } catch (error) {
     printError(error);
     return failed;
   }
 }
 
-async function printLastRefusals(home: Home): Promise<void> {
-  // the command may have stopped the daemon
-  const { calls } = await callAdmin(home, 'Pkcs11Refusals', {}, REFUSALS_TIMEOUT_MS).catch(() => ({
-    calls: [],
-  }));
+function printRefusals(calls: readonly TracedCall[]): void {
   if (calls.length === 0) return;
-  const lines = new Set(calls.map((call) => `  ${formatCall(call)}\n    ${formatOutcome(call)}`));
+  const lines = new Set(
+    calls.map((call) => `  ${formatCaller(call)} ${formatCall(call)}\n    ${formatOutcome(call)}`),
+  );
   note(['The command failed. The last PKCS #11 calls that were refused:', ...lines].join('\n'));
 }
 
@@ -97,7 +118,7 @@ function formatFinding(finding: Finding): string {
   return [
     `${heading}: ${subject} (${count(finding.count, 'time')})`,
     `  Why: ${reason}.`,
-    `  First call: ${formatCall(firstCall)}`,
+    `  First call: ${formatCaller(firstCall)} ${formatCall(firstCall)}`,
     `  Instead: ${advice}`,
   ]
     .map(printable)

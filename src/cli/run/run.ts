@@ -89,7 +89,7 @@ export function define(program: Command): void {
       ).choices(['cloudhsm']),
     )
     .option('--check-report <file>', 'also write that report as JSON')
-    .option('--check-fail', 'exit with 1 if that report has findings')
+    .option('--check-fail', 'exit with 1 if that report has findings, or no call reached Keyspan')
     .passThroughOptions();
   // the installation of `run` is always ephemeral
   const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');
@@ -126,7 +126,7 @@ async function runToEnd(options: RunOptions & { readonly command: Words }): Prom
     await installation.start(start, seed);
     await startCheck(installation.home, checking);
   })
-    .then((status) => reportOnCalls(installation.home, checking, status))
+    .then((status) => reportOnCalls(installation, checking, status))
     .catch(toExitStatus);
   if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
   return ended;

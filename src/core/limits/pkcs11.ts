@@ -100,4 +100,5 @@ export const PKCS11_LIMITS = {
   /** how long the module reports a login in C_GetSessionInfo without asking the daemon again */
   p11_login_trusted_ms: 50,
   module_compile_timeout_ms: 60_000,
+  dpkg_divert_timeout_ms: 30_000,
 } as const;

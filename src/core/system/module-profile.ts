@@ -3,6 +3,7 @@ import { packageFile } from '../package-file.js';
 import { readVariable } from './environment.js';
 import { KeyspanError } from '../errors.js';
 import { installCommand, type PackageManager } from './package-manager.js';
+import { locateSoftHsm } from './softhsm-library.js';
 import type { CKR } from '../pkcs11.js';
 
 /** The content of native-config/modules/NAME.json. */
@@ -64,10 +65,22 @@ function readPackagedProfile(name: string): ModuleProfileFile {
 
 /**
  * Finds the module's library: KEYSPAN_HSM_MODULE if it is set, and otherwise the first of the
- * profile's paths that exists.
+ * profile's paths that exists. After `keyspan softhsm install`, that is the moved file.
  * @throws KeyspanError KeyspanConfig with the command that installs it
  */
 export function findModuleLibrary(file: ModuleProfileFile = readModuleProfile()): string {
+  const path = findLibraryPath(file);
+  const { isInstalled, real } = locateSoftHsm(path);
+  if (!isInstalled) return path;
+  if (existsSync(real)) return real;
+  throw notInstalled(file);
+}
+
+/**
+ * Like `findModuleLibrary`, but returns the path that programs load.
+ * @throws KeyspanError KeyspanConfig
+ */
+export function findLibraryPath(file: ModuleProfileFile): string {
   const override = ownProfile() === undefined ? readVariable(LIBRARY_VARIABLE) : undefined;
   if (override !== undefined) {
     if (existsSync(override)) return override;
@@ -78,6 +91,8 @@ export function findModuleLibrary(file: ModuleProfileFile = readModuleProfile())
   }
   const found = (file.libraries[process.platform] ?? []).find((path) => existsSync(path));
   if (found !== undefined) return found;
-  const message = `${file.title} is not installed. ${installCommand(file.packages)}`;
-  throw new KeyspanError('KeyspanConfig', message);
+  throw notInstalled(file);
 }
+
+const notInstalled = ({ title, packages }: ModuleProfileFile): KeyspanError =>
+  new KeyspanError('KeyspanConfig', `${title} is not installed. ${installCommand(packages)}`);

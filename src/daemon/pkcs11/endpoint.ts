@@ -10,6 +10,7 @@ import type { DefaultToken } from '../../protocol/keyspan/admin.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from './seeded-tokens.js';
+import { registerForSoftHsm } from './softhsm-registration.js';
 
 interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
@@ -42,6 +43,7 @@ export async function openPkcs11(
   const link = pkcs11Group && home.pkcs11Socket;
   if (!context.isUnlisted) await endpoint.listen(getPkcs11SocketPath(config), link);
   context.cleanup.use(endpoint);
+  if (!context.isUnlisted) registerForSoftHsm(context);
   const tokens = new SeededTokens(context, clusters);
   const findDefault = (id: string | undefined): DefaultToken | undefined => {
     if (config.pkcs11Profile === 'softhsm') return tokens.findDefault();

@@ -76,20 +76,30 @@ export const compileSoftHsmModule = (
 ): Promise<string> => compile(join(directory, SOFTHSM_MODULE_NAME), ['-DAS_SOFTHSM', ...flags]);
 
 async function compile(path: string, flags: readonly string[]): Promise<string> {
-  const program = compiler();
   const folder = moduleFolder();
   const sources = (await readdir(folder)).filter((name) => name.endsWith('.c')).sort();
+  return await compileLibrary(path, [...flags, ...sources.map((name) => join(folder, name))]);
+}
+
+/** The compiler flag that defines a macro as a string, whatever characters it has. */
+export function defineString(name: string, value: string): string {
+  const escaped = [...Buffer.from(value)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`);
+  return `-D${name}="${escaped.join('')}"`;
+}
+
+/**
+ * Compiles a shared library, and replaces `path` with it in one step.
+ * @param inputs additional flags, and the source files
+ * @throws KeyspanError KeyspanConfig if there is no C compiler, or if it fails
+ */
+export async function compileLibrary(path: string, inputs: readonly string[]): Promise<string> {
+  const program = compiler();
   await mkdir(dirname(path), { recursive: true });
   const temporary = `${path}.${randomBytes(4).toString('hex')}`;
-  const paths = sources.map((name) => join(folder, name));
   try {
-    await run(
-      program,
-      [...FLAGS.split(' '), ...flags, ...paths, ...LINKER_FLAGS, '-o', temporary],
-      {
-        timeout: LIMITS.module_compile_timeout_ms,
-      },
-    );
+    await run(program, [...FLAGS.split(' '), ...inputs, ...LINKER_FLAGS, '-o', temporary], {
+      timeout: LIMITS.module_compile_timeout_ms,
+    });
     await rename(temporary, path);
     return path;
   } catch (error) {

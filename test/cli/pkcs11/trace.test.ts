@@ -53,6 +53,7 @@ test.each(['pkcs11', 'softhsm'] as const)(
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line) as TracedCall);
+    expect(calls[0]).toMatchObject({ program: 'node', pid: application.child.pid });
     expect(calls.filter((one) => one.function === 'C_EncryptInit')).toHaveLength(50);
     expect(calls.filter((one) => one.function === 'C_Encrypt' && one.hsm)).toHaveLength(50);
 
@@ -90,7 +91,7 @@ test('calls that the module answers itself are traced, and its refusals explaine
     ])
     .finish();
   await expect.poll(() => trace.stdout).toContain('C_Finalize');
-  expect(trace.stdout.replaceAll(/^\S+ #\d+ /gm, '').split('\n')).toEqual([
+  expect(trace.stdout.replaceAll(/^\S+ interpreter\[\d+\] /gm, '').split('\n')).toEqual([
     'C_Initialize() -> CKR_OK',
     'C_GetInfo() -> CKR_OK',
     expect.stringMatching(/^C_OpenSession.* -> CKR_OK/),
@@ -124,14 +125,15 @@ test("the manual's examples print what it shows", async () => {
   expect(report.findings.map(({ kind }) => kind)).toContain('key-size');
 }, 120_000);
 
-test('--check-fail fails a command with findings, but keeps its own exit code', async () => {
+test('--check-fail fails a command with findings or without calls, but keeps its own exit code', async () => {
   using directory = new RunDirectory();
   const hash = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --hash -m MD5 -i /dev/null';
   const run = async (script: string): Promise<number | null> => {
     const options = ['--hsms', '1', '--check', 'cloudhsm', '--check-fail'];
     return (await directory.run([...options, '--', 'sh', '-c', script])).code;
   };
-  expect(await run('true')).toBe(0);
+  expect(await run('pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L')).toBe(0);
+  expect(await run('true')).toBe(1);
   expect(await run(`${hash}; true`)).toBe(1);
   expect(await run(`${hash}; exit 7`)).toBe(7);
 }, 120_000);

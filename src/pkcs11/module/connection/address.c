@@ -102,9 +102,28 @@ static void read_configuration(struct address *address) {
   }
 }
 
+#ifdef AS_SOFTHSM
+static struct address given;
+
+/* The library that `keyspan softhsm install` writes calls this before any other function. */
+__attribute__((visibility("default"))) void keyspan_use_socket(const char *path, uid_t owner) {
+  given = (struct address){.is_owned = true, .owner = owner};
+  append(&given, path, strlen(path));
+}
+#endif
+
 bool find_address(unsigned turn, struct address *address) {
   memset(address, 0, sizeof *address);
   const char *socket = variable("KEYSPAN_PKCS11_SOCKET");
+#ifdef AS_SOFTHSM
+  if (given.is_owned) {
+    *address = given;
+    return turn == 0;
+  }
+  /* a suite that starts an installation of its own replaces the other variables */
+  const char *own = variable("KEYSPAN_SOFTHSM_SOCKET");
+  if (own != NULL) socket = own;
+#endif
   const char *home = variable("KEYSPAN_HOME");
   if (turn > 1 || (turn == 1 && (socket != NULL || home != NULL))) return false;
   if (turn == 1) {

@@ -16,7 +16,7 @@ struct address {
  * Finds the address to try in this `turn`, counting from 0. It comes from KEYSPAN_PKCS11_SOCKET if
  * that is set, or else from the home in KEYSPAN_HOME. Without either, ~/.keyspan is tried first,
  * then /etc/keyspan/pkcs11.conf. Returns false after the last one. The path is empty if a location
- * has no daemon.
+ * has no daemon. The build that stands in for SoftHSM2 prefers KEYSPAN_SOFTHSM_SOCKET.
  */
 bool find_address(unsigned turn, struct address *address);
 

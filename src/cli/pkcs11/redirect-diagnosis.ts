@@ -1,0 +1,40 @@
+import { readFileSync } from 'node:fs';
+import { tryOr } from '../../core/fallback.js';
+import { readVariable, type Environment } from '../../core/system/environment.js';
+import type { Home } from '../../core/system/home.js';
+import { findModuleLibrary } from '../../core/system/module-profile.js';
+import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.js';
+import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import { fine, wrong, type Finding } from './finding.js';
+import { softHsmModule } from './own-module.js';
+import { answersForSoftHsm, hasOwnAuditor } from './redirect-variables.js';
+
+/** Checks whether the programs that load SoftHSM2 reach Keyspan, if they are meant to. */
+export async function diagnoseRedirect(
+  home: Home,
+  status: InstallationStatus | undefined,
+  env: Environment,
+): Promise<Finding[]> {
+  // a missing library has a finding of its own
+  const files = tryOr(() => locateSoftHsm(findModuleLibrary()), undefined);
+  const isWanted = status !== undefined && answersForSoftHsm(status);
+  if (files?.isInstalled) {
+    const what = `Keyspan is installed as ${files.path}`;
+    if (await isOutdated(files.module)) {
+      return [wrong(`${what}, but from another version`, 'Run: keyspan softhsm install')];
+    }
+    return [fine(what, isWanted ? undefined : 'It is SoftHSM2 until you run up --softhsm.')];
+  }
+  if (!files || !isWanted) return [];
+  if (hasOwnAuditor(env) && readVariable('KEYSPAN_SOFTHSM_SOCKET', env) === softHsmSocket(home)) {
+    return [fine(`LD_AUDIT leads from ${files.path} to this installation`)];
+  }
+  const advice = 'eval "$(keyspan env)", or keyspan softhsm install';
+  return [wrong(`programs that load ${files.path} do not reach this installation`, advice)];
+}
+
+async function isOutdated(installed: string): Promise<boolean> {
+  const current = await softHsmModule().catch(() => undefined);
+  if (current === undefined) return false;
+  return !tryOr(() => readFileSync(installed).equals(readFileSync(current)), false);
+}

@@ -1,0 +1,113 @@
+import { spawnSync } from 'node:child_process';
+import {
+  accessSync,
+  chmodSync,
+  constants,
+  existsSync,
+  linkSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { findLibraryPath, readModuleProfile } from '../../core/system/module-profile.js';
+import { locateSoftHsm, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
+import { line } from '../../core/text/printable-text.js';
+import { compileSwitchLibrary } from '../../pkcs11/module/redirect-libraries.js';
+import { replaceFile } from '../cloudhsm-client/installed-files.js';
+import { softHsmModule } from '../pkcs11/own-module.js';
+import { printResult } from '../terminal/output.js';
+
+/** At every step of both commands, the library's path has a working library. */
+
+interface InstallOptions {
+  readonly prefix?: string;
+  readonly json?: boolean;
+}
+
+const refusal = (message: string): KeyspanError => new KeyspanError('KeyspanRefused', message);
+
+/** `keyspan softhsm install`. Running it again replaces Keyspan's files with this version's. */
+export async function install(options: InstallOptions): Promise<number> {
+  const files = findFiles(options);
+  checkReplaceable(files);
+  const module = readFileSync(await softHsmModule());
+  chmodSync(await compileSwitchLibrary(files), 0o644);
+  replaceFile(files.module, module, 0o644);
+  if (!files.isInstalled) {
+    divert('--add', files, options);
+    rmSync(files.real, { force: true });
+    linkSync(files.path, files.real);
+    const link = `${files.switch}-link`;
+    rmSync(link, { force: true });
+    symlinkSync(basename(files.switch), link);
+    renameSync(link, files.path);
+  }
+  const text =
+    line`${files.path} now leads to Keyspan while it runs with --softhsm, ` +
+    line`and otherwise to ${files.real}.`;
+  return printResult(options, { library: files.path, real: files.real }, text);
+}
+
+/** `keyspan softhsm uninstall`. It also clears up after an interrupted run of either command. */
+export function uninstall(options: InstallOptions): number {
+  const files = findFiles(options);
+  if (!existsSync(files.switch)) throw refusal(line`Keyspan is not installed as ${files.path}.`);
+  checkWritable(files);
+  if (files.isInstalled) {
+    // SoftHSM2's package may have been removed in the meantime
+    if (existsSync(files.real)) renameSync(files.real, files.path);
+    else rmSync(files.path);
+  }
+  divert('--remove', files, options);
+  for (const path of [files.real, files.module, files.switch]) rmSync(path, { force: true });
+  return printResult(options, { library: files.path }, line`Removed Keyspan from ${files.path}.`);
+}
+
+function findFiles({ prefix }: InstallOptions): SoftHsmFiles {
+  if (process.platform !== 'linux') throw refusal('keyspan softhsm needs Linux.');
+  const profile = readModuleProfile('softhsm2');
+  if (prefix === undefined) return locateSoftHsm(findLibraryPath(profile));
+  if (prefix === '') throw new KeyspanError('KeyspanUsage', '--prefix is empty');
+  const usual = profile.libraries['linux'] ?? [];
+  const found = usual.map((path) => join(prefix, path)).find((path) => existsSync(path));
+  if (found === undefined) {
+    throw refusal(line`${prefix} has no SoftHSM2 library, such as ${usual[0]?.slice(1) ?? ''}.`);
+  }
+  const files = locateSoftHsm(found);
+  if (!relative(realpathSync(prefix), files.path).startsWith('../')) return files;
+  throw refusal(line`${found} is a link to ${files.path}, which is outside --prefix.`);
+}
+
+function checkReplaceable(files: SoftHsmFiles): void {
+  const library = files.isInstalled ? files.real : files.path;
+  if (!existsSync(library) || !readFileSync(library).includes('SOFTHSM2_CONF')) {
+    throw refusal(line`${library} is not SoftHSM2's library.`);
+  }
+  if (existsSync(files.real) && !existsSync(files.switch)) {
+    throw refusal(line`${files.real} is not Keyspan's, and would be overwritten. Move it away.`);
+  }
+  checkWritable(files);
+}
+
+function checkWritable({ path }: SoftHsmFiles): void {
+  try {
+    accessSync(dirname(path), constants.W_OK);
+  } catch {
+    throw refusal(line`You cannot write to ${dirname(path)}. Run this command as root.`);
+  }
+}
+
+/** With a diversion, an upgrade of SoftHSM2's package replaces the real library, not Keyspan's. */
+function divert(action: string, { path, real }: SoftHsmFiles, { prefix }: InstallOptions): void {
+  const program = '/usr/bin/dpkg-divert';
+  if (prefix !== undefined || !existsSync(program)) return;
+  const words = ['--quiet', '--local', '--no-rename', '--divert', real, action, path];
+  const settings = { encoding: 'utf8', timeout: LIMITS.dpkg_divert_timeout_ms } as const;
+  const { status, stderr, error } = spawnSync(program, words, settings);
+  if (status !== 0) throw refusal(line`dpkg-divert failed: ${error?.message ?? stderr.trim()}`);
+}

@@ -1,0 +1,51 @@
+import { createHash } from 'node:crypto';
+import { realpathSync } from 'node:fs';
+import { join } from 'node:path';
+import { tryOr } from '../fallback.js';
+import type { Home } from './home.js';
+
+/** The places that `--softhsm` and `keyspan softhsm install` agree on. */
+
+/** The files at SoftHSM2's place. All but `path` exist only while Keyspan is installed there. */
+export interface SoftHsmFiles {
+  /** where programs load SoftHSM2 from; Keyspan makes it a link to `switch` */
+  readonly path: string;
+  /** the library that chooses between the other two */
+  readonly switch: string;
+  readonly real: string;
+  readonly module: string;
+  readonly isInstalled: boolean;
+}
+
+const SWITCH_SUFFIX = '.keyspan';
+const REAL_SUFFIX = '.real';
+
+/** @param library an existing path of the library, or of the real one after it was moved aside */
+export function locateSoftHsm(library: string): SoftHsmFiles {
+  const resolved = realpathSync(library);
+  const suffix = [SWITCH_SUFFIX, REAL_SUFFIX].find((one) => resolved.endsWith(one));
+  return nameSoftHsmFiles(suffix ? resolved.slice(0, -suffix.length) : resolved);
+}
+
+function nameSoftHsmFiles(path: string): SoftHsmFiles {
+  return {
+    path,
+    switch: `${path}${SWITCH_SUFFIX}`,
+    real: `${path}${REAL_SUFFIX}`,
+    module: `${path}${SWITCH_SUFFIX}-module`,
+    isInstalled: tryOr(() => realpathSync(path), '') === `${path}${SWITCH_SUFFIX}`,
+  };
+}
+
+/** A link to the PKCS #11 socket that exists only while the daemon runs with `--softhsm`. */
+export const softHsmSocket = ({ runtime }: Home): string => join(runtime, 'softhsm.sock');
+
+/**
+ * With a user's id appended, the folder in which that user's installations register their sockets.
+ * It depends on no variable, because it serves programs that have lost theirs.
+ */
+export const REGISTRY = '/tmp/keyspan-softhsm-';
+
+/** How the entries begin whose installations use this library. Other builds are left alone. */
+export const entryPrefix = ({ path }: SoftHsmFiles): string =>
+  `${createHash('sha256').update(path).digest('hex').slice(0, 12)}-`;
