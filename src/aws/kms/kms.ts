@@ -14,6 +14,7 @@ import type { Encoding } from '../../protocol/aws/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../../auth/principal.js';
 import { principalArn, findUserId, type Identities } from '../../auth/policies/identities.js';
+import { retryOnConflict } from '../../store/change.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Entry, Store } from '../../store/store.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
@@ -333,18 +334,13 @@ export class Kms implements AsyncDisposable {
     }
   }
 
-  async #retryChange<T>({ call }: KmsRequest, run: () => Promise<T>): Promise<T> {
-    for (let attempt = 2; ; attempt += 1) {
-      await this.#parts.records.catchUp(call.deadline);
-      try {
-        return await run();
-      } catch (error) {
-        const isConflict = isKeyspanError(error, 'StoreConflict');
-        if (!isConflict || attempt >= LIMITS.kms_change_attempts_max) throw error;
-        // another daemon may retry at the same time, so a random pause lets one of them go first
-        await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
-      }
-    }
+  #retryChange<T>({ call }: KmsRequest, run: () => Promise<T>): Promise<T> {
+    return retryOnConflict(
+      () => this.#parts.records.catchUp(call.deadline).then(run),
+      // another daemon may retry at the same time, so a random pause lets one of them go first
+      () => pause(Math.random() * LIMITS.kms_conflict_pause_ms),
+      LIMITS.kms_change_attempts_max - 1,
+    );
   }
 
   /** Audits what a request did in another region, as a call that KMS made for the same caller. */
