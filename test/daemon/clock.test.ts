@@ -50,7 +50,7 @@ test('moving the simulated clock takes effect immediately, and persists', async 
   expect((await callAdmin(daemon.home, 'ClockShow')).offsetMs).toBe(91 * DAY_MS);
 });
 
-test('the clock moves back only with force, which is audited', async () => {
+test('the clock moves back only with force, which is audited (needs earlier tests)', async () => {
   const back = await quickKeyspan(['clock', 'reset'], { home: daemon.home.root });
   expect(back).toMatchObject({ code: 254, stderr: expect.stringContaining('KeyspanRefused') });
   expect(await clock('advance', '--force', '--', '-1w')).toContain(', 84d ahead');

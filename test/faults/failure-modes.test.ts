@@ -315,7 +315,7 @@ test.each(shown)('$fault: $title', ({ path, title }) => {
 /** Builds a pattern for the title as it appears in `test('…'` or `test.each(…)('…'`. */
 function titlePattern(title: string): RegExp {
   const text = title.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`);
-  return new RegExp(`['\`} ]${text}['\`]`);
+  return new RegExp(`['\`} ]${text}(?: \\(needs earlier tests\\))?['\`]`);
 }
 
 test('every file in test/faults verifies a row of the page', () => {

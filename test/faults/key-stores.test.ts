@@ -48,7 +48,7 @@ async function delay(hsm: string | undefined, operation: HsmOperation, ms: numbe
 const beginToConnect = (): Promise<unknown> =>
   scene.client.send(new kms.ConnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
 
-describe('a daemon that is killed', () => {
+describe('a daemon that is killed (needs earlier tests)', () => {
   test('after it created the store returns that store when the request is repeated', async () => {
     await killAt('key-store.created', () => scene.create());
     await scene.account.active(scene.cluster, 2);
@@ -124,7 +124,7 @@ async function underLoad(work: () => Promise<unknown>): Promise<unknown[]> {
 
 const FAULTS: readonly AdminAction[] = ['HsmKill', 'HsmPause', 'HsmWipe'];
 
-describe('no request fails while one HSM is left', () => {
+describe('no request fails while one HSM is left (needs earlier tests)', () => {
   test.each(FAULTS)('%s of each HSM in turn', async (action) => {
     for (const at of [0, 1]) {
       const hsms = await scene.account.active(scene.cluster, 2);
@@ -151,7 +151,7 @@ describe('no request fails while one HSM is left', () => {
   });
 });
 
-describe('an HSM that missed the last password change', () => {
+describe('an HSM that missed the last password change (needs earlier tests)', () => {
   /**
    * Makes one HSM miss a password change.
    * @returns that HSM, and the HSM that has the new password
@@ -187,7 +187,7 @@ describe('an HSM that missed the last password change', () => {
   });
 });
 
-test('NETWORK_ERRORS: the store fails to connect until the HSMs respond', async () => {
+test('NETWORK_ERRORS: the store fails to connect until the HSMs respond (needs earlier tests)', async () => {
   await scene.disconnect(store);
   for (const { HsmId: hsm } of await scene.account.active(scene.cluster, 2)) {
     const rule = {
@@ -206,7 +206,7 @@ test('NETWORK_ERRORS: the store fails to connect until the HSMs respond', async 
   expect(await scene.connect(store)).toBe('CONNECTED');
 });
 
-test('without any HSM a key cannot be used, and the store stays connected', async () => {
+test('without any HSM a key cannot be used, and the store stays connected (needs earlier tests)', async () => {
   const hsms = await scene.account.active(scene.cluster, 2);
   for (const { HsmId: id } of hsms) await scene.operate('HsmKill', { id });
   await expect(scene.decrypt(ciphertext)).rejects.toMatchObject({

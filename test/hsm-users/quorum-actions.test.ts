@@ -59,7 +59,7 @@ async function factors(signer: TokenSigner): Promise<object[]> {
   return desk.signEach(await desk.challenges(alice.username, alice.role), signer);
 }
 
-describe('a second factor', () => {
+describe('a second factor (needs earlier tests)', () => {
   let session = '';
 
   test('is a key pair that signs a token from each HSM', async () => {
@@ -168,7 +168,7 @@ describe('a second factor', () => {
   });
 });
 
-describe('quorum approval', () => {
+describe('quorum approval (needs earlier tests)', () => {
   test('requires the approvers to register their keys', async () => {
     expect(await desk.register(admin, one)).toEqual({ username: 'admin', role: 'admin' });
     expect(await desk.register(second, two)).toEqual({ username: 'second', role: 'admin' });
@@ -301,7 +301,7 @@ describe('quorum approval', () => {
 
 const inTime = (seconds: number): boolean => seconds > 500 && seconds <= 600;
 
-test('the audit log records each step, allowed or refused, without secrets', async () => {
+test('the audit log records each step, allowed or refused, without secrets (needs earlier tests)', async () => {
   const read = (): string => daemon.auditLog();
   await expect.poll(read).toMatch(/quorum delete all.*HsmRoleRefused/);
   const text = read();

@@ -211,7 +211,7 @@ describe('a member creates a backup', () => {
   });
 });
 
-describe('joining', () => {
+describe('joining (needs earlier tests)', () => {
   const join = (given: HsmResults['handover'], changes: object = {}): Promise<unknown> =>
     joiner.ask('join', {
       ...given,

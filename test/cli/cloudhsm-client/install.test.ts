@@ -10,7 +10,7 @@ import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
 import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-/** These tests follow one installed client, so they run in order. */
+/** These tests follow one installed client. */
 
 const ROOT_KEY = { accessKeyId: 'rootkey', secretAccessKey: 'not-the-default' };
 let daemon: DaemonFixture;
@@ -121,7 +121,7 @@ function sign({ library, session }: ReturnType<typeof openLibrary>, key: Buffer)
   return library.C_Sign(session, Buffer.from('an order'), Buffer.alloc(32));
 }
 
-test("the library has AWS's slot, label and profile, although the daemon's is softhsm", () => {
+test("the library has AWS's slot, label and profile, although the daemon's is softhsm (needs earlier tests)", () => {
   const { library, slot, session } = openLibrary();
   expect(slot.readBigUInt64LE()).toBe(2_305_843_009_213_693_953n);
   expect(library.C_GetSessionInfo(session).slotID).toEqual(slot);
@@ -134,7 +134,7 @@ test("the library has AWS's slot, label and profile, although the daemon's is so
   expect(() => library.C_GetSessionInfo(session)).toThrow('SESSION_HANDLE_INVALID');
 });
 
-test('a call with too much data ends its operation, and keeps the login', () => {
+test('a call with too much data ends its operation, and keeps the login (needs earlier tests)', () => {
   const application = openLibrary();
   const { library, session } = application;
   const own = generate(application, false);
@@ -143,7 +143,7 @@ test('a call with too much data ends its operation, and keeps the login', () => 
   expect(sign(application, own)).toHaveLength(32);
 });
 
-test('an application learns that a change of its password has logged it out', async () => {
+test('an application learns that a change of its password has logged it out (needs earlier tests)', async () => {
   const { library, session } = openLibrary();
   const password = 'another-password';
   cli(`user change-password --username crypto_user --role crypto-user --password ${password}`);
@@ -153,7 +153,7 @@ test('an application learns that a change of its password has logged it out', as
   library.C_Login(session, pkcs11.CKU_USER, pin);
 });
 
-test('the library has certificates only while certificate storage is enabled', async () => {
+test('the library has certificates only while certificate storage is enabled (needs earlier tests)', async () => {
   copyFileSync(daemon.home.customerCa, layout.path('ca.pem'));
   const write = `--login --pin ${pin} --write-object ca.pem --type cert --label anchor`;
   expect(tool(write)).toContain('CKR_TEMPLATE_INCONSISTENT');
@@ -165,7 +165,7 @@ test('the library has certificates only while certificate storage is enabled', a
 
 let key: Buffer;
 
-test('an application keeps signing when each HSM is killed in turn, and when one is left', async () => {
+test('an application keeps signing when each HSM is killed in turn, and when one is left (needs earlier tests)', async () => {
   const application = openLibrary();
   key = generate(application, true);
   const unused = generate(application, true);
@@ -182,7 +182,7 @@ test('an application keeps signing when each HSM is killed in turn, and when one
   sign(application, generate(application, false));
 });
 
-test('on one HSM, token keys need the key availability check to be disabled', async () => {
+test('on one HSM, token keys need the key availability check to be disabled (needs earlier tests)', async () => {
   await callAdmin(daemon.home, 'HsmRemove', { id: (await daemon.hsms())[0]?.id });
   await configure(`--cluster-id ${(await daemon.status()).cluster.id}`);
   const create = 'key generate-symmetric aes --label one --key-length-bytes 32';
@@ -197,7 +197,7 @@ test('on one HSM, token keys need the key availability check to be disabled', as
   for (const one of [key, generate(application, true)]) sign(application, one);
 });
 
-test('on another machine, the client needs the AWS endpoint and an access key', async () => {
+test('on another machine, the client needs the AWS endpoint and an access key (needs earlier tests)', async () => {
   const { aws: endpoint } = (await daemon.status()).endpoints;
   const path = layout.path('etc/keyspan.json');
   const { home: _, ...record } = JSON.parse(readFileSync(path, 'utf8'));
@@ -218,7 +218,7 @@ test('on another machine, the client needs the AWS endpoint and an access key', 
   expect(slots).not.toContain('ERROR');
 }, 120_000);
 
-test('uninstall removes only what install wrote', () => {
+test('uninstall removes only what install wrote (needs earlier tests)', () => {
   uninstall({ prefix: layout.prefix });
   const left = readdirSync(layout.prefix, { recursive: true, encoding: 'utf8' });
   expect(left.filter((name) => !name.startsWith('run/')).sort()).toEqual([
@@ -230,7 +230,7 @@ test('uninstall removes only what install wrote', () => {
   expect(() => uninstall({ prefix: layout.prefix })).toThrow('has installed no client');
 });
 
-test("AWS's real client is neither overwritten nor removed", async () => {
+test("AWS's real client is neither overwritten nor removed (needs earlier tests)", async () => {
   const real = new Layout(temporaryDirectory());
   for (const folder of ['bin', 'etc']) mkdirSync(real.path(folder));
   const files = {

@@ -51,7 +51,7 @@ async function whileStopped(away: readonly string[], work: () => Promise<void>):
   await daemon.allActive();
 }
 
-describe('an admin', () => {
+describe('an admin (needs earlier tests)', () => {
   test('creates a user on every HSM, once', async () => {
     const create = `user create ${named('Alice')} --password ${PASSWORD}`;
     expect(await run(create)).toEqual(done({ username: 'alice', role: 'crypto-user' }));
@@ -108,7 +108,7 @@ describe('an admin', () => {
   });
 });
 
-describe('a crypto-user', () => {
+describe('a crypto-user (needs earlier tests)', () => {
   const alice = pin('alice', PASSWORD, 'crypto-user');
 
   test.each([
@@ -146,7 +146,7 @@ describe('errors that are detected without contacting the HSMs', () => {
     expect(await run(line)).toEqual(failed(expect.stringContaining(message)));
   });
 
-  test('the user is not logged in to the given cluster', async () => {
+  test('the user is not logged in to the given cluster (needs earlier tests)', async () => {
     const lines = [
       `login ${named('admin', 'admin')}`,
       admin,
@@ -173,7 +173,7 @@ describe('errors that are detected without contacting the HSMs', () => {
  * The cases of inconsistent values from CloudHSM's troubleshooting guide. Each is caused here by an
  * HSM that was down.
  */
-describe('a user that differs between HSMs', () => {
+describe('a user that differs between HSMs (needs earlier tests)', () => {
   test('is repaired by repeating the command if an HSM missed its creation', async () => {
     const create = `user create ${named('dave')} --password ${PASSWORD}`;
     await whileStopped(ids.slice(0, 1), async () => {
@@ -224,13 +224,13 @@ describe('a user that differs between HSMs', () => {
   });
 });
 
-test('a new HSM gets all current users', async () => {
+test('a new HSM gets all current users (needs earlier tests)', async () => {
   const hsm = await callAdmin(daemon.home, 'HsmAdd', {}, 60_000);
   expect(await listed('alice')).toMatchObject({ 'cluster-coverage': 'full' });
   await callAdmin(daemon.home, 'HsmRemove', { id: hsm.id }, 60_000);
 });
 
-test('the audit log contains each attempted change, and no password', () => {
+test('the audit log contains each attempted change, and no password (needs earlier tests)', () => {
   const text = daemon.auditLog();
   const lines = text
     .trimEnd()

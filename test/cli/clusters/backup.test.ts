@@ -48,7 +48,7 @@ async function firstBackup(): Promise<BackupStatus> {
   }, 'the first backup');
 }
 
-describe('backup', () => {
+describe('backup (needs earlier tests)', () => {
   let ciphertext: Buffer;
   let exported: string;
 

@@ -53,7 +53,7 @@ test('the commands that status names make a new cluster active', async () => {
   expect((await run('status')).stderr).toBe('');
 }, 180_000);
 
-test('hsm add, list and the verbs reach it, and name HSMs by zone', async () => {
+test('hsm add, list and the verbs reach it, and name HSMs by zone (needs earlier tests)', async () => {
   expect(await failure(`hsm add --cluster ${id} --az eu-west-1f`)).toContain('has no subnet');
   const added = await json(`hsm add --cluster ${id}`);
   expect(added).toMatchObject({ az: 'eu-west-1b', state: 'ACTIVE' });
@@ -67,12 +67,12 @@ test('hsm add, list and the verbs reach it, and name HSMs by zone', async () => 
   expect(await failure(`hsm kill ${own} --cluster ${id}`)).toContain(`no HSM ${own} in ${id}`);
 });
 
-test('a zone with two HSMs names neither', async () => {
+test('a zone with two HSMs names neither (needs earlier tests)', async () => {
   await text('hsm add --az us-east-1a');
   expect(await failure('hsm wipe a')).toMatch(/^KeyspanUsage: "a" matches several HSMs: hsm-/);
 });
 
-test('cluster check, discard-unknown, store adopt, fault add, top and credentials reach it', async () => {
+test('cluster check, discard-unknown, store adopt, fault add, top and credentials reach it (needs earlier tests)', async () => {
   const ids = (await hsms()).map((hsm) => ({ id: hsm.id }));
   expect((await json(`cluster check --repair --cluster ${id}`)).hsms).toMatchObject(ids);
   expect(await json(`top --once --cluster ${id}`)).toMatchObject({ cluster: id, hsms: ids });
@@ -108,7 +108,7 @@ test.each([
   expect(await failure(`${command} --cluster none`)).toBe('KeyspanUsage: there is no cluster none');
 });
 
-test('env and the commands that call KMS connect to its HSMs', async () => {
+test('env and the commands that call KMS connect to its HSMs (needs earlier tests)', async () => {
   const env = await json(`env --cluster ${id}`);
   expect(env).toMatchObject({ AWS_REGION: 'eu-west-1', KEYSPAN_P11_TOKEN: id });
   expect(await text(`env --cluster ${id}`)).toMatch(
@@ -130,7 +130,7 @@ test('env and the commands that call KMS connect to its HSMs', async () => {
   await text(`verify ${plain} --signature ${sealed} --key far-sign --cluster ${id}`);
 });
 
-test('the login from env works, and commands that need none work on other clusters', async () => {
+test('the login from env works, and commands that need none work on other clusters (needs earlier tests)', async () => {
   const env = await json('env');
   expect(await text('cloudhsm-cli key list', env)).toContain('matched_keys');
   for (const command of [
@@ -156,7 +156,7 @@ const createUser = (name: string) =>
     'admin',
   )(`user create --username ${name} --role crypto-user --password ${PASSWORD}`);
 
-test('key create puts a key into a custom key store on it', async () => {
+test('key create puts a key into a custom key store on it (needs earlier tests)', async () => {
   await eventually(
     async () =>
       (await hsms()).every((hsm) => 'state' in hsm && hsm.state === 'ACTIVE') || undefined,
@@ -182,7 +182,7 @@ test('key create puts a key into a custom key store on it', async () => {
   });
 });
 
-test("an XKS credential uses its keys, also after a restart, and a denial's advice works", async () => {
+test("an XKS credential uses its keys, also after a restart, and a denial's advice works (needs earlier tests)", async () => {
   await createUser('xks');
   const generate = 'key generate-symmetric aes --label outer --key-length-bytes 32';
   await hsmUser('crypto-user', 'xks')(`${generate} --attributes encrypt=true decrypt=true`);

@@ -78,7 +78,7 @@ async function related(mode?: 'NON_FIPS'): Promise<RunningCluster> {
   });
 }
 
-describe('a cluster from a backup', () => {
+describe('a cluster from a backup (needs earlier tests)', () => {
   let relative: RunningCluster;
 
   test('is a new cluster of the same family, without HSMs', async () => {
@@ -129,7 +129,7 @@ describe('a cluster from a backup', () => {
   });
 });
 
-describe('a cluster whose HSMs were all deleted', () => {
+describe('a cluster whose HSMs were all deleted (needs earlier tests)', () => {
   let relative: RunningCluster;
 
   test('is active, and its next HSM gets the keys of the latest backup', async () => {

@@ -44,7 +44,7 @@ async function expectInterfaces(count: number): Promise<void> {
   ).toEqual(hsms.map(({ EniId, EniIp, SubnetId }) => [EniId, EniIp, SubnetId].join()).sort());
 }
 
-describe('a cluster in the subnets of EC2', () => {
+describe('a cluster in the subnets of EC2 (needs earlier tests)', () => {
   test('takes its VPC and zones from them, and has a security group', async () => {
     const cluster = await account.cluster(scene.cluster);
     const [a, b, c] = SubnetIds;
@@ -133,7 +133,7 @@ describe('a cluster in the subnets of EC2', () => {
   });
 });
 
-describe('a key store', () => {
+describe('a key store (needs earlier tests)', () => {
   let store: string;
   const rule = (): object => ({
     GroupId,
@@ -186,7 +186,7 @@ describe('a key store', () => {
   });
 });
 
-describe('a daemon that is killed leaves no interface behind', () => {
+describe('a daemon that is killed leaves no interface behind (needs earlier tests)', () => {
   async function killAt(operation: string, work: () => Promise<unknown>): Promise<void> {
     const rule = { operation, when: 'after', nth: 1, times: 1, action: { do: 'crash' } };
     await scene.operate('FaultAdd', { cluster: scene.cluster, hsm: 'daemon', rule });
@@ -221,7 +221,7 @@ describe('a daemon that is killed leaves no interface behind', () => {
   });
 });
 
-test('a backup is restored into other subnets, and deleted clusters leave their VPCs', async () => {
+test('a backup is restored into other subnets, and deleted clusters leave their VPCs (needs earlier tests)', async () => {
   const BackupId = await eventually(async () => {
     const { Backups = [] } = await account.client.send(new DescribeBackupsCommand({}));
     return Backups.find(({ BackupState }) => BackupState === 'READY')?.BackupId;
@@ -244,7 +244,7 @@ test('a backup is restored into other subnets, and deleted clusters leave their 
   await ec2.call('DeleteVpc', { VpcId: network.VpcId });
 });
 
-test('a group that is still in use outlives its cluster as an ordinary one', async () => {
+test('a group that is still in use outlives its cluster as an ordinary one (needs earlier tests)', async () => {
   const { SubnetIds: subnets } = await ec2.createNetwork('a');
   const { ClusterId, SecurityGroup: id } = await account.create({ SubnetIds: subnets });
   const NetworkInterfaceId = await ec2.create('NetworkInterface', {

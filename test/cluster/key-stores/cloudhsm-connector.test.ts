@@ -23,7 +23,7 @@ const getErrorName = async (work: Promise<unknown>): Promise<string> => {
   return error.name;
 };
 
-describe('a key store is created', () => {
+describe('a key store is created (needs earlier tests)', () => {
   test('only on an active cluster of the account, with its certificate', async () => {
     const { account } = scene;
     const elsewhere = 'cluster-aaaaaaaaaaa';
@@ -59,7 +59,7 @@ describe('a key store is created', () => {
   });
 });
 
-test('KMS takes over kmsuser, and its keys are on the HSMs', async () => {
+test('KMS takes over kmsuser, and its keys are on the HSMs (needs earlier tests)', async () => {
   expect(await scene.connect(store)).toBe('CONNECTED');
   await expect(scene.loginAsKmsUser()).rejects.toThrow(/wrong user name or password/);
   key = await scene.createKey(store);
@@ -76,7 +76,7 @@ test('KMS takes over kmsuser, and its keys are on the HSMs', async () => {
   expect(Plaintext).toHaveLength(32);
 });
 
-test('ReEncrypt moves data from a standard KMS key into the store and back', async () => {
+test('ReEncrypt moves data from a standard KMS key into the store and back (needs earlier tests)', async () => {
   const { KeyMetadata } = await scene.client.send(new kms.CreateKeyCommand({}));
   const move = async (CiphertextBlob: Uint8Array, to?: string): Promise<Uint8Array> => {
     const input = { CiphertextBlob, DestinationKeyId: to };
@@ -89,7 +89,7 @@ test('ReEncrypt moves data from a standard KMS key into the store and back', asy
   for (const blob of [there, back, inside]) expect(await scene.decrypt(blob)).toBe('dear bob');
 });
 
-test('a restarted daemon reconnects the store', async () => {
+test('a restarted daemon reconnects the store (needs earlier tests)', async () => {
   await scene.restart({ cluster: true, hsms: 1 });
   expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   expect(await scene.state(store)).toBe('CONNECTED');
@@ -97,7 +97,7 @@ test('a restarted daemon reconnects the store', async () => {
   await scene.createKey(store);
 });
 
-describe('while the store is disconnected', () => {
+describe('while the store is disconnected (needs earlier tests)', () => {
   test('its keys are unavailable, and kmsuser can log in and see them', async () => {
     await scene.disconnect(store);
     expect(await getErrorName(scene.decrypt(ciphertext))).toBe('KMSInvalidStateException');
@@ -125,7 +125,7 @@ const reconnect = async (): Promise<string> => {
   return await scene.connect(store);
 };
 
-describe('a connection fails', () => {
+describe('a connection fails (needs earlier tests)', () => {
   test('INVALID_CREDENTIALS: the password was changed, until the store is given the new one', async () => {
     expect(await scene.connect(store)).toBe('FAILED INVALID_CREDENTIALS');
     await scene.disconnect(store);
@@ -191,7 +191,7 @@ describe('a connection fails', () => {
   });
 });
 
-test('CLUSTER_NOT_FOUND: the cluster was deleted, until one restored from its backup takes over', async () => {
+test('CLUSTER_NOT_FOUND: the cluster was deleted, until one restored from its backup takes over (needs earlier tests)', async () => {
   const { account, cluster } = scene;
   for (const { HsmId } of await account.active(cluster, 2)) {
     await account.deleteHsm(cluster, { HsmId });
@@ -221,7 +221,7 @@ test('CLUSTER_NOT_FOUND: the cluster was deleted, until one restored from its ba
   scene.cluster = ClusterId;
 });
 
-test('a key whose material was deleted stays enabled but cannot be used', async () => {
+test('a key whose material was deleted stays enabled but cannot be used (needs earlier tests)', async () => {
   await scene.disconnect(store);
   await scene.resetPassword();
   const session = await scene.loginAsKmsUser();

@@ -11,7 +11,7 @@ import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 
-/** These tests follow one cluster, in which one HSM misses changes, so they run in order. */
+/** These tests follow one cluster, in which one HSM misses changes. */
 
 const ALICE = { username: 'alice', role: 'crypto-user', password: 'alice-password' } as const;
 const SECOND = { username: 'second', role: 'admin', password: ADMIN_PASSWORD } as const;
@@ -80,7 +80,7 @@ test('a user stays locked on an HSM that missed the lockout, until the password 
   await without(current, async () => void (await scene.login(ALICE)));
 });
 
-test('an HSM can work alone if the changes that it missed cancel out', async () => {
+test('an HSM can work alone if the changes that it missed cancel out (needs earlier tests)', async () => {
   await without(stale, async () => {
     await register();
     await scene.asAdmin('MtlsDeregisterTrustAnchor', { reference: 1 });
@@ -89,7 +89,7 @@ test('an HSM can work alone if the changes that it missed cancel out', async () 
   await scene.asAdmin('UserChangePassword', ALICE);
 });
 
-test('the only HSM with a trust anchor can be removed once the change is repeated', async () => {
+test('the only HSM with a trust anchor can be removed once the change is repeated (needs earlier tests)', async () => {
   await without(stale, register);
   await expect(scene.operate('HsmRemove', { id: current })).rejects.toThrow(MISSED);
   await expect(register()).rejects.toThrow('already installed');
@@ -113,7 +113,7 @@ async function enforce(level: string): Promise<void> {
   await client.call('MtlsSetEnforcement', { session, level });
 }
 
-test('mutual TLS stays enforced without the HSM that has the change, or any HSM', async () => {
+test('mutual TLS stays enforced without the HSM that has the change, or any HSM (needs earlier tests)', async () => {
   const required = { code: 'HsmMtlsRequired' };
   await stop(stale);
   await enforce('cluster');
@@ -124,7 +124,7 @@ test('mutual TLS stays enforced without the HSM that has the change, or any HSM'
   await expect(scene.login(ALICE)).rejects.toMatchObject(required);
 });
 
-test('it also stays enforced with the stored users of version 1', async () => {
+test('it also stays enforced with the stored users of version 1 (needs earlier tests)', async () => {
   const { daemon } = scene.account;
   await daemon.down();
   {
@@ -156,7 +156,7 @@ async function takeDailyBackup(): Promise<string> {
 
 let backup: string;
 
-test('an HSM that missed a quorum value cannot change users on its own', async () => {
+test('an HSM that missed a quorum value cannot change users on its own (needs earlier tests)', async () => {
   await without(stale, async () => {
     await scene.asAdmin('UserDelete', { username: ALICE.username, role: ALICE.role });
     await scene.asAdmin('QuorumSetValue', { service: 'quorum', value: 2 });
@@ -169,7 +169,7 @@ test('an HSM that missed a quorum value cannot change users on its own', async (
   });
 });
 
-test('such an HSM gets no change for which the others require approvals', async () => {
+test('such an HSM gets no change for which the others require approvals (needs earlier tests)', async () => {
   const lowering = scene.asAdmin('QuorumSetValue', { service: 'quorum', value: 1 });
   await expect(lowering).rejects.toMatchObject({ code: 'HsmQuorumRequired' });
   await scene.operate('HsmWipe', { id: current });
@@ -178,7 +178,7 @@ test('such an HSM gets no change for which the others require approvals', async 
   expect(values).toMatchObject({ quorum: 2 });
 });
 
-test('a backup from such an HSM has the changes that it missed', async () => {
+test('a backup from such an HSM has the changes that it missed (needs earlier tests)', async () => {
   const { ClusterId: cluster } = await scene.account.create({ SourceBackupId: backup });
   await scene.account.createHsm(cluster);
   await scene.account.active(cluster, 1);

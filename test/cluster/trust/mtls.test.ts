@@ -11,7 +11,7 @@ import { refused } from '../../support/refusal.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { XksCaller } from '../../support/xks/xks-caller.js';
 
-/** These tests follow one cluster with two HSMs, so they run in order. */
+/** These tests follow one cluster with two HSMs. */
 
 const ADMIN = { username: 'admin', role: 'admin', password: ADMIN_PASSWORD } as const;
 const SECOND = { ...ADMIN, username: 'second' } as const;
@@ -114,7 +114,7 @@ test('accepts the certificates of a CA once it is registered', async () => {
   );
 });
 
-test('shows that a stopped HSM missed an anchor, and repairs it as CloudHSM does', async () => {
+test('shows that a stopped HSM missed an anchor, and repairs it as CloudHSM does (needs earlier tests)', async () => {
   const [id] = await listHsms();
   await scene.operate('HsmStop', { id });
   // an intermediate CA, with its root first
@@ -129,7 +129,7 @@ test('shows that a stopped HSM missed an anchor, and repairs it as CloudHSM does
   await expect(register(team + root)).rejects.toThrow('Maximum number of certificates registered.');
 });
 
-test('lets only the user admin set the enforcement, and only over mutual TLS', async () => {
+test('lets only the user admin set the enforcement, and only over mutual TLS (needs earlier tests)', async () => {
   const enforce = { level: 'cluster' };
   await expect(scene.asAdmin('MtlsSetEnforcement', enforce)).rejects.toThrow(NOT_MUTUAL);
   await expect((await logIn())('MtlsSetEnforcement', enforce)).rejects.toThrow(NOT_MUTUAL);
@@ -138,7 +138,7 @@ test('lets only the user admin set the enforcement, and only over mutual TLS', a
   );
 });
 
-test('a snapshot restores the trust anchors and the enforcement', async () => {
+test('a snapshot restores the trust anchors and the enforcement (needs earlier tests)', async () => {
   needsOneMachine(NO_SNAPSHOTS);
   const { id } = await scene.operate('SnapshotTake');
   const admin = await logIn(byRoot);
@@ -155,7 +155,7 @@ test('a snapshot restores the trust anchors and the enforcement', async () => {
   await scene.operate('SnapshotRestore', { id });
 });
 
-test('enforcement shuts out every client without a certificate, including KMS', async () => {
+test('enforcement shuts out every client without a certificate, including KMS (needs earlier tests)', async () => {
   const store = await scene.create();
   expect(await scene.connect(store)).toBe('CONNECTED');
   const { KeyId } = await scene.createKey(store);
@@ -194,7 +194,7 @@ test('enforcement shuts out every client without a certificate, including KMS', 
   });
 });
 
-test("deregistering an anchor disconnects its clients, but never all of a cluster's", async () => {
+test("deregistering an anchor disconnects its clients, but never all of a cluster's (needs earlier tests)", async () => {
   const [dropped, leaving] = [await connect(byIssuing), await logIn(byIssuing)];
   await leaving('MtlsDeregisterTrustAnchor', { reference: 2 });
   await expect.poll(() => dropped.endpoint).toBeUndefined();
@@ -207,7 +207,7 @@ test("deregistering an anchor disconnects its clients, but never all of a cluste
   );
 });
 
-test('an HSM that missed the enforcement does not pass its policy on', async () => {
+test('an HSM that missed the enforcement does not pass its policy on (needs earlier tests)', async () => {
   const [stale, current] = await listHsms();
   await (
     await logIn(byRoot)
@@ -230,7 +230,7 @@ test('an HSM that missed the enforcement does not pass its policy on', async () 
   await expectEnforced();
 });
 
-test('enforcement survives a restart, and is restored from a backup', async () => {
+test('enforcement survives a restart, and is restored from a backup (needs earlier tests)', async () => {
   await scene.restart();
   await expectEnforced();
   const [HsmId] = await listHsms();
@@ -245,7 +245,7 @@ test('enforcement survives a restart, and is restored from a backup', async () =
   scene.cluster = ClusterId;
 });
 
-test('the XKS proxy says that the enforcement shuts it out', async () => {
+test('the XKS proxy says that the enforcement shuts it out (needs earlier tests)', async () => {
   // the proxy needs a default cluster
   await scene.restart({ cluster: true, hsms: 1, xksPort: 0 });
   await expectEnforced();
@@ -267,7 +267,7 @@ test('the XKS proxy says that the enforcement shuts it out', async () => {
   });
 });
 
-test('each change needs the approvals of the quorum service cluster', async () => {
+test('each change needs the approvals of the quorum service cluster (needs earlier tests)', async () => {
   await (
     await logIn(byRoot)
   )('MtlsSetEnforcement', { level: 'none' });

@@ -7,7 +7,7 @@ import {
 import { openStore } from '../../../src/store/open.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 
-/** These tests follow one home that begins without the default cluster, so they run in order. */
+/** These tests follow one home that begins without the default cluster. */
 
 let account: CloudHsmAccount;
 beforeAll(async () => {
@@ -51,7 +51,7 @@ test('a default cluster that is added later gets addresses of its own', async ()
   expect(new Set(await withRecords(listPorts)).size).toBe(2);
 });
 
-test("an HSM of the default cluster gives way if it has another HSM's address", async () => {
+test("an HSM of the default cluster gives way if it has another HSM's address (needs earlier tests)", async () => {
   const shared = await withRecords(async (own, other) => {
     const [[{ id } = expect.fail()], [eniPort = 0]] = [await own.hsms(), await listPorts(other)];
     await own.changeHsm(id, (hsm) => ({ ...hsm, eniPort }));

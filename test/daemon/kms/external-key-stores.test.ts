@@ -85,7 +85,7 @@ const decrypted = async (CiphertextBlob: Uint8Array | undefined): Promise<string
   return Buffer.from(plaintext ?? []).toString();
 };
 
-describe('KMS of one installation', () => {
+describe('KMS of one installation (needs earlier tests)', () => {
   test("accepts the credential file created by the other installation's XKS proxy", async () => {
     const made = JSON.parse(readFileSync(credential, 'utf8')) as Pick<
       CreateCustomKeyStoreRequest,

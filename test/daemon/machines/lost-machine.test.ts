@@ -56,7 +56,7 @@ test('a machine leads although no HSM is in service, and refuses to give up the 
   expect(await persist(decrypt)).toEqual(Plaintext);
 });
 
-test('a machine is removed with all its HSMs, after which keys can be created again', async () => {
+test('a machine is removed with all its HSMs, after which keys can be created again (needs earlier tests)', async () => {
   await expect(b.kms.send(new kms.CreateKeyCommand({}))).rejects.toThrow('enough HSMs');
   const refused = await b.run('machine', 'remove', 'a');
   expect(refused.stderr).toMatch(/\d of its keys are not in its latest backup. Use --force/);
@@ -67,7 +67,7 @@ test('a machine is removed with all its HSMs, after which keys can be created ag
   expect((await b.operate('Status')).cluster?.hsms.map(({ id }) => id)).toEqual([own]);
 });
 
-test('a cluster without HSMs comes back from its backup, without the newer keys', async () => {
+test('a cluster without HSMs comes back from its backup, without the newer keys (needs earlier tests)', async () => {
   const [{ id: ClusterId, hsms }] = (await b.operate('Status')).clusters;
   expect(hsms).toEqual([]);
   const client = new cloudhsm.CloudHSMV2Client({

@@ -95,7 +95,7 @@ beforeAll(async () => {
 
 afterAll(() => machines[Symbol.asyncDispose]());
 
-describe('joining', () => {
+describe('joining (needs earlier tests)', () => {
   const attempt = (machine: Machine, file: string, options = machines.options(machine)) =>
     machine.up(...options, '--join', file);
 
@@ -135,7 +135,7 @@ describe('joining', () => {
   });
 });
 
-describe('every daemon serves every endpoint', () => {
+describe('every daemon serves every endpoint (needs earlier tests)', () => {
   test('a change to a key binds on all machines when it is acknowledged', async () => {
     const KeyId = await createKey(b);
     const everywhere = () => Promise.all(machines.all.map((on) => outcome(encrypt(on, KeyId))));
@@ -353,7 +353,7 @@ describe('every daemon serves every endpoint', () => {
   });
 });
 
-describe('failures', () => {
+describe('failures (needs earlier tests)', () => {
   /** Encrypts and decrypts until the returned function is called, which reports all errors. */
   function keepBusy(...works: readonly (() => Promise<unknown>)[]): () => Promise<string[]> {
     const over = new AbortController();

@@ -68,7 +68,7 @@ async function listed(name: string): Promise<unknown> {
   return users.find(({ username }) => username === name);
 }
 
-describe('a login with a second factor', () => {
+describe('a login with a second factor (needs earlier tests)', () => {
   test('needs both factors, and does not reveal whether the password is correct', async () => {
     const session = await newUser('amy');
     const before = await logIn('amy');

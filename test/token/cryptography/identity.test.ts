@@ -34,7 +34,7 @@ test('an identity survives a restart', () => {
   expect(publicKey.asymmetricKeyDetails?.namedCurve).toBe('prime256v1');
 });
 
-test('its signatures verify for all lengths of r and s', () => {
+test('its signatures verify for all lengths of r and s (needs earlier tests)', () => {
   for (let at = 0; at < 600; at += 1) {
     const message = Buffer.from(`message ${at}`);
     expect(verify('sha256', message, publicKey, signAsIdentity(fixture.token, message))).toBe(true);
@@ -43,7 +43,7 @@ test('its signatures verify for all lengths of r and s', () => {
   expect(verify('sha256', Buffer.from('b'), publicKey, signature)).toBe(false);
 });
 
-test('it is one private object, not listed and not extractable', () => {
+test('it is one private object, not listed and not extractable (needs earlier tests)', () => {
   expect(findObjects(fixture.token, [])).toHaveLength(1);
   expect(listKeys(fixture.token)).toEqual([]);
   const handle = findIdentity(fixture.token)?.handle;
@@ -55,7 +55,7 @@ test('it is one private object, not listed and not extractable', () => {
   expect(() => readAttributes(fixture.token, handle, [CKA.VALUE])).toThrow();
 });
 
-test('two identities cause an error', () => {
+test('two identities cause an error (needs earlier tests)', () => {
   createIdentity(fixture.token);
   fixture.restart();
   expect(() => findIdentity(fixture.token)).toThrow(
