@@ -25,7 +25,7 @@ import {
   type Request,
   type Settlement,
 } from './requests.js';
-import { isSlow } from '../protocol/aws/slow-requests.js';
+import { isSlow } from '../protocol/aws/kms.js';
 import { areCredentialsRejected, isTransient, needsToken } from './retry.js';
 import { readServiceError } from './service-error.js';
 import { Subscriptions, type EventListener } from './subscriptions.js';

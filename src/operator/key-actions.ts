@@ -4,7 +4,7 @@ import type { Clusters } from '../cluster/clusters.js';
 import { newRequestId, type HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Kms } from '../aws/kms/kms.js';
-import { isSlow } from '../protocol/aws/slow-requests.js';
+import { isSlow } from '../protocol/aws/kms.js';
 import { toKeyReference, type KeyResults } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import type { AdminHandlers } from './admin.js';

@@ -29,8 +29,7 @@ import {
   isHsmSessionAction,
   type HsmSessionAction,
 } from '../protocol/hsm/session.js';
-import { isKmsAction, isMutating } from '../protocol/aws/kms.js';
-import { isSlow } from '../protocol/aws/slow-requests.js';
+import { isKmsAction, isMutating, isSlow } from '../protocol/aws/kms.js';
 import { createMessageWriter } from '../protocol/keyspan/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
 import { isFaultAction, performFault, type FaultControl } from '../operator/fault-actions.js';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { selectLoggedFields } from '../../src/audit/logged-fields.js';
-import { CLOUDHSM_REQUESTS } from '../../src/protocol/aws/cloudhsm.js';
 import { getDeclaration } from '../../src/aws/kms/action-table.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
+import { CLOUDHSM_REQUESTS } from '../support/aws/declared-actions.js';
 
 const shown = (members: Record<string, unknown>, action?: KmsAction): unknown =>
   JSON.parse(JSON.stringify(selectLoggedFields(members, action && getDeclaration(action))));

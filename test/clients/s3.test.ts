@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { ALGORITHMS } from '../../src/aws/s3/formats/checksums.js';
-import { OPERATIONS } from '../../src/aws/s3/operation-table.js';
+import { S3_ACTIONS } from '../../src/aws/s3/action-table.js';
 import { COMMON_HEADERS, SIGNIFICANT } from '../../src/aws/s3/routing.js';
 import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { installS3Programs, openS3Shell, readCliModel } from '../support/aws/s3-programs.js';
@@ -62,7 +62,7 @@ const REFUSED = [
 
 test("each header and parameter in the AWS CLI's model is accepted or refused on purpose", () => {
   const { operations, shapes } = readCliModel(prefix);
-  const unknown = Object.entries(OPERATIONS).flatMap(([name, [route, , ...accepted]]) => {
+  const unknown = Object.entries(S3_ACTIONS).flatMap(([name, { route, accepted }]) => {
     // S3 Control has another model
     if (route.endsWith('control')) return [];
     const fields = Object.values(shapes[operations[name]?.input.shape ?? '']?.members ?? {});

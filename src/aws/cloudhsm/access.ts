@@ -3,8 +3,7 @@ import {
   type ActionAttributes,
   type Tag,
 } from '../../auth/policies/action-conditions.js';
-import { CLOUDHSM_ACCESS } from '../../auth/policies/service-authorization.js';
-import type { CloudHsmAction, CloudHsmRequest } from '../../protocol/aws/cloudhsm.js';
+import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import { authorize, type Permission } from '../endpoint/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { CloudHsmParts } from './operation.js';
@@ -48,15 +47,14 @@ function toArn(name: string | undefined, { principal, region }: AwsCaller): stri
 }
 
 /**
- * Evaluates the caller's policies according to the action table.
+ * Evaluates the caller's policies.
  * @throws CloudHsmAccessDeniedException
  */
 export async function authorizeRequest(
   parts: CloudHsmParts,
-  { action, params }: CloudHsmRequest,
+  { action, access, params }: { action: string; access: ActionAccess; params: object },
   caller: AwsCaller,
 ): Promise<void> {
-  const access = CLOUDHSM_ACCESS[action];
   const named = asAccessFields(params);
   const resource = access.resource === undefined ? '*' : authorizedResource(named, caller);
   const requestTags = named.TagList?.map(({ Key: key, Value: value }) => ({ key, value }));
@@ -65,7 +63,7 @@ export async function authorizeRequest(
     requestTags,
     untagged: named.TagKeyList,
   };
-  const permission = (name: CloudHsmAction, arn: string, given: ActionAttributes): Permission => ({
+  const permission = (name: string, arn: string, given: ActionAttributes): Permission => ({
     action: `cloudhsm:${name}`,
     resource: arn,
     conditions: () => getActionConditions(access, given),

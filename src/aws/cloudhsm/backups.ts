@@ -6,7 +6,6 @@ import {
   type BackupSortKey,
   type BackupRecord,
 } from '../../cluster/backups/backup-record.js';
-import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import { isKeyspanError, type KeyspanError } from '../../core/errors.js';
 import { lastPart } from '../../core/arn.js';
 import { evaluate } from '../../auth/policies/evaluate.js';
@@ -15,19 +14,29 @@ import {
   parsePolicy,
   type PolicyDocument,
 } from '../../auth/policies/policy-document.js';
-import type { CloudHsmBackup, CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
 import { firstPage } from '../../protocol/aws/pagination.js';
 import { accessRequest, accountPolicies } from '../endpoint/account-access.js';
+import { on, TAGS } from '../../auth/policies/service-authorization.js';
+import * as field from '../../protocol/aws/cloudhsm.js';
+import {
+  BOOLEAN,
+  integer,
+  list,
+  required,
+  structure,
+  TIMESTAMP,
+} from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { readFilters, type FilterTable } from './filters.js';
 import { readTags } from './request-tags.js';
 import {
+  action,
   invalidRequest,
   isOwn,
   notFound,
   parsePageToken,
   type CloudHsmParts,
-  type Operation,
+  type CloudHsmActions,
 } from './operation.js';
 
 /**
@@ -46,100 +55,144 @@ const PER_PAGE = 50;
 export const ownBackups = (parts: CloudHsmParts, caller: AwsCaller): BackupRecord[] =>
   parts.backups.present().filter((record) => isOwn(record, caller));
 
-/**
- * Lists backups, newest first. Backups shared by other accounts are not listed, because AWS lists
- * them only through a resource share, which only AWS RAM can create.
- */
-export const describeBackups: Operation<'DescribeBackups'> = async (parts, params, caller) => {
-  const nowMs = parts.simulated();
-  const isWanted = readFilters(params.Filters, FILTERS);
-  const sign = params.SortAscending === true ? -1 : 1;
-  const order = (a: BackupSortKey, b: BackupSortKey): number => sign * newestFirst(a, b);
-  const after = parsePageToken(params.NextToken, parseBackupSortKey);
-  const listed = params.Shared === true ? [] : ownBackups(parts, caller);
-  const selected = listed
-    .filter((record) => isWanted(record, nowMs))
-    .filter((record) => after === undefined || order(record, after) > 0)
-    .toSorted(order);
-  const { MaxResults = PER_PAGE } = params;
-  const { items, next } = firstPage(selected, MaxResults, (last) => `${last.createdMs} ${last.id}`);
-  const Backups = await Promise.all(
-    items.map((record) => describeBackupWithTags(parts, record, caller)),
-  );
-  return { Backups, ...(next !== undefined && { NextToken: next }) };
+export const BACKUP_ACTIONS: CloudHsmActions = {
+  /**
+   * Lists backups, newest first. Backups shared by other accounts are not listed, because AWS lists
+   * them only through a resource share, which only AWS RAM can create.
+   */
+  DescribeBackups: action({
+    request: {
+      NextToken: field.NEXT_TOKEN,
+      MaxResults: integer({ min: 1, max: 50 }),
+      Filters: field.FILTERS,
+      Shared: BOOLEAN,
+      SortAscending: BOOLEAN,
+    },
+    response: { Backups: list(field.BACKUP), NextToken: field.NEXT_TOKEN },
+    access: on.everything,
+    run: async (parts, params, caller) => {
+      const nowMs = parts.simulated();
+      const isWanted = readFilters(params.Filters, FILTERS);
+      const sign = params.SortAscending === true ? -1 : 1;
+      const order = (a: BackupSortKey, b: BackupSortKey): number => sign * newestFirst(a, b);
+      const after = parsePageToken(params.NextToken, parseBackupSortKey);
+      const listed = params.Shared === true ? [] : ownBackups(parts, caller);
+      const selected = listed
+        .filter((record) => isWanted(record, nowMs))
+        .filter((record) => after === undefined || order(record, after) > 0)
+        .toSorted(order);
+      const { MaxResults = PER_PAGE } = params;
+      const { items, next } = firstPage(
+        selected,
+        MaxResults,
+        (last) => `${last.createdMs} ${last.id}`,
+      );
+      const Backups = await Promise.all(
+        items.map((record) => describeBackupWithTags(parts, record, caller)),
+      );
+      return { Backups, ...(next !== undefined && { NextToken: next }) };
+    },
+  }),
+  /** @throws CloudHsmTagException */
+  CopyBackupToRegion: action({
+    request: {
+      DestinationRegion: required(field.REGION),
+      BackupId: required(field.BACKUP_ID),
+      TagList: field.TAG_LIST,
+    },
+    response: {
+      DestinationBackup: structure({
+        CreateTimestamp: TIMESTAMP,
+        SourceRegion: field.REGION,
+        SourceBackup: field.BACKUP_ID,
+        SourceCluster: field.CLUSTER_ID,
+      }),
+    },
+    access: { ...on.backup(...TAGS), tagging: 'TagResource' },
+    run: async (parts, params, caller) => {
+      const given = params.TagList && readTags(params.TagList);
+      const record = requireBackup(parts, params.BackupId, caller);
+      const copy = await parts.backups.copy(record, params.DestinationRegion);
+      const tags = given ?? (await parts.tags.of(record.id));
+      if (tags.length > 0) await parts.tags.add(copy.id, tags);
+      return {
+        DestinationBackup: {
+          CreateTimestamp: record.createdMs / 1_000,
+          SourceRegion: record.region,
+          SourceBackup: record.id,
+          SourceCluster: record.cluster,
+        },
+      };
+    },
+  }),
+  DeleteBackup: action({
+    request: { BackupId: required(field.BACKUP_ID) },
+    response: { Backup: field.BACKUP },
+    access: on.backup(),
+    run: async (parts, params, caller) => {
+      const record = requireBackup(parts, params.BackupId, caller);
+      const changed = await parts.backups.delete(record);
+      return { Backup: await describeBackupWithTags(parts, changed, caller) };
+    },
+  }),
+  RestoreBackup: action({
+    request: { BackupId: required(field.BACKUP_ID) },
+    response: { Backup: field.BACKUP },
+    access: on.backup(),
+    run: async (parts, params, caller) => {
+      const record = requireBackup(parts, params.BackupId, caller);
+      const changed = await parts.backups.restore(record);
+      return { Backup: await describeBackupWithTags(parts, changed, caller) };
+    },
+  }),
+  ModifyBackupAttributes: action({
+    request: { BackupId: required(field.BACKUP_ID), NeverExpires: required(BOOLEAN) },
+    response: { Backup: field.BACKUP },
+    access: on.backup(),
+    run: async (parts, params, caller) => {
+      const record = requireBackup(parts, params.BackupId, caller);
+      const changed = await parts.backups.setNeverExpires(record, params.NeverExpires);
+      return { Backup: await describeBackupWithTags(parts, changed, caller) };
+    },
+  }),
+  PutResourcePolicy: action({
+    request: { ResourceArn: field.CLOUDHSM_ARN, Policy: field.RESOURCE_POLICY },
+    response: { ResourceArn: field.CLOUDHSM_ARN, Policy: field.RESOURCE_POLICY },
+    access: on.backup(),
+    run: async (parts, params, caller) => {
+      const record = backupByArn(parts, params.ResourceArn, caller);
+      const { Policy } = params;
+      if (Policy === undefined) throw invalidRequest('Policy is required.');
+      readPolicy(Policy, parsePolicy);
+      await parts.backups.setPolicy(record, Policy);
+      return { ResourceArn: params.ResourceArn, Policy };
+    },
+  }),
+  GetResourcePolicy: action({
+    request: { ResourceArn: field.CLOUDHSM_ARN },
+    response: { Policy: field.RESOURCE_POLICY },
+    access: on.backup(),
+    run: async (parts, params, caller) => ({
+      Policy: requirePolicy(backupByArn(parts, params.ResourceArn, caller)),
+    }),
+  }),
+  DeleteResourcePolicy: action({
+    request: { ResourceArn: field.CLOUDHSM_ARN },
+    response: { ResourceArn: field.CLOUDHSM_ARN, Policy: field.RESOURCE_POLICY },
+    access: on.backup(),
+    run: async (parts, params, caller) => {
+      const record = backupByArn(parts, params.ResourceArn, caller);
+      const Policy = requirePolicy(record);
+      await parts.backups.setPolicy(record, null);
+      return { ResourceArn: params.ResourceArn, Policy };
+    },
+  }),
 };
 
 function parseBackupSortKey(last: string): BackupSortKey | undefined {
   const match = /^(\d{1,16}) (backup-\w+)$/.exec(last);
   return match ? { createdMs: Number(match[1]), id: match[2] as BackupRecord['id'] } : undefined;
 }
-
-/** @throws CloudHsmTagException */
-export const copyBackupToRegion: Operation<'CopyBackupToRegion'> = async (
-  parts,
-  params,
-  caller,
-) => {
-  const given = params.TagList && readTags(params.TagList);
-  const record = requireBackup(parts, params.BackupId, caller);
-  const copy = await parts.backups.copy(record, params.DestinationRegion);
-  const tags = given ?? (await parts.tags.of(record.id));
-  if (tags.length > 0) await parts.tags.add(copy.id, tags);
-  return {
-    DestinationBackup: {
-      CreateTimestamp: record.createdMs / 1_000,
-      SourceRegion: record.region,
-      SourceBackup: record.id,
-      SourceCluster: record.cluster,
-    },
-  };
-};
-
-/** Creates an operation that changes one of the caller's backups and returns it. */
-const backupOperation =
-  <P extends { readonly BackupId: string }>(
-    change: (backups: BackupRequests, record: BackupRecord, params: P) => Promise<BackupRecord>,
-  ) =>
-  async (
-    parts: CloudHsmParts,
-    params: P,
-    caller: AwsCaller,
-  ): Promise<{ readonly Backup: CloudHsmBackup }> => {
-    const record = requireBackup(parts, params.BackupId, caller);
-    const changed = await change(parts.backups, record, params);
-    return { Backup: await describeBackupWithTags(parts, changed, caller) };
-  };
-
-export const deleteBackup = backupOperation((backups, record) => backups.delete(record));
-export const restoreBackup = backupOperation((backups, record) => backups.restore(record));
-export const modifyBackupAttributes = backupOperation(
-  (backups, record, { NeverExpires }: CloudHsmParams<'ModifyBackupAttributes'>) =>
-    backups.setNeverExpires(record, NeverExpires),
-);
-
-export const putResourcePolicy: Operation<'PutResourcePolicy'> = async (parts, params, caller) => {
-  const record = backupByArn(parts, params.ResourceArn, caller);
-  const { Policy } = params;
-  if (Policy === undefined) throw invalidRequest('Policy is required.');
-  readPolicy(Policy, parsePolicy);
-  await parts.backups.setPolicy(record, Policy);
-  return { ResourceArn: params.ResourceArn, Policy };
-};
-
-export const getResourcePolicy: Operation<'GetResourcePolicy'> = async (parts, params, caller) => ({
-  Policy: requirePolicy(backupByArn(parts, params.ResourceArn, caller)),
-});
-
-export const deleteResourcePolicy: Operation<'DeleteResourcePolicy'> = async (
-  parts,
-  params,
-  caller,
-) => {
-  const record = backupByArn(parts, params.ResourceArn, caller);
-  const Policy = requirePolicy(record);
-  await parts.backups.setPolicy(record, null);
-  return { ResourceArn: params.ResourceArn, Policy };
-};
 
 /**
  * Finds the source backup for a new cluster: one that the caller owns in this region, or one shared
@@ -216,7 +269,7 @@ async function describeBackupWithTags(
   parts: CloudHsmParts,
   record: BackupRecord,
   { principal }: AwsCaller,
-): Promise<CloudHsmBackup> {
+): Promise<field.CloudHsmBackup> {
   const tags = await parts.tags.of(record.id);
   return describeBackup(record, tags, parts.simulated(), principal.partition);
 }

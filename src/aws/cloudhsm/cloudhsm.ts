@@ -1,69 +1,43 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
-import { explainRefusedType } from '../../cluster/control-plane/hsm-types.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import {
-  isCloudHsmAction,
-  parseCloudHsmRequest,
-  type CloudHsmAction,
-  type CloudHsmRequest,
-} from '../../protocol/aws/cloudhsm.js';
+import { getPlan, parseStructure } from '../../protocol/aws/parser.js';
 import { publicError } from '../endpoint/response.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
 import { authorizeRequest, getResourceArn } from './access.js';
-import {
-  copyBackupToRegion,
-  deleteBackup,
-  deleteResourcePolicy,
-  describeBackups,
-  getResourcePolicy,
-  modifyBackupAttributes,
-  putResourcePolicy,
-  restoreBackup,
-} from './backups.js';
-import { describeClusters } from './clusters.js';
-import {
-  createCluster,
-  createHsm,
-  deleteCluster,
-  deleteHsm,
-  initializeCluster,
-  modifyCluster,
-} from './lifecycle.js';
-import type { CloudHsmParts, Operation } from './operation.js';
-import { listTags, tagResource, untagResource } from './tags.js';
+import { BACKUP_ACTIONS } from './backups.js';
+import { CLUSTER_ACTIONS } from './clusters.js';
+import { LIFECYCLE_ACTIONS } from './lifecycle.js';
+import type { CloudHsmAction, CloudHsmActions, CloudHsmParts } from './operation.js';
+import { TAG_ACTIONS } from './tags.js';
 
-/** The first cluster of an account creates CloudHSM's service-linked role. */
-const linkAndCreateCluster: Operation<'CreateCluster'> = async (parts, params, caller) => {
-  const { account } = caller.principal;
-  await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
-  return await createCluster(parts, params, caller);
+export const CLOUDHSM_ACTIONS: CloudHsmActions = {
+  ...BACKUP_ACTIONS,
+  ...CLUSTER_ACTIONS,
+  ...LIFECYCLE_ACTIONS,
+  ...TAG_ACTIONS,
 };
 
-const OPERATIONS: { readonly [A in CloudHsmAction]: Operation<A> } = {
-  CopyBackupToRegion: copyBackupToRegion,
-  CreateCluster: linkAndCreateCluster,
-  CreateHsm: createHsm,
-  DeleteBackup: deleteBackup,
-  DeleteCluster: deleteCluster,
-  DeleteHsm: deleteHsm,
-  DeleteResourcePolicy: deleteResourcePolicy,
-  DescribeBackups: describeBackups,
-  DescribeClusters: describeClusters,
-  GetResourcePolicy: getResourcePolicy,
-  InitializeCluster: initializeCluster,
-  ListTags: listTags,
-  ModifyBackupAttributes: modifyBackupAttributes,
-  ModifyCluster: modifyCluster,
-  PutResourcePolicy: putResourcePolicy,
-  RestoreBackup: restoreBackup,
-  TagResource: tagResource,
-  UntagResource: untagResource,
-};
+/** A validated request with its action's declaration. */
+interface ParsedRequest extends CloudHsmAction {
+  readonly action: string;
+  /** typed `never` so that the action's functions, whose fields parsed them, accept them */
+  readonly params: never;
+}
 
 interface Request extends ServiceRequest {
-  readonly parsed: CloudHsmRequest;
+  readonly parsed: ParsedRequest;
   readonly caller: AwsCaller;
+}
+
+const isKnown = (action: string): boolean => Object.hasOwn(CLOUDHSM_ACTIONS, action);
+
+/** @throws UnknownOperationException, SerializationException, ValidationException */
+export function parseCloudHsmRequest(action: string, given: unknown): ParsedRequest {
+  const declared = isKnown(action) ? CLOUDHSM_ACTIONS[action] : undefined;
+  if (!declared) throw new KeyspanError('UnknownOperationException');
+  const params = parseStructure(getPlan(declared.request), given ?? {}, 'json') as never;
+  return { ...declared, action, params };
 }
 
 /** The CloudHSM V2 API (BaldrApiService, 2017-04-28). */
@@ -72,7 +46,7 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
     {
       service: 'cloudhsm',
       door: 'cloudhsm',
-      isKnown: isCloudHsmAction,
+      isKnown,
       parse: ({ action, caller }, given) => {
         const parsed = parseCloudHsmRequest(action, given);
         const resource = getResourceArn(parsed.params, caller);
@@ -80,16 +54,9 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
         return { parsed, params: parsed.params, resource: named, caller };
       },
       authorize: ({ parsed, caller }) => authorizeRequest(options, parsed, caller),
-      run: ({ parsed: { action, params }, caller }) => {
-        // the cast is safe, because action and params were parsed together
-        const operation = OPERATIONS[action] as Operation<CloudHsmAction>;
-        return operation(options, params, caller);
-      },
+      run: ({ parsed, caller }) => parsed.run(options, parsed.params, caller),
       publicError: cloudHsmError,
-      reason: (error, { parsed }) =>
-        parsed.action === 'CreateCluster'
-          ? explainRefusedType(error, parsed.params.HsmType)
-          : undefined,
+      reason: (error, { parsed }) => parsed.reason?.(error, parsed.params),
     },
     options,
   );

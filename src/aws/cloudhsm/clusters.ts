@@ -1,10 +1,18 @@
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { describeCluster, type ClusterView } from '../../cluster/records/api-description.js';
-import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import { firstPage } from '../../protocol/aws/pagination.js';
+import { on } from '../../auth/policies/service-authorization.js';
+import * as field from '../../protocol/aws/cloudhsm.js';
+import { integer, list } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { readFilters, type FilterTable } from './filters.js';
-import { isOwn, parsePageToken, type CloudHsmParts, type Operation } from './operation.js';
+import {
+  action,
+  isOwn,
+  parsePageToken,
+  type CloudHsmParts,
+  type CloudHsmActions,
+} from './operation.js';
 
 /**
  * The filters of DescribeClusters (CloudHSM V2 API), each with the value that it matches against.
@@ -23,25 +31,36 @@ export const ownClusters = (parts: CloudHsmParts, caller: AwsCaller): ClusterVie
     .filter(({ record }) => isOwn(record, caller))
     .toSorted((a, b) => (a.record.id < b.record.id ? -1 : 1));
 
-export const describeClusters: Operation<'DescribeClusters'> = async (parts, params, caller) => {
-  const { Filters, MaxResults = PER_PAGE, NextToken } = params;
-  const nowMs = parts.simulated();
-  const isWanted = readFilters(Filters, FILTERS);
-  const after = parsePageToken(NextToken, (id) => id) ?? '';
-  const selected = ownClusters(parts, caller)
-    .filter((view) => isWanted(view, nowMs))
-    .filter(({ record }) => record.id > after);
-  const { items, next } = firstPage(selected, MaxResults, ({ record }) => record.id);
-  const Clusters = await Promise.all(
-    items.map((view) => describeClusterWithTags(parts, view, nowMs)),
-  );
-  return { Clusters, ...(next !== undefined && { NextToken: next }) };
+export const CLUSTER_ACTIONS: CloudHsmActions = {
+  DescribeClusters: action({
+    request: {
+      Filters: field.FILTERS,
+      NextToken: field.NEXT_TOKEN,
+      MaxResults: integer({ min: 1, max: 25 }),
+    },
+    response: { Clusters: list(field.CLUSTER), NextToken: field.NEXT_TOKEN },
+    access: on.everything,
+    run: async (parts, params, caller) => {
+      const { Filters, MaxResults = PER_PAGE, NextToken } = params;
+      const nowMs = parts.simulated();
+      const isWanted = readFilters(Filters, FILTERS);
+      const after = parsePageToken(NextToken, (id) => id) ?? '';
+      const selected = ownClusters(parts, caller)
+        .filter((view) => isWanted(view, nowMs))
+        .filter(({ record }) => record.id > after);
+      const { items, next } = firstPage(selected, MaxResults, ({ record }) => record.id);
+      const Clusters = await Promise.all(
+        items.map((view) => describeClusterWithTags(parts, view, nowMs)),
+      );
+      return { Clusters, ...(next !== undefined && { NextToken: next }) };
+    },
+  }),
 };
 
 export async function describeClusterWithTags(
   { tags }: CloudHsmParts,
   view: ClusterView,
   nowMs: number,
-): Promise<CloudHsmCluster> {
+): Promise<field.CloudHsmCluster> {
   return describeCluster(view, await tags.of(view.record.id), nowMs);
 }

@@ -1,83 +1,169 @@
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { explainRefusedType } from '../../cluster/control-plane/hsm-types.js';
 import { getEniIp } from '../../cluster/records/cluster.js';
 import type { Member } from '../../cluster/records/member.js';
 import { toClusterView } from '../../cluster/clusters.js';
 import { getStateMessage, shownState } from '../../cluster/records/cluster-states.js';
 import { JUST_REQUESTED, describeHsm } from '../../cluster/records/api-description.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
+import { on, TAGS } from '../../auth/policies/service-authorization.js';
+import * as field from '../../protocol/aws/cloudhsm.js';
+import { list, oneOf, required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { sourceBackup } from './backups.js';
 import { describeClusterWithTags } from './clusters.js';
 import { readTags } from './request-tags.js';
 import {
+  action,
   invalidRequest,
   isOwn,
   notFound,
   type CloudHsmParts,
-  type Operation,
+  type CloudHsmActions,
 } from './operation.js';
 
 const RETENTION_DEFAULT_DAYS = 90;
 const RETENTION_DAYS = { min: 7, max: 379 };
 
-/** @throws CloudHsmTagException */
-export const createCluster: Operation<'CreateCluster'> = async (parts, params, caller) => {
-  const tags = params.TagList && readTags(params.TagList);
-  const { SourceBackupId } = params;
-  const source =
-    SourceBackupId === undefined ? undefined : sourceBackup(parts, SourceBackupId, caller);
-  const cluster = await parts.control.create({
-    account: caller.principal.account,
-    region: caller.region,
-    hsmType: params.HsmType,
-    subnetIds: params.SubnetIds,
-    retentionDays: retentionDays(params.BackupRetentionPolicy) ?? RETENTION_DEFAULT_DAYS,
-    mode: params.Mode,
-    source,
-    networkType: params.NetworkType ?? 'IPV4',
-  });
-  if (tags) await parts.tags.add(cluster.id, tags);
-  return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED) };
+export const LIFECYCLE_ACTIONS: CloudHsmActions = {
+  /** @throws CloudHsmTagException */
+  CreateCluster: action({
+    request: {
+      BackupRetentionPolicy: field.RETENTION,
+      HsmType: required(field.HSM_TYPE),
+      SourceBackupId: field.BACKUP_ARN,
+      SubnetIds: required(list(field.SUBNET_ID, { min: 1, max: 10 })),
+      NetworkType: field.NETWORK_TYPE,
+      TagList: field.TAG_LIST,
+      Mode: field.MODE,
+    },
+    response: { Cluster: field.CLUSTER },
+    // of the source backup, if there is one
+    access: { ...on.backup(...TAGS), tagging: 'TagResource' },
+    reason: (error, { HsmType }) => explainRefusedType(error, HsmType),
+    run: async (parts, params, caller) => {
+      // the first cluster of an account creates CloudHSM's service-linked role
+      const { account } = caller.principal;
+      await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
+      const tags = params.TagList && readTags(params.TagList);
+      const { SourceBackupId } = params;
+      const source =
+        SourceBackupId === undefined ? undefined : sourceBackup(parts, SourceBackupId, caller);
+      const cluster = await parts.control.create({
+        account,
+        region: caller.region,
+        hsmType: params.HsmType,
+        subnetIds: params.SubnetIds,
+        retentionDays: retentionDays(params.BackupRetentionPolicy) ?? RETENTION_DEFAULT_DAYS,
+        mode: params.Mode,
+        source,
+        networkType: params.NetworkType ?? 'IPV4',
+      });
+      if (tags) await parts.tags.add(cluster.id, tags);
+      return {
+        Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED),
+      };
+    },
+  }),
+  CreateHsm: action({
+    request: {
+      ClusterId: required(field.CLUSTER_ID),
+      AvailabilityZone: required(field.EXTERNAL_AZ),
+      IpAddress: field.IP_ADDRESS,
+    },
+    response: { Hsm: field.HSM },
+    access: on.cluster(),
+    run: async (parts, params, caller) => {
+      const cluster = requireCluster(parts, params.ClusterId, caller);
+      const { id } = await parts.control.createHsm(
+        cluster,
+        params.AvailabilityZone,
+        params.IpAddress,
+      );
+      const view = toClusterView(cluster);
+      const member = view.members.find(({ record }) => record.id === id);
+      if (!member) throw new KeyspanError('CloudHsmServiceException', `HSM '${id}' was deleted.`);
+      return { Hsm: describeHsm(view.record, member, JUST_REQUESTED) };
+    },
+  }),
+  DeleteHsm: action({
+    request: {
+      ClusterId: required(field.CLUSTER_ID),
+      HsmId: field.HSM_ID,
+      EniId: field.ENI_ID,
+      EniIp: field.IP_ADDRESS,
+    },
+    response: { HsmId: field.HSM_ID },
+    access: on.everything,
+    run: async (parts, params, caller) => {
+      const cluster = requireCluster(parts, params.ClusterId, caller);
+      const member = requireMember(cluster, params);
+      await parts.control.deleteHsm(cluster, member);
+      return { HsmId: member.id };
+    },
+  }),
+  DeleteCluster: action({
+    request: { ClusterId: required(field.CLUSTER_ID) },
+    response: { Cluster: field.CLUSTER },
+    access: on.cluster(),
+    run: async (parts, params, caller) => {
+      const cluster = requireCluster(parts, params.ClusterId, caller);
+      await parts.control.delete(cluster);
+      return {
+        Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED),
+      };
+    },
+  }),
+  ModifyCluster: action({
+    request: {
+      HsmType: field.HSM_TYPE,
+      BackupRetentionPolicy: field.RETENTION,
+      ClusterId: required(field.CLUSTER_ID),
+    },
+    response: { Cluster: field.CLUSTER },
+    access: on.cluster(),
+    run: async (parts, params, caller) => {
+      const cluster = requireCluster(parts, params.ClusterId, caller);
+      const { HsmType } = params;
+      const days = retentionDays(params.BackupRetentionPolicy);
+      if (HsmType === undefined && days === undefined) {
+        throw invalidRequest('BackupRetentionPolicy or HsmType is required.');
+      }
+      if (HsmType !== undefined) await parts.control.changeType(cluster, HsmType);
+      if (days !== undefined) await parts.control.setRetention(cluster, days);
+      const nowMs = HsmType === undefined ? parts.simulated() : JUST_REQUESTED;
+      return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), nowMs) };
+    },
+  }),
+  InitializeCluster: action({
+    request: {
+      ClusterId: required(field.CLUSTER_ID),
+      SignedCert: required(field.CERT),
+      TrustAnchor: required(field.CERT),
+    },
+    response: { State: oneOf(...field.CLUSTER_STATES), StateMessage: field.STATE_MESSAGE },
+    access: on.cluster(),
+    run: async (parts, params, caller) => {
+      const cluster = requireCluster(parts, params.ClusterId, caller);
+      const { SignedCert: signedCert, TrustAnchor: trustAnchor } = params;
+      await parts.control.initialize(cluster, { signedCert, trustAnchor });
+      const State = shownState(cluster.record, JUST_REQUESTED);
+      return { State, StateMessage: getStateMessage(State) };
+    },
+  }),
 };
 
-/**
- * Creates an operation on one of the caller's clusters.
- * @throws CloudHsmResourceNotFoundException if the cluster does not exist or belongs to someone
- * else
- */
-const clusterOperation =
-  <P extends { readonly ClusterId: string }, T>(
-    work: (parts: CloudHsmParts, cluster: RunningCluster, params: P) => Promise<T>,
-  ) =>
-  async (parts: CloudHsmParts, params: P, caller: AwsCaller): Promise<T> => {
-    const { ClusterId: id } = params;
-    const clusters = parts.control.present();
-    const cluster = clusters.find(({ record }) => record.id === id && isOwn(record, caller));
-    if (!cluster) throw notFound(`Cluster '${id}' does not exist in ${caller.region}.`);
-    return await work(parts, cluster, params);
-  };
+/** @throws CloudHsmResourceNotFoundException if it does not exist or belongs to someone else */
+function requireCluster({ control }: CloudHsmParts, id: string, caller: AwsCaller): RunningCluster {
+  const cluster = control.present().find(({ record }) => record.id === id && isOwn(record, caller));
+  if (cluster) return cluster;
+  throw notFound(`Cluster '${id}' does not exist in ${caller.region}.`);
+}
 
-export const createHsm = clusterOperation(
-  async ({ control }, cluster, params: CloudHsmParams<'CreateHsm'>) => {
-    const { id } = await control.createHsm(cluster, params.AvailabilityZone, params.IpAddress);
-    const view = toClusterView(cluster);
-    const member = view.members.find(({ record }) => record.id === id);
-    if (!member) throw new KeyspanError('CloudHsmServiceException', `HSM '${id}' was deleted.`);
-    return { Hsm: describeHsm(view.record, member, JUST_REQUESTED) };
-  },
-);
-
-export const deleteHsm = clusterOperation(
-  async ({ control }, cluster, params: CloudHsmParams<'DeleteHsm'>) => {
-    const member = requireMember(cluster, params);
-    await control.deleteHsm(cluster, member);
-    return { HsmId: member.id };
-  },
-);
-
-function requireMember(cluster: RunningCluster, params: CloudHsmParams<'DeleteHsm'>): Member {
-  const { HsmId, EniId, EniIp } = params;
+function requireMember(
+  cluster: RunningCluster,
+  { HsmId, EniId, EniIp }: Partial<Record<'HsmId' | 'EniId' | 'EniIp', string>>,
+): Member {
   const given = [HsmId, EniId, EniIp].filter((value) => value !== undefined);
   if (given.length !== 1) {
     throw invalidRequest('Specify exactly one of HsmId, EniId and EniIp.');
@@ -89,36 +175,8 @@ function requireMember(cluster: RunningCluster, params: CloudHsmParams<'DeleteHs
   throw notFound(`Cluster '${cluster.id}' has no HSM '${given[0]}'.`);
 }
 
-export const deleteCluster = clusterOperation(async (parts, cluster) => {
-  await parts.control.delete(cluster);
-  return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED) };
-});
-
-export const modifyCluster = clusterOperation(
-  async (parts, cluster, params: CloudHsmParams<'ModifyCluster'>) => {
-    const { HsmType } = params;
-    const days = retentionDays(params.BackupRetentionPolicy);
-    if (HsmType === undefined && days === undefined) {
-      throw invalidRequest('BackupRetentionPolicy or HsmType is required.');
-    }
-    if (HsmType !== undefined) await parts.control.changeType(cluster, HsmType);
-    if (days !== undefined) await parts.control.setRetention(cluster, days);
-    const nowMs = HsmType === undefined ? parts.simulated() : JUST_REQUESTED;
-    return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), nowMs) };
-  },
-);
-
-export const initializeCluster = clusterOperation(
-  async ({ control }, cluster, params: CloudHsmParams<'InitializeCluster'>) => {
-    const { SignedCert: signedCert, TrustAnchor: trustAnchor } = params;
-    await control.initialize(cluster, { signedCert, trustAnchor });
-    const State = shownState(cluster.record, JUST_REQUESTED);
-    return { State, StateMessage: getStateMessage(State) };
-  },
-);
-
 function retentionDays(
-  policy: CloudHsmParams<'CreateCluster'>['BackupRetentionPolicy'],
+  policy: { readonly Type?: string; readonly Value?: string } | undefined,
 ): number | undefined {
   if (policy === undefined) return undefined;
   const days = Number(policy.Value);

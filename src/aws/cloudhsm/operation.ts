@@ -3,11 +3,8 @@ import type { ControlPlane } from '../../cluster/control-plane/control-plane.js'
 import type { ClusterView } from '../../cluster/records/api-description.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { KeyspanError } from '../../core/errors.js';
-import type {
-  CloudHsmAction,
-  CloudHsmAnswer,
-  CloudHsmParams,
-} from '../../protocol/aws/cloudhsm.js';
+import type { ActionAccess } from '../../auth/policies/service-authorization.js';
+import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
 import { readToken } from '../../protocol/aws/pagination.js';
 import type { AccessParts } from '../endpoint/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
@@ -21,16 +18,23 @@ export interface CloudHsmParts extends AccessParts {
   readonly backups: BackupRequests;
 }
 
-/**
- * One action of the CloudHSM API.
- * @throws CloudHsmInvalidRequestException, CloudHsmResourceNotFoundException, and any errors that
- * the action documents
- */
-export type Operation<A extends CloudHsmAction> = (
-  parts: CloudHsmParts,
-  params: CloudHsmParams<A>,
-  caller: AwsCaller,
-) => Promise<CloudHsmAnswer<A>>;
+/** An action of the CloudHSM API, with its fields from AWS's model. */
+export interface CloudHsmAction<P = never, R = object> {
+  readonly request: Fields;
+  readonly response: Fields;
+  readonly access: ActionAccess;
+  /** explains an error in the audit record */
+  readonly reason?: (error: KeyspanError, params: P) => string | undefined;
+  readonly run: (parts: CloudHsmParts, params: P, caller: AwsCaller) => Promise<R>;
+}
+export type CloudHsmActions = Readonly<Record<string, CloudHsmAction>>;
+
+/** Defines an action whose parameters and result are typed from its fields. */
+export const action = <Request extends Fields, Response extends Fields>(
+  parts: { readonly request: Request; readonly response: Response } & NoInfer<
+    CloudHsmAction<ParamsOf<Request>, ResultFields<Response>>
+  >,
+): CloudHsmAction => parts;
 
 /** Whether a cluster or a backup belongs to the caller's account and the region of the request. */
 export const isOwn = (

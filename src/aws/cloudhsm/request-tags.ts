@@ -1,12 +1,11 @@
 import type { ResourceTag } from '../../cluster/records/resource-tags.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
 
 /**
  * The tags of a request.
  * @throws CloudHsmTagException
  */
-export function readTags(given: CloudHsmParams<'TagResource'>['TagList']): ResourceTag[] {
+export function readTags(given: readonly { Key: string; Value: string }[]): ResourceTag[] {
   const tags = given.map(({ Key: key, Value: value }) => ({ key, value }));
   const refused = (message: string): KeyspanError =>
     new KeyspanError('CloudHsmTagException', message);

@@ -1,6 +1,7 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Identities } from '../../auth/policies/identities.js';
+import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import { parseStructure, getPlan } from '../../protocol/aws/parser.js';
 import { queryFields, type QueryParameters, type XmlValue } from '../../protocol/aws/query.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
@@ -11,31 +12,35 @@ import type { AwsCaller, AwsOperations } from './service.js';
 /** The fields of a result; empty if the action has none. */
 export type QueryResult = Readonly<Record<string, XmlValue>>;
 
-/** An action of a Query protocol service. */
-export interface QueryAction<P = unknown> {
+type Run<Parts, P> = (
+  parts: Parts,
+  params: P,
+  caller: AwsCaller,
+) => QueryResult | Promise<QueryResult>;
+
+/** An action of IAM or STS: its request fields, its permission and its handler. */
+interface QueryAction<Parts> {
   readonly fields: Fields;
-  /** whether the action authorizes its callers itself */
-  readonly isOpen?: boolean | undefined;
-  readonly run: (params: P, caller: AwsCaller) => QueryResult | Promise<QueryResult>;
+  readonly access: ActionAccess;
+  readonly run: Run<Parts, never>;
 }
-export type QueryActions = Readonly<Record<string, QueryAction>>;
+export type QueryActions<Parts> = Readonly<Record<string, QueryAction<Parts>>>;
 
 /** Applies ParamsOf to each field table in a union. */
 type ParamsOfEach<M> = M extends Fields ? ParamsOf<M> : never;
 
-/** Defines an action whose `run` parameters are typed from its fields. */
-export function action<M extends Fields>(
+/** Defines an action whose parameters are typed from its fields. */
+export const action = <M extends Fields, Parts>(
   fields: M,
-  parts: Omit<QueryAction<ParamsOfEach<M>>, 'fields'>,
-): QueryAction {
-  // the cast is safe, because `run` only gets parameters that were parsed with these fields
-  return { fields, ...parts } as unknown as QueryAction;
-}
+  access: ActionAccess,
+  run: Run<Parts, NoInfer<ParamsOfEach<M>>>,
+): QueryAction<Parts> => ({ fields, access, run });
 
-export interface QueryServiceOptions extends AuditOptions {
+export interface QueryServiceOptions<Parts> extends AuditOptions {
   /** the prefix of its actions in policies and audit lines */
   readonly name: 'iam' | 'sts';
-  readonly actions: QueryActions;
+  readonly actions: QueryActions<Parts>;
+  readonly parts: Parts;
   /**
    * Returns all permissions that a request needs. The first one names the resource for the audit
    * line.
@@ -52,20 +57,20 @@ export interface QueryServiceOptions extends AuditOptions {
   readonly admit?: ((caller: AwsCaller) => void) | undefined;
 }
 
-interface Request extends ServiceRequest {
-  readonly found: QueryAction;
+interface Request<Parts> extends ServiceRequest {
+  readonly found: QueryAction<Parts>;
   readonly permissions: readonly Permission[];
   readonly caller: AwsCaller;
 }
 
 /** Creates a Query protocol service. Its operations expect QueryParameters as params. */
-export function queryService(options: QueryServiceOptions): AwsOperations {
-  const { name: service, actions, access, admit } = options;
-  const find = (name: string): QueryAction | undefined =>
+export function queryService<Parts>(options: QueryServiceOptions<Parts>): AwsOperations {
+  const { name: service, actions, parts, access, admit } = options;
+  const find = (name: string): QueryAction<Parts> | undefined =>
     Object.hasOwn(actions, name) ? actions[name] : undefined;
   // IAM's validation errors do not quote the invalid value
   const isQuoting = service !== 'iam';
-  const steps: OperationSteps<Request> = {
+  const steps: OperationSteps<Request<Parts>> = {
     service,
     door: 'aws',
     isKnown: (name) => find(name) !== undefined,
@@ -89,9 +94,10 @@ export function queryService(options: QueryServiceOptions): AwsOperations {
       };
     },
     authorize: ({ found, permissions, caller }) => {
-      if (!found.isOpen) authorize(options, permissions, caller);
+      if (!found.access.isOpen) authorize(options, permissions, caller);
     },
-    run: async ({ found, params, caller }) => await found.run(params, caller),
+    // the cast is safe, because the parameters were parsed with this action's fields
+    run: async ({ found, params, caller }) => await found.run(parts, params as never, caller),
   };
   return auditedOperations(steps, options);
 }

@@ -7,8 +7,8 @@ import {
   unchanged,
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
-import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
-import type { AwsCaller } from '../endpoint/service.js';
+import { on } from '../../auth/policies/service-authorization.js';
+import { oneOf, required } from '../../protocol/aws/shapes.js';
 import {
   simulatedSeconds,
   limitExceeded,
@@ -16,113 +16,101 @@ import {
   requireUserOrCaller,
   part,
   toDate,
+  type IamActions,
   type IamParts,
 } from './entities.js';
+import * as field from './fields.js';
 import { getPage } from './pagination.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
+import { action } from '../endpoint/query-service.js';
 
 /** The actions on users' access keys. A request without a user name applies to the caller. */
-export function accessKeyActions(parts: IamParts): QueryActions {
-  return {
-    CreateAccessKey: action(IAM_REQUESTS.CreateAccessKey, {
-      run: (params, caller) => createAccessKey(parts, params, caller),
-    }),
-    ListAccessKeys: action(IAM_REQUESTS.ListAccessKeys, {
-      run: (params, caller) => listAccessKeys(parts, params, caller),
-    }),
-    UpdateAccessKey: action(IAM_REQUESTS.UpdateAccessKey, {
-      run: (params, caller) => updateAccessKey(parts, params, caller),
-    }),
-    DeleteAccessKey: action(IAM_REQUESTS.DeleteAccessKey, {
-      run: (params, caller) => deleteAccessKey(parts, params, caller),
-    }),
-  };
-}
-
-async function createAccessKey(
-  parts: IamParts,
-  params: IamParams<'CreateAccessKey'>,
-  caller: AwsCaller,
-): Promise<QueryResult> {
-  const { directory } = parts;
-  const id = newAccessKeyId();
-  const secret = newSecretAccessKey();
-  const createdAt = simulatedSeconds(parts);
-  const owner = requireUserOrCaller(parts, params, caller);
-  await directory.change(() => {
-    const user = requireUserOrCaller(parts, params, caller);
-    const max = LIMITS.iam_access_keys_per_user_max;
-    if (user.accessKeys.length >= max) {
-      throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${max}`);
-    }
-    const principal = parsePrincipal(user.arn);
-    const bytes = Buffer.from(secret, 'utf8');
-    const put = directory.keys.put({ id, secret: bytes, principal, active: true, createdAt });
-    const changed = putUser({ ...user, accessKeys: [...user.accessKeys, id] });
-    return part([unchanged(user), absent(put)], put, changed);
-  });
-  return {
-    AccessKey: {
-      UserName: owner.name,
-      AccessKeyId: id,
-      Status: 'Active',
-      SecretAccessKey: secret,
-      CreateDate: toDate(createdAt),
-    },
-  };
-}
-
-function listAccessKeys(
-  parts: IamParts,
-  params: IamParams<'ListAccessKeys'>,
-  caller: AwsCaller,
-): QueryResult {
-  const user = requireUserOrCaller(parts, params, caller);
-  const sorted = user.accessKeys.toSorted();
-  const { items, fields } = getPage(sorted, params, (id) => id);
-  const AccessKeyMetadata = items.flatMap((id) => {
-    const key = parts.directory.keys.stored(id)?.value;
-    if (!key) return [];
-    return [
-      {
-        UserName: user.name,
+export const ACCESS_KEY_ACTIONS: IamActions = {
+  CreateAccessKey: action({ UserName: field.USER }, on.user(), async (parts, params, caller) => {
+    const { directory } = parts;
+    const id = newAccessKeyId();
+    const secret = newSecretAccessKey();
+    const createdAt = simulatedSeconds(parts);
+    const owner = requireUserOrCaller(parts, params, caller);
+    await directory.change(() => {
+      const user = requireUserOrCaller(parts, params, caller);
+      const max = LIMITS.iam_access_keys_per_user_max;
+      if (user.accessKeys.length >= max) {
+        throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${max}`);
+      }
+      const principal = parsePrincipal(user.arn);
+      const bytes = Buffer.from(secret, 'utf8');
+      const put = directory.keys.put({ id, secret: bytes, principal, active: true, createdAt });
+      const changed = putUser({ ...user, accessKeys: [...user.accessKeys, id] });
+      return part([unchanged(user), absent(put)], put, changed);
+    });
+    return {
+      AccessKey: {
+        UserName: owner.name,
         AccessKeyId: id,
-        Status: key.active ? 'Active' : 'Inactive',
-        CreateDate: toDate(key.createdAt),
+        Status: 'Active',
+        SecretAccessKey: secret,
+        CreateDate: toDate(createdAt),
       },
-    ];
-  });
-  return { AccessKeyMetadata, ...fields };
-}
-
-async function updateAccessKey(
-  parts: IamParts,
-  params: IamParams<'UpdateAccessKey'>,
-  caller: AwsCaller,
-): Promise<QueryResult> {
-  const { AccessKeyId: id, Status } = params;
-  await parts.directory.change(() => {
-    const { key } = ownKey(parts, requireUserOrCaller(parts, params, caller), id);
-    const put = parts.directory.keys.put({ ...key.value, active: Status === 'Active' });
-    return part([{ key: put.key, modRevision: key.modRevision }], put);
-  });
-  return {};
-}
-
-async function deleteAccessKey(
-  parts: IamParts,
-  params: IamParams<'DeleteAccessKey'>,
-  caller: AwsCaller,
-): Promise<QueryResult> {
-  const { AccessKeyId: id } = params;
-  await parts.directory.change(() => {
-    const user = requireUserOrCaller(parts, params, caller);
-    const { path } = ownKey(parts, user, id);
-    const accessKeys = user.accessKeys.filter((one) => one !== id);
-    return part([unchanged(user)], { op: 'delete', key: path }, putUser({ ...user, accessKeys }));
-  });
-  return {};
-}
+    };
+  }),
+  ListAccessKeys: action(
+    { UserName: field.USER, ...field.page },
+    on.user(),
+    (parts, params, caller) => {
+      const user = requireUserOrCaller(parts, params, caller);
+      const sorted = user.accessKeys.toSorted();
+      const { items, fields } = getPage(sorted, params, (id) => id);
+      const AccessKeyMetadata = items.flatMap((id) => {
+        const key = parts.directory.keys.stored(id)?.value;
+        if (!key) return [];
+        return [
+          {
+            UserName: user.name,
+            AccessKeyId: id,
+            Status: key.active ? 'Active' : 'Inactive',
+            CreateDate: toDate(key.createdAt),
+          },
+        ];
+      });
+      return { AccessKeyMetadata, ...fields };
+    },
+  ),
+  UpdateAccessKey: action(
+    {
+      UserName: field.USER,
+      AccessKeyId: required(field.ACCESS_KEY),
+      Status: required(oneOf('Active', 'Inactive')),
+    },
+    on.user(),
+    async (parts, params, caller) => {
+      const { AccessKeyId: id, Status } = params;
+      await parts.directory.change(() => {
+        const { key } = ownKey(parts, requireUserOrCaller(parts, params, caller), id);
+        const put = parts.directory.keys.put({ ...key.value, active: Status === 'Active' });
+        return part([{ key: put.key, modRevision: key.modRevision }], put);
+      });
+      return {};
+    },
+  ),
+  DeleteAccessKey: action(
+    { UserName: field.USER, AccessKeyId: required(field.ACCESS_KEY) },
+    on.user(),
+    async (parts, params, caller) => {
+      const { AccessKeyId: id } = params;
+      await parts.directory.change(() => {
+        const user = requireUserOrCaller(parts, params, caller);
+        const { path } = ownKey(parts, user, id);
+        const accessKeys = user.accessKeys.filter((one) => one !== id);
+        return part(
+          [unchanged(user)],
+          { op: 'delete', key: path },
+          putUser({ ...user, accessKeys }),
+        );
+      });
+      return {};
+    },
+  ),
+};
 
 /** @throws NoSuchEntity if the key does not belong to this user */
 function ownKey({ directory }: IamParts, user: StoredUser, id: string) {

@@ -10,12 +10,8 @@ import {
   serviceRolePath,
 } from '../../auth/directory/service-roles.js';
 import type { Principal } from '../../auth/principal.js';
-import {
-  IAM_ACCESS,
-  type ActionAccess,
-  type IamPermission,
-} from '../../auth/policies/service-authorization.js';
-import type { RequestTags, IamAction } from '../../protocol/aws/iam.js';
+import type { ActionAccess } from '../../auth/policies/service-authorization.js';
+import type { RequestTags } from './fields.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { IamParts } from './entities.js';
 import { parseTaskId } from './service-roles.js';
@@ -46,16 +42,17 @@ interface AccessResource {
   readonly record?: StoredIamRecord | undefined;
 }
 
-/** Lists the permissions that an IAM request needs, according to the action table. */
+/** Lists the permissions that an IAM request needs. */
 export function iamAccess(
   { directory }: IamParts,
-  action: IamAction,
+  findAccess: (permission: string) => ActionAccess,
+  action: string,
   params: object,
   { principal }: AwsCaller,
 ): readonly [Permission, ...Permission[]] {
   const named: AccessFields = params;
-  const permissionFor = (permission: IamPermission, about?: AccessResource): Permission => {
-    const access = IAM_ACCESS[permission];
+  const permissionFor = (permission: string, about?: AccessResource): Permission => {
+    const access = findAccess(permission);
     const subject = about ?? resolveResource(directory, access, named, principal);
     return {
       action: `iam:${permission}`,
@@ -63,12 +60,12 @@ export function iamAccess(
       conditions: () => getActionConditions(access, collectAttributes(subject, named, principal)),
     };
   };
-  const { tagging, also, isNew } = IAM_ACCESS[action];
+  const { tagging, also, isNew } = findAccess(action);
   const needed: [Permission, ...Permission[]] = [permissionFor(action)];
   // creating a resource with tags also requires permission to tag it
   if (isNew && tagging && named.Tags && named.Tags.length > 0) {
     needed.push(
-      permissionFor(tagging, resolveResource(directory, IAM_ACCESS[action], named, principal)),
+      permissionFor(tagging, resolveResource(directory, findAccess(action), named, principal)),
     );
   }
   if (also) needed.push(permissionFor(also));

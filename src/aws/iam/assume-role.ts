@@ -14,12 +14,21 @@ import type { ConditionContext } from '../../auth/policies/policy-variables.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
 import { parsePrincipal, readPrincipal, type Session } from '../../auth/principal.js';
 import { RequestContext, withConditions } from '../../auth/policies/request-context.js';
-import { ASSUME_ROLE_ACCESS } from '../../auth/policies/service-authorization.js';
+import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
-import type { StsParams } from '../../protocol/aws/sts.js';
+import {
+  integer,
+  list,
+  pattern,
+  required,
+  string,
+  structure,
+  type ParamsOf,
+} from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { requirePolicy, isPolicyArn, tagProblem, type IamParts } from './entities.js';
 import type { QueryResult } from '../endpoint/query-service.js';
+import * as field from './fields.js';
 
 export interface StsParts extends IamParts {
   readonly sessions: Sessions;
@@ -30,7 +39,44 @@ export interface StsParts extends IamParts {
   readonly rootMayAssume: boolean;
 }
 
-type Params = StsParams<'AssumeRole'>;
+/** AWS's pattern; its last range covers all planes after the first. */
+const ARN = string({
+  min: 20,
+  max: 2_048,
+  pattern: pattern('[\\u0009\\u000A\\u000D\\u0020-\\u007E\\u0085\\u00A0-\\uD7FF\\uE000-\\uFFFD]+'),
+});
+export const MFA_DEVICE = {
+  SerialNumber: string({ min: 9, max: 256, pattern: pattern('[\\w+=/:,.@-]*') }),
+  TokenCode: string({ min: 6, max: 6, pattern: pattern('[\\d]*') }),
+};
+const NAME = pattern('[\\w+=,.@-]*');
+
+export const ASSUME_ROLE_FIELDS = {
+  RoleArn: required(ARN),
+  RoleSessionName: required(string({ min: 2, max: 64, pattern: NAME })),
+  PolicyArns: list(structure({ arn: ARN })),
+  Policy: string({
+    min: 1,
+    max: 2_048,
+    pattern: pattern('[\\u0009\\u000A\\u000D\\u0020-\\u00FF]+'),
+  }),
+  DurationSeconds: integer({ min: 900, max: 43_200 }),
+  Tags: field.TAGS,
+  TransitiveTagKeys: field.TAG_KEYS,
+  ExternalId: string({ min: 2, max: 1_224, pattern: pattern('[\\w+=,.@:\\/-]*') }),
+  ...MFA_DEVICE,
+  SourceIdentity: string({ min: 2, max: 64, pattern: NAME }),
+};
+type Params = ParamsOf<typeof ASSUME_ROLE_FIELDS>;
+
+/** Also applies to TagSession and SetSourceIdentity, because trust policies name them together. */
+export const ASSUME_ROLE_ACCESS = on.role(
+  ...TAGS,
+  'sts:ExternalId',
+  'sts:RoleSessionName',
+  'sts:SourceIdentity',
+  'sts:TransitiveTagKeys',
+);
 
 export const HOUR_SECONDS = 3_600;
 
@@ -126,7 +172,7 @@ function resolveSourceIdentity(
 }
 
 /** Rejects any MFA code, because Keyspan has no MFA devices. */
-export function refuseMfa({ SerialNumber, TokenCode }: StsParams<'GetSessionToken'>): void {
+export function refuseMfa({ SerialNumber, TokenCode }: ParamsOf<typeof MFA_DEVICE>): void {
   if (SerialNumber === undefined && TokenCode === undefined) return;
   const message = 'MultiFactorAuthentication failed with invalid MFA one time pass code. ';
   throw new DeniedError('AccessDeniedException', message);

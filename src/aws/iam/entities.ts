@@ -19,7 +19,8 @@ import {
   type StoredRole,
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
-import type { RequestTags } from '../../protocol/aws/iam.js';
+import type { QueryActions } from '../endpoint/query-service.js';
+import type { RequestTags } from './fields.js';
 import type { AwsCaller } from '../endpoint/service.js';
 
 /** The dependencies of IAM's actions. */
@@ -30,6 +31,7 @@ export interface IamParts {
   /** lists the ARNs of the resources that keep a service-linked role from being deleted */
   readonly findServiceResources?: (account: string, service: LinkedService) => readonly string[];
 }
+export type IamActions = QueryActions<IamParts>;
 
 export const simulatedSeconds = ({ simulated }: IamParts): number =>
   Math.floor(simulated() / 1_000);

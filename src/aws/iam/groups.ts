@@ -11,8 +11,8 @@ import {
   type StoredGroup,
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
-import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
+import { on } from '../../auth/policies/service-authorization.js';
+import { action, type QueryResult } from '../endpoint/query-service.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
   deleteConflict,
@@ -23,9 +23,11 @@ import {
   requireUser,
   simulatedSeconds,
   toDate,
+  type IamActions,
   type IamParts,
 } from './entities.js';
-import { pageUnderPath } from './pagination.js';
+import * as field from './fields.js';
+import { pageUnderPath, type PathPage } from './pagination.js';
 import { describeUser } from './users.js';
 
 /** Builds the API's Group object (IAM API, Group). */
@@ -38,41 +40,93 @@ const describeGroup = (group: GroupRecord): QueryResult => ({
 });
 
 /** The actions on groups and their members. */
-export const groupActions = (parts: IamParts): QueryActions => ({
-  CreateGroup: action(IAM_REQUESTS.CreateGroup, {
-    run: (params, caller) => createGroup(parts, params, caller),
-  }),
-  GetGroup: action(IAM_REQUESTS.GetGroup, {
-    run: (params, { principal }) => {
+export const GROUP_ACTIONS: IamActions = {
+  CreateGroup: action(
+    { Path: field.PATH, ...field.group },
+    { ...on.group(), isNew: true },
+    async (parts, { GroupName: name, Path: path = '/' }, { principal: { account } }) => {
+      const { directory } = parts;
+      const createdAt = simulatedSeconds(parts);
+      const record = {
+        id: newGroupId(),
+        account,
+        name,
+        path,
+        createdAt,
+        policies: [],
+        attached: [],
+      };
+      await directory.change(() => {
+        if (directory.group(account, name)) throw groupExists(name);
+        if (directory.groups(account).length >= LIMITS.iam_groups_max) {
+          throw limitExceeded(`Cannot exceed quota for GroupsPerAccount: ${LIMITS.iam_groups_max}`);
+        }
+        const put = putGroup(record);
+        return part([absent(put)], put);
+      });
+      return { Group: describeGroup(record) };
+    },
+  ),
+  GetGroup: action(
+    { ...field.group, ...field.page },
+    on.group(),
+    (parts, params, { principal }) => {
       const group = requireGroup(parts, principal.account, params.GroupName);
       const { items, fields } = pageUnderPath(listMembers(parts, group), params);
       return { Group: describeGroup(group), Users: items.map(describeUser), ...fields };
     },
+  ),
+  /** Members refer to a group by its id, so renaming it does not touch them. */
+  UpdateGroup: action(
+    { ...field.group, NewPath: field.PATH, NewGroupName: field.GROUP },
+    on.group(),
+    async (parts, { GroupName, NewGroupName, NewPath }, { principal: { account } }) => {
+      await parts.directory.change(() => {
+        const group = requireGroup(parts, account, GroupName);
+        const name = NewGroupName ?? group.name;
+        const put = putGroup({ ...group, name, path: NewPath ?? group.path });
+        if (put.key === group.key) return part([unchanged(group)], put);
+        if (parts.directory.group(account, name)) throw groupExists(name);
+        return part([unchanged(group), absent(put)], put, { op: 'delete', key: group.key });
+      });
+      return {};
+    },
+  ),
+  DeleteGroup: action(field.group, on.group(), async (parts, { GroupName }, { principal }) => {
+    await parts.directory.change(() => {
+      const group = requireGroup(parts, principal.account, GroupName);
+      if (listMembers(parts, group).length > 0) {
+        throw deleteConflict('Cannot delete entity, must remove users from group first.');
+      }
+      requireNoPolicies(group);
+      return part([unchanged(group)], { op: 'delete', key: group.key });
+    });
+    return {};
   }),
-  UpdateGroup: action(IAM_REQUESTS.UpdateGroup, {
-    run: (params, caller) => updateGroup(parts, params, caller),
-  }),
-  DeleteGroup: action(IAM_REQUESTS.DeleteGroup, {
-    run: (params, caller) => deleteGroup(parts, params, caller),
-  }),
-  ListGroups: action(IAM_REQUESTS.ListGroups, {
-    run: (params, { principal }) => groupPage(parts.directory.groups(principal.account), params),
-  }),
-  ListGroupsForUser: action(IAM_REQUESTS.ListGroupsForUser, {
-    run: (params, { principal }) => {
+  ListGroups: action(
+    { PathPrefix: field.PREFIX, ...field.page },
+    on.list('group'),
+    (parts, params, { principal }) => groupPage(parts.directory.groups(principal.account), params),
+  ),
+  ListGroupsForUser: action(
+    { ...field.user, ...field.page },
+    on.user(),
+    (parts, params, { principal }) => {
       const user = requireUser(parts, principal.account, params.UserName);
       return groupPage(parts.directory.groupsWith(user), params);
     },
-  }),
-  AddUserToGroup: action(IAM_REQUESTS.AddUserToGroup, {
-    run: (params, caller) => changeMembership(parts, params, caller, (rest, id) => [...rest, id]),
-  }),
-  RemoveUserFromGroup: action(IAM_REQUESTS.RemoveUserFromGroup, {
-    run: (params, caller) => changeMembership(parts, params, caller, (rest) => rest),
-  }),
-});
+  ),
+  AddUserToGroup: action({ ...field.group, ...field.user }, on.group(), (parts, params, caller) =>
+    changeMembership(parts, params, caller, (rest, id) => [...rest, id]),
+  ),
+  RemoveUserFromGroup: action(
+    { ...field.group, ...field.user },
+    on.group(),
+    (parts, params, caller) => changeMembership(parts, params, caller, (rest) => rest),
+  ),
+};
 
-function groupPage(groups: readonly StoredGroup[], params: IamParams<'ListGroups'>): QueryResult {
+function groupPage(groups: readonly StoredGroup[], params: PathPage): QueryResult {
   const { items, fields } = pageUnderPath(groups, params);
   return { Groups: items.map(describeGroup), ...fields };
 }
@@ -83,65 +137,13 @@ const listMembers = ({ directory }: IamParts, { account, id }: StoredGroup): Sto
 const groupExists = (name: string): KeyspanError =>
   new KeyspanError('EntityAlreadyExists', `Group with name ${name} already exists.`);
 
-async function createGroup(
-  parts: IamParts,
-  { GroupName: name, Path: path = '/' }: IamParams<'CreateGroup'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  const { directory } = parts;
-  const createdAt = simulatedSeconds(parts);
-  const record = { id: newGroupId(), account, name, path, createdAt, policies: [], attached: [] };
-  await directory.change(() => {
-    if (directory.group(account, name)) throw groupExists(name);
-    if (directory.groups(account).length >= LIMITS.iam_groups_max) {
-      throw limitExceeded(`Cannot exceed quota for GroupsPerAccount: ${LIMITS.iam_groups_max}`);
-    }
-    const put = putGroup(record);
-    return part([absent(put)], put);
-  });
-  return { Group: describeGroup(record) };
-}
-
-/** Members refer to a group by its id, so renaming it does not touch them. */
-async function updateGroup(
-  parts: IamParts,
-  { GroupName, NewGroupName, NewPath }: IamParams<'UpdateGroup'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  await parts.directory.change(() => {
-    const group = requireGroup(parts, account, GroupName);
-    const name = NewGroupName ?? group.name;
-    const put = putGroup({ ...group, name, path: NewPath ?? group.path });
-    if (put.key === group.key) return part([unchanged(group)], put);
-    if (parts.directory.group(account, name)) throw groupExists(name);
-    return part([unchanged(group), absent(put)], put, { op: 'delete', key: group.key });
-  });
-  return {};
-}
-
-async function deleteGroup(
-  parts: IamParts,
-  { GroupName }: IamParams<'DeleteGroup'>,
-  { principal }: AwsCaller,
-): Promise<QueryResult> {
-  await parts.directory.change(() => {
-    const group = requireGroup(parts, principal.account, GroupName);
-    if (listMembers(parts, group).length > 0) {
-      throw deleteConflict('Cannot delete entity, must remove users from group first.');
-    }
-    requireNoPolicies(group);
-    return part([unchanged(group)], { op: 'delete', key: group.key });
-  });
-  return {};
-}
-
 /**
  * As on AWS, adding a member again or removing a user that is no member succeeds.
  * @param decide returns the ids of the user's groups, given its other groups and the named one
  */
 async function changeMembership(
   parts: IamParts,
-  { GroupName, UserName }: IamParams<'AddUserToGroup'>,
+  { GroupName, UserName }: { readonly GroupName: string; readonly UserName: string },
   { principal: { account } }: AwsCaller,
   decide: (others: string[], named: string) => string[],
 ): Promise<QueryResult> {

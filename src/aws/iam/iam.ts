@@ -1,38 +1,48 @@
+import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
 import { INVALID_TOKEN } from '../../auth/callers/credentials.js';
-import type { IamAction } from '../../protocol/aws/iam.js';
+import { on, type ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
-import { accessKeyActions } from './access-keys.js';
+import { ACCESS_KEY_ACTIONS } from './access-keys.js';
 import { iamAccess } from './access.js';
-import type { IamParts } from './entities.js';
-import { groupActions } from './groups.js';
-import { managedActions } from './managed-policies.js';
-import { policyActions } from './policies.js';
-import { profileActions } from './profiles.js';
-import { roleActions } from './roles.js';
-import { serviceRoleActions } from './service-roles.js';
-import { userActions } from './users.js';
-import { queryService, type QueryActions } from '../endpoint/query-service.js';
+import type { IamActions, IamParts } from './entities.js';
+import { GROUP_ACTIONS } from './groups.js';
+import { MANAGED_ACTIONS } from './managed-policies.js';
+import { POLICY_ACTIONS } from './policies.js';
+import { PROFILE_ACTIONS } from './profiles.js';
+import { ROLE_ACTIONS } from './roles.js';
+import { SERVICE_ROLE_ACTIONS } from './service-roles.js';
+import { USER_ACTIONS } from './users.js';
+import { queryService } from '../endpoint/query-service.js';
 
-const iamActions = (parts: IamParts): QueryActions => ({
-  ...userActions(parts),
-  ...groupActions(parts),
-  ...roleActions(parts),
-  ...serviceRoleActions(parts),
-  ...policyActions(parts),
-  ...managedActions(parts),
-  ...profileActions(parts),
-  ...accessKeyActions(parts),
-});
+export const IAM_ACTIONS: IamActions = {
+  ...USER_ACTIONS,
+  ...GROUP_ACTIONS,
+  ...ROLE_ACTIONS,
+  ...SERVICE_ROLE_ACTIONS,
+  ...POLICY_ACTIONS,
+  ...MANAGED_ACTIONS,
+  ...PROFILE_ACTIONS,
+  ...ACCESS_KEY_ACTIONS,
+};
+
+/** Looks up a permission: that of an action, or PassRole, which is no action. */
+export function findAccess(permission: string): ActionAccess {
+  if (permission === 'PassRole') return on.role('iam:AssociatedResourceArn', 'iam:PassedToService');
+  const declared = IAM_ACTIONS[permission];
+  assert(declared, 'actions name only permissions that exist');
+  return declared.access;
+}
 
 /** AWS Identity and Access Management (2010-05-08): users, groups, roles and their policies. */
 export const iamService = (parts: IamParts, options: AuditOptions): AwsOperations =>
   queryService({
     ...options,
     name: 'iam',
-    actions: iamActions(parts),
-    access: (name, params, caller) => iamAccess(parts, name as IamAction, params, caller),
+    actions: IAM_ACTIONS,
+    parts,
+    access: (name, params, caller) => iamAccess(parts, findAccess, name, params, caller),
     identities: parts.directory,
     simulated: parts.simulated,
     admit: refuseSessionToken,

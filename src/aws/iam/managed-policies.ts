@@ -13,7 +13,8 @@ import {
   type ManagedRecord,
   type PolicyHolder,
 } from '../../auth/directory/principal-records.js';
-import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
+import { on, TAGS, UNTAGGED } from '../../auth/policies/service-authorization.js';
+import { BOOLEAN, oneOf, required, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
   checkPolicy,
@@ -31,10 +32,12 @@ import {
   findPolicyUses,
   getPolicyPath,
   withoutTags,
+  type IamActions,
   type IamParts,
 } from './entities.js';
+import * as field from './fields.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from '../endpoint/query-service.js';
 
 type Version = ManagedRecord['versions'][number];
 interface PolicyParams {
@@ -45,68 +48,209 @@ interface PolicyParams {
  * The actions on managed policies and their versions. AWS managed policies can only be read and
  * attached.
  */
-export function managedActions(parts: IamParts): QueryActions {
-  return {
-    CreatePolicy: action(IAM_REQUESTS.CreatePolicy, {
-      run: (params, caller) => createPolicy(parts, params, caller),
+export const MANAGED_ACTIONS: IamActions = {
+  CreatePolicy: action(
+    {
+      ...field.inline,
+      Path: field.POLICY_PATH,
+      ...field.document,
+      Description: string({ max: 1_000 }),
+      Tags: field.TAGS,
+    },
+    { ...on.policy(...TAGS), isNew: true, tagging: 'TagPolicy' },
+    async (parts, params, { principal: { account } }) => {
+      const { directory } = parts;
+      const {
+        PolicyName: name,
+        Path: path = '/',
+        PolicyDocument: text,
+        Description,
+        Tags = [],
+      } = params;
+      checkManagedPolicy(text);
+      const createdAt = simulatedSeconds(parts);
+      const record: ManagedRecord = {
+        id: newPolicyId(),
+        account,
+        name,
+        path,
+        createdAt,
+        updatedAt: createdAt,
+        tags: mergeTags([], Tags),
+        versions: [{ id: 'v1', text, createdAt, isDefault: true }],
+        nextVersion: 2,
+        ...(Description !== undefined && { description: Description }),
+      };
+      await directory.change(() => {
+        if (directory.managedNamed(account, name)) {
+          throw new KeyspanError(
+            'EntityAlreadyExists',
+            `A policy called ${name} already exists. Duplicate names are not allowed.`,
+          );
+        }
+        if (directory.policies(account).length >= LIMITS.iam_policies_max) {
+          throw limitExceeded(
+            `Cannot exceed quota for PoliciesPerAccount: ${LIMITS.iam_policies_max}`,
+          );
+        }
+        const put = putManaged(record);
+        return part([absent(put)], put);
+      });
+      const tags = Tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
+      return { Policy: { ...describePolicy(parts, record), ...tags } };
+    },
+  ),
+  GetPolicy: action(field.managed, on.policy(), (parts, { PolicyArn }, caller) =>
+    getPolicy(parts, PolicyArn, caller),
+  ),
+  DeletePolicy: action(field.managed, on.policy(), async (parts, params, caller) => {
+    await parts.directory.change(() => {
+      const policy = requireManagedPolicy(parts, params, caller);
+      const { attachedTo, bounds } = findPolicyUses(parts, policy);
+      if (attachedTo.length > 0 || bounds.length > 0) {
+        throw deleteConflict('Cannot delete a policy attached to entities.');
+      }
+      if (policy.versions.length > 1) {
+        const message =
+          'This policy has more than one version. ' +
+          "Before you delete a policy, you must delete the policy's versions. " +
+          'The default version is deleted with the policy.';
+        throw deleteConflict(message);
+      }
+      return part([unchanged(policy)], { op: 'delete', key: policy.key });
+    });
+    return {};
+  }),
+  // includes the AWS managed policies that Keyspan knows, because tools look them up by name
+  ListPolicies: action(
+    {
+      Scope: oneOf('All', 'AWS', 'Local'),
+      OnlyAttached: BOOLEAN,
+      PathPrefix: field.POLICY_PATH,
+      ...field.page,
+    },
+    on.list('policy'),
+    (parts, params, { principal: { account } }) => {
+      const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
+      const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
+      const all = Scope === 'Local' ? own : [...own, ...AWS_MANAGED_POLICIES];
+      const wanted = all
+        .filter((arn) => getPolicyPath(arn).startsWith(PathPrefix))
+        .filter(
+          (arn) => !OnlyAttached || findPolicyUses(parts, { account, arn }).attachedTo.length > 0,
+        );
+      // an account's policy may have the same name as an AWS managed one
+      const getSortName = (arn: string): string => `${lastPart(arn)} ${arn}`;
+      const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
+      const described = items.map((arn) => {
+        const policy = parts.directory.managed(arn);
+        return policy ? describePolicy(parts, policy) : describeAwsManaged(parts, arn, account);
+      });
+      return { Policies: described, ...fields };
+    },
+  ),
+  GetPolicyVersion: action(field.version, on.policy(), (parts, params, caller) => {
+    const version = requireVersion(readPolicy(parts, params, caller), params.VersionId);
+    return { PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) } };
+  }),
+  ListPolicyVersions: action(
+    { ...field.managed, ...field.page },
+    on.policy(),
+    (parts, params, caller) => {
+      const versions = readPolicy(parts, params, caller).versions.toReversed();
+      const { items, fields } = getPage(versions, {}, ({ id }) => id);
+      return { Versions: items.map(describeVersion), ...fields };
+    },
+  ),
+  CreatePolicyVersion: action(
+    { ...field.managed, ...field.document, SetAsDefault: BOOLEAN },
+    on.policy(),
+    async (parts, params, caller) => {
+      const { PolicyDocument: text, SetAsDefault: isDefault = false } = params;
+      checkManagedPolicy(text);
+      const createdAt = simulatedSeconds(parts);
+      let created: Version | undefined;
+      await changeVersions(parts, params, caller, (policy) => {
+        const max = LIMITS.iam_policy_versions_max;
+        if (policy.versions.length >= max) {
+          throw limitExceeded(
+            `A managed policy can have up to ${max} versions. ` +
+              'Before you create a new version, you must delete an existing version.',
+          );
+        }
+        created = { id: `v${policy.nextVersion}`, text, createdAt, isDefault };
+        const versions = [...policy.versions, created];
+        return isDefault ? withDefaultVersion(versions, created.id) : versions;
+      });
+      return { PolicyVersion: created && describeVersion(created) };
+    },
+  ),
+  DeletePolicyVersion: action(field.version, on.policy(), (parts, params, caller) =>
+    changeVersions(parts, params, caller, (policy) => {
+      const { id, isDefault } = requireVersion(policy, params.VersionId);
+      if (isDefault) throw deleteConflict('Cannot delete the default version of a policy.');
+      return policy.versions.filter((one) => one.id !== id);
     }),
-    GetPolicy: action(IAM_REQUESTS.GetPolicy, {
-      run: ({ PolicyArn }, caller) => getPolicy(parts, PolicyArn, caller),
+  ),
+  SetDefaultPolicyVersion: action(field.version, on.policy(), (parts, params, caller) =>
+    changeVersions(parts, params, caller, (policy) => {
+      const { id } = requireVersion(policy, params.VersionId);
+      return withDefaultVersion(policy.versions, id);
     }),
-    DeletePolicy: action(IAM_REQUESTS.DeletePolicy, {
-      run: (params, caller) => deletePolicy(parts, params, caller),
-    }),
-    ListPolicies: action(IAM_REQUESTS.ListPolicies, {
-      run: (params, caller) => listPolicies(parts, params, caller),
-    }),
-    GetPolicyVersion: action(IAM_REQUESTS.GetPolicyVersion, {
-      run: (params, caller) => getPolicyVersion(parts, params, caller),
-    }),
-    ListPolicyVersions: action(IAM_REQUESTS.ListPolicyVersions, {
-      run: (params, caller) => {
-        const versions = readPolicy(parts, params, caller).versions.toReversed();
-        const { items, fields } = getPage(versions, {}, ({ id }) => id);
-        return { Versions: items.map(describeVersion), ...fields };
-      },
-    }),
-    CreatePolicyVersion: action(IAM_REQUESTS.CreatePolicyVersion, {
-      run: (params, caller) => createPolicyVersion(parts, params, caller),
-    }),
-    DeletePolicyVersion: action(IAM_REQUESTS.DeletePolicyVersion, {
-      run: (params, caller) => deletePolicyVersion(parts, params, caller),
-    }),
-    ...usageActions(parts),
-    SetDefaultPolicyVersion: action(IAM_REQUESTS.SetDefaultPolicyVersion, {
-      run: (params, caller) =>
-        changeVersions(parts, params, caller, (policy) => {
-          const { id } = requireVersion(policy, params.VersionId);
-          return withDefaultVersion(policy.versions, id);
-        }),
-    }),
-  };
-}
-
-/** The actions on the tags and attachments of policies. */
-function usageActions(parts: IamParts): QueryActions {
-  return {
-    TagPolicy: action(IAM_REQUESTS.TagPolicy, {
-      run: (params, caller) =>
-        changePolicy(parts, params, caller, ({ tags }) => ({ tags: mergeTags(tags, params.Tags) })),
-    }),
-    UntagPolicy: action(IAM_REQUESTS.UntagPolicy, {
-      run: (params, caller) =>
-        changePolicy(parts, params, caller, ({ tags }) => ({
-          tags: withoutTags(tags, params.TagKeys),
-        })),
-    }),
-    ListPolicyTags: action(IAM_REQUESTS.ListPolicyTags, {
-      run: (params, caller) => tagPage(readPolicy(parts, params, caller).tags, params),
-    }),
-    ListEntitiesForPolicy: action(IAM_REQUESTS.ListEntitiesForPolicy, {
-      run: (params, caller) => listEntities(parts, params, caller),
-    }),
-  };
-}
+  ),
+  TagPolicy: action(
+    { ...field.managed, Tags: required(field.TAGS) },
+    on.policy(...TAGS),
+    (parts, params, caller) =>
+      changePolicy(parts, params, caller, ({ tags }) => ({ tags: mergeTags(tags, params.Tags) })),
+  ),
+  UntagPolicy: action(
+    { ...field.managed, TagKeys: required(field.TAG_KEYS) },
+    on.policy(UNTAGGED),
+    (parts, params, caller) =>
+      changePolicy(parts, params, caller, ({ tags }) => ({
+        tags: withoutTags(tags, params.TagKeys),
+      })),
+  ),
+  ListPolicyTags: action(
+    { ...field.managed, ...field.page },
+    on.policy(),
+    (parts, params, caller) => tagPage(readPolicy(parts, params, caller).tags, params),
+  ),
+  /** Lists the users, groups and roles that have a policy attached or use it as their boundary. */
+  ListEntitiesForPolicy: action(
+    {
+      ...field.managed,
+      EntityFilter: oneOf('User', 'Role', 'Group', 'LocalManagedPolicy', 'AWSManagedPolicy'),
+      PathPrefix: field.PATH,
+      PolicyUsageFilter: oneOf('PermissionsPolicy', 'PermissionsBoundary'),
+      ...field.page,
+    },
+    on.policy(),
+    (parts, params, caller) => {
+      const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
+      const { account } = caller.principal;
+      readPolicy(parts, params, caller);
+      const { attachedTo, bounds } = findPolicyUses(parts, { account, arn });
+      const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
+      const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
+      const wanted = [...new Set([...holders, ...bounded])]
+        .filter(({ path }) => path.startsWith(PathPrefix))
+        .filter(({ kind }) => EntityFilter === undefined || EntityFilter.toLowerCase() === kind);
+      const getSortName = ({ kind, name }: PolicyHolder): string => `${kind}/${name}`;
+      const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
+      const users = items.filter(({ kind }) => kind === 'user');
+      const groups = items.filter(({ kind }) => kind === 'group');
+      const roles = items.filter(({ kind }) => kind === 'role');
+      return {
+        PolicyGroups: groups.map(({ name, id }) => ({ GroupName: name, GroupId: id })),
+        PolicyUsers: users.map(({ name, id }) => ({ UserName: name, UserId: id })),
+        PolicyRoles: roles.map(({ name, id }) => ({ RoleName: name, RoleId: id })),
+        ...fields,
+      };
+    },
+  ),
+};
 
 /**
  * Finds a managed policy in the caller's account.
@@ -193,48 +337,6 @@ function checkManagedPolicy(text: string): void {
   if (policyLength(text) > max) throw limitExceeded(`Cannot exceed quota for PolicySize: ${max}`);
 }
 
-async function createPolicy(
-  parts: IamParts,
-  params: IamParams<'CreatePolicy'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  const { directory } = parts;
-  const {
-    PolicyName: name,
-    Path: path = '/',
-    PolicyDocument: text,
-    Description,
-    Tags = [],
-  } = params;
-  checkManagedPolicy(text);
-  const createdAt = simulatedSeconds(parts);
-  const record: ManagedRecord = {
-    id: newPolicyId(),
-    account,
-    name,
-    path,
-    createdAt,
-    updatedAt: createdAt,
-    tags: mergeTags([], Tags),
-    versions: [{ id: 'v1', text, createdAt, isDefault: true }],
-    nextVersion: 2,
-    ...(Description !== undefined && { description: Description }),
-  };
-  await directory.change(() => {
-    if (directory.managedNamed(account, name)) {
-      const message = `A policy called ${name} already exists. Duplicate names are not allowed.`;
-      throw new KeyspanError('EntityAlreadyExists', message);
-    }
-    if (directory.policies(account).length >= LIMITS.iam_policies_max) {
-      throw limitExceeded(`Cannot exceed quota for PoliciesPerAccount: ${LIMITS.iam_policies_max}`);
-    }
-    const put = putManaged(record);
-    return part([absent(put)], put);
-  });
-  const tags = Tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
-  return { Policy: { ...describePolicy(parts, record), ...tags } };
-}
-
 function getPolicy(parts: IamParts, arn: string, caller: AwsCaller): QueryResult {
   if (awsManagedPolicy(arn) !== undefined) {
     return { Policy: describeAwsManaged(parts, arn, caller.principal.account) };
@@ -249,100 +351,6 @@ function getPolicy(parts: IamParts, arn: string, caller: AwsCaller): QueryResult
     },
   };
 }
-
-function getPolicyVersion(
-  parts: IamParts,
-  params: IamParams<'GetPolicyVersion'>,
-  caller: AwsCaller,
-): QueryResult {
-  const version = requireVersion(readPolicy(parts, params, caller), params.VersionId);
-  return { PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) } };
-}
-
-/**
- * Lists policies, including the AWS managed policies that Keyspan knows, because tools look them up
- * by name.
- */
-function listPolicies(
-  parts: IamParts,
-  params: IamParams<'ListPolicies'>,
-  { principal: { account } }: AwsCaller,
-): QueryResult {
-  const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
-  const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
-  const all = Scope === 'Local' ? own : [...own, ...AWS_MANAGED_POLICIES];
-  const wanted = all
-    .filter((arn) => getPolicyPath(arn).startsWith(PathPrefix))
-    .filter(
-      (arn) => !OnlyAttached || findPolicyUses(parts, { account, arn }).attachedTo.length > 0,
-    );
-  // an account's policy may have the same name as an AWS managed one
-  const getSortName = (arn: string): string => `${lastPart(arn)} ${arn}`;
-  const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
-  const described = items.map((arn) => {
-    const policy = parts.directory.managed(arn);
-    return policy ? describePolicy(parts, policy) : describeAwsManaged(parts, arn, account);
-  });
-  return { Policies: described, ...fields };
-}
-
-async function deletePolicy(
-  parts: IamParts,
-  params: IamParams<'DeletePolicy'>,
-  caller: AwsCaller,
-): Promise<QueryResult> {
-  await parts.directory.change(() => {
-    const policy = requireManagedPolicy(parts, params, caller);
-    const { attachedTo, bounds } = findPolicyUses(parts, policy);
-    if (attachedTo.length > 0 || bounds.length > 0) {
-      throw deleteConflict('Cannot delete a policy attached to entities.');
-    }
-    if (policy.versions.length > 1) {
-      const message =
-        'This policy has more than one version. ' +
-        "Before you delete a policy, you must delete the policy's versions. " +
-        'The default version is deleted with the policy.';
-      throw deleteConflict(message);
-    }
-    return part([unchanged(policy)], { op: 'delete', key: policy.key });
-  });
-  return {};
-}
-
-async function createPolicyVersion(
-  parts: IamParts,
-  params: IamParams<'CreatePolicyVersion'>,
-  caller: AwsCaller,
-): Promise<QueryResult> {
-  const { PolicyDocument: text, SetAsDefault: isDefault = false } = params;
-  checkManagedPolicy(text);
-  const createdAt = simulatedSeconds(parts);
-  let created: Version | undefined;
-  await changeVersions(parts, params, caller, (policy) => {
-    const max = LIMITS.iam_policy_versions_max;
-    if (policy.versions.length >= max) {
-      throw limitExceeded(
-        `A managed policy can have up to ${max} versions. ` +
-          'Before you create a new version, you must delete an existing version.',
-      );
-    }
-    created = { id: `v${policy.nextVersion}`, text, createdAt, isDefault };
-    const versions = [...policy.versions, created];
-    return isDefault ? withDefaultVersion(versions, created.id) : versions;
-  });
-  return { PolicyVersion: created && describeVersion(created) };
-}
-
-const deletePolicyVersion = (
-  parts: IamParts,
-  params: IamParams<'DeletePolicyVersion'>,
-  caller: AwsCaller,
-): Promise<QueryResult> =>
-  changeVersions(parts, params, caller, (policy) => {
-    const { id, isDefault } = requireVersion(policy, params.VersionId);
-    if (isDefault) throw deleteConflict('Cannot delete the default version of a policy.');
-    return policy.versions.filter((one) => one.id !== id);
-  });
 
 const withDefaultVersion = (versions: readonly Version[], id: string): Version[] =>
   versions.map((one) => ({ ...one, isDefault: one.id === id }));
@@ -371,32 +379,4 @@ async function changePolicy(
     return part([unchanged(policy)], putManaged({ ...policy, ...to(policy) }));
   });
   return {};
-}
-
-/** Lists the users, groups and roles that have a policy attached or use it as their boundary. */
-function listEntities(
-  parts: IamParts,
-  params: IamParams<'ListEntitiesForPolicy'>,
-  caller: AwsCaller,
-): QueryResult {
-  const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
-  const { account } = caller.principal;
-  readPolicy(parts, params, caller);
-  const { attachedTo, bounds } = findPolicyUses(parts, { account, arn });
-  const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
-  const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
-  const wanted = [...new Set([...holders, ...bounded])]
-    .filter(({ path }) => path.startsWith(PathPrefix))
-    .filter(({ kind }) => EntityFilter === undefined || EntityFilter.toLowerCase() === kind);
-  const getSortName = ({ kind, name }: PolicyHolder): string => `${kind}/${name}`;
-  const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
-  const users = items.filter(({ kind }) => kind === 'user');
-  const groups = items.filter(({ kind }) => kind === 'group');
-  const roles = items.filter(({ kind }) => kind === 'role');
-  return {
-    PolicyGroups: groups.map(({ name, id }) => ({ GroupName: name, GroupId: id })),
-    PolicyUsers: users.map(({ name, id }) => ({ UserName: name, UserId: id })),
-    PolicyRoles: roles.map(({ name, id }) => ({ RoleName: name, RoleId: id })),
-    ...fields,
-  };
 }

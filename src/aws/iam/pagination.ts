@@ -8,6 +8,8 @@ export interface PageParams {
   readonly MaxItems?: number;
 }
 
+export type PathPage = PageParams & { readonly PathPrefix?: string };
+
 const DEFAULT_ITEMS = 100;
 
 /**
@@ -33,7 +35,7 @@ export function getPage<T>(
 /** One page of the users, groups, roles or instance profiles under `PathPrefix`. */
 export const pageUnderPath = <T extends { readonly name: string; readonly path: string }>(
   all: readonly T[],
-  { PathPrefix = '/', ...page }: PageParams & { readonly PathPrefix?: string },
+  { PathPrefix = '/', ...page }: PathPage,
 ): ReturnType<typeof getPage<T>> =>
   getPage(
     all.filter(({ path }) => path.startsWith(PathPrefix)),

@@ -7,7 +7,16 @@ import {
   type PolicyHolder,
   type StoredPrincipal,
 } from '../../auth/directory/principal-records.js';
-import { IAM_REQUESTS } from '../../protocol/aws/iam.js';
+import {
+  BOUNDARY,
+  on,
+  POLICY,
+  TAGS,
+  UNTAGGED,
+  type ActionAccess,
+  type ConditionKey,
+} from '../../auth/policies/service-authorization.js';
+import { required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
   checkPolicy,
@@ -23,11 +32,13 @@ import {
   requireModifiableRole,
   requireRole,
   requireUser,
+  type IamActions,
   type IamParts,
   withoutTags,
 } from './entities.js';
+import * as field from './fields.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from '../endpoint/query-service.js';
 
 type Title = 'User' | 'Group' | 'Role';
 
@@ -36,47 +47,55 @@ type HolderParams = { readonly [T in Title as `${T}Name`]?: string };
 
 type Finder<H> = (parts: IamParts, account: string, name: string) => H;
 
+type Field = typeof field.user | typeof field.group | typeof field.role;
+
 /** Reads and changes the user, group or role that a request names. */
-interface HolderAccess<H extends PolicyHolder = PolicyHolder> {
-  readonly find: (params: HolderParams, caller: AwsCaller) => H;
+interface Holder<H extends PolicyHolder = PolicyHolder> {
+  readonly title: Title;
+  readonly find: (parts: IamParts, params: HolderParams, caller: AwsCaller) => H;
   /** changes it in one commit, which is retried after a conflict */
   readonly change: (
+    parts: IamParts,
     params: HolderParams,
     caller: AwsCaller,
     to: (found: H) => CommitPart,
   ) => Promise<QueryResult>;
 }
 
-/** The actions on the policies of users, groups and roles, and on boundaries and tags. */
-export function policyActions(parts: IamParts): QueryActions {
-  const user = holderAccess(parts, 'User', requireUser);
-  const group = holderAccess(parts, 'Group', requireGroup);
-  const role = holderAccess(parts, 'Role', requireRole, requireModifiableRole);
-  return {
-    ...inlineActions(user, 'User'),
-    ...inlineActions(group, 'Group'),
-    ...inlineActions(role, 'Role'),
-    ...attachActions(parts, user, 'User'),
-    ...attachActions(parts, group, 'Group'),
-    ...attachActions(parts, role, 'Role'),
-    ...boundaryActions(parts, user, 'User'),
-    ...boundaryActions(parts, role, 'Role'),
-    ...tagActions(user, 'User'),
-    // even service-linked roles can be tagged
-    ...tagActions(holderAccess(parts, 'Role', requireRole), 'Role'),
-  };
-}
+const ACCESS = { User: on.user, Group: on.group, Role: on.role };
+/** Changes to policies have the permissions boundary as a condition key; groups have none. */
+const onBounded = (title: Title, ...keys: ConditionKey[]): ActionAccess =>
+  title === 'Group' ? on.group(...keys) : ACCESS[title](BOUNDARY, ...keys);
 
-function holderAccess<H extends PolicyHolder>(
-  parts: IamParts,
+const user = holderOf('User', requireUser);
+const group = holderOf('Group', requireGroup);
+const role = holderOf('Role', requireRole, requireModifiableRole);
+
+/** The actions on the policies of users, groups and roles, and on boundaries and tags. */
+export const POLICY_ACTIONS: IamActions = {
+  ...inlineActions(user, field.user),
+  ...inlineActions(group, field.group),
+  ...inlineActions(role, field.role),
+  ...attachActions(user, field.ofUser),
+  ...attachActions(group, field.group),
+  ...attachActions(role, field.role),
+  ...boundaryActions(user, field.ofUser),
+  ...boundaryActions(role, field.role),
+  ...tagActions(user, field.user),
+  // even service-linked roles can be tagged
+  ...tagActions(holderOf('Role', requireRole), field.role),
+};
+
+function holderOf<H extends PolicyHolder>(
   title: Title,
   findToRead: Finder<H>,
   findToChange = findToRead,
-): HolderAccess<H> {
+): Holder<H> {
   const getName = (params: HolderParams): string => params[`${title}Name`] ?? '';
   return {
-    find: (params, { principal }) => findToRead(parts, principal.account, getName(params)),
-    change: async (params, { principal }, to) => {
+    title,
+    find: (parts, params, { principal }) => findToRead(parts, principal.account, getName(params)),
+    change: async (parts, params, { principal }, to) => {
       const name = getName(params);
       await parts.directory.change(() => to(findToChange(parts, principal.account, name)));
       return {};
@@ -84,25 +103,29 @@ function holderAccess<H extends PolicyHolder>(
   };
 }
 
-function inlineActions({ find, change }: HolderAccess, title: Title): QueryActions {
+function inlineActions({ title, find, change }: Holder, named: Field): IamActions {
   const missing = (name: string) =>
     noSuchEntity(`The ${title.toLowerCase()} policy with name ${name} cannot be found.`);
   return {
-    [`Put${title}Policy`]: action(IAM_REQUESTS[`Put${title}Policy`], {
-      run: (params, caller) => {
+    [`Put${title}Policy`]: action(
+      { ...named, ...field.inline, ...field.document },
+      onBounded(title),
+      (parts, params, caller) => {
         const { PolicyName: name, PolicyDocument: text } = params;
         checkPolicy(text);
-        return change(params, caller, (found) => {
+        return change(parts, params, caller, (found) => {
           const others = found.policies.filter((one) => one.name !== name);
           const policies = sortedByName([...others, { name, text }], (one) => one.name);
           checkInlineSize(found, policies);
           return part([unchanged(found)], putHolder(found, { policies }));
         });
       },
-    }),
-    [`Get${title}Policy`]: action(IAM_REQUESTS[`Get${title}Policy`], {
-      run: (params, caller) => {
-        const found = find(params, caller);
+    ),
+    [`Get${title}Policy`]: action(
+      { ...named, ...field.inline },
+      ACCESS[title](),
+      (parts, params, caller) => {
+        const found = find(parts, params, caller);
         const policy = found.policies.find(({ name }) => name === params.PolicyName);
         if (!policy) throw missing(params.PolicyName);
         const { name, text } = policy;
@@ -112,22 +135,26 @@ function inlineActions({ find, change }: HolderAccess, title: Title): QueryActio
           PolicyDocument: encodePolicy(text),
         };
       },
-    }),
-    [`List${title}Policies`]: action(IAM_REQUESTS[`List${title}Policies`], {
-      run: (params, caller) => {
-        const { policies } = find(params, caller);
+    ),
+    [`List${title}Policies`]: action(
+      { ...named, ...field.page },
+      ACCESS[title](),
+      (parts, params, caller) => {
+        const { policies } = find(parts, params, caller);
         const { items, fields } = getPage(policies, params, ({ name }) => name);
         return { PolicyNames: items.map(({ name }) => name), ...fields };
       },
-    }),
-    [`Delete${title}Policy`]: action(IAM_REQUESTS[`Delete${title}Policy`], {
-      run: (params, caller) =>
-        change(params, caller, (found) => {
+    ),
+    [`Delete${title}Policy`]: action(
+      { ...named, ...field.inline },
+      onBounded(title),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) => {
           const policies = found.policies.filter(({ name }) => name !== params.PolicyName);
           if (policies.length === found.policies.length) throw missing(params.PolicyName);
           return part([unchanged(found)], putHolder(found, { policies }));
         }),
-    }),
+    ),
   };
 }
 
@@ -142,15 +169,13 @@ function checkInlineSize(
     throw limitExceeded(`Maximum policy size of ${max} bytes exceeded for ${kind} ${name}`);
 }
 
-function attachActions(
-  parts: IamParts,
-  { find, change }: HolderAccess,
-  title: Title,
-): QueryActions {
+function attachActions({ title, find, change }: Holder, named: Field): IamActions {
   return {
-    [`Attach${title}Policy`]: action(IAM_REQUESTS[`Attach${title}Policy`], {
-      run: (params, caller) =>
-        change(params, caller, (found) => {
+    [`Attach${title}Policy`]: action(
+      { ...named, ...field.managed },
+      onBounded(title, POLICY),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) => {
           const { PolicyArn: arn } = params;
           const held = requirePolicy(parts, found.account, arn);
           if (found.attached.includes(arn)) return part([]);
@@ -165,10 +190,12 @@ function attachActions(
             putHolder(found, { attached }),
           );
         }),
-    }),
-    [`Detach${title}Policy`]: action(IAM_REQUESTS[`Detach${title}Policy`], {
-      run: (params, caller) =>
-        change(params, caller, (found) => {
+    ),
+    [`Detach${title}Policy`]: action(
+      { ...named, ...field.managed },
+      onBounded(title, POLICY),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) => {
           const { PolicyArn: arn } = params;
           const attached = found.attached.filter((one) => one !== arn);
           if (attached.length === found.attached.length) {
@@ -176,11 +203,13 @@ function attachActions(
           }
           return part([unchanged(found)], putHolder(found, { attached }));
         }),
-    }),
-    [`ListAttached${title}Policies`]: action(IAM_REQUESTS[`ListAttached${title}Policies`], {
-      run: (params, caller) => {
+    ),
+    [`ListAttached${title}Policies`]: action(
+      { ...named, PathPrefix: field.POLICY_PATH, ...field.page },
+      ACCESS[title](),
+      (parts, params, caller) => {
         const { PathPrefix = '/' } = params;
-        const { attached } = find(params, caller);
+        const { attached } = find(parts, params, caller);
         const wanted = attached.filter((arn) => getPolicyPath(arn).startsWith(PathPrefix));
         const { items, fields } = getPage(sortedByName(wanted, String), params, String);
         const AttachedPolicies = items.map((arn) => ({
@@ -189,19 +218,17 @@ function attachActions(
         }));
         return { AttachedPolicies, ...fields };
       },
-    }),
+    ),
   };
 }
 
-function boundaryActions(
-  parts: IamParts,
-  { change }: HolderAccess<StoredPrincipal>,
-  title: 'User' | 'Role',
-): QueryActions {
+function boundaryActions({ title, change }: Holder<StoredPrincipal>, named: Field): IamActions {
   return {
-    [`Put${title}PermissionsBoundary`]: action(IAM_REQUESTS[`Put${title}PermissionsBoundary`], {
-      run: (params, caller) =>
-        change(params, caller, (found) => {
+    [`Put${title}PermissionsBoundary`]: action(
+      { ...named, ...field.boundary },
+      onBounded(title),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) => {
           const { PermissionsBoundary: boundary } = params;
           const held = requirePolicy(parts, found.account, boundary);
           return part(
@@ -210,40 +237,42 @@ function boundaryActions(
             putHolder(found, { boundary }),
           );
         }),
-    }),
+    ),
     [`Delete${title}PermissionsBoundary`]: action(
-      IAM_REQUESTS[`Delete${title}PermissionsBoundary`],
-      {
-        run: (params, caller) =>
-          change(params, caller, (found) =>
-            part([unchanged(found)], putHolder(found, { boundary: undefined })),
-          ),
-      },
+      named,
+      onBounded(title),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) =>
+          part([unchanged(found)], putHolder(found, { boundary: undefined })),
+        ),
     ),
   };
 }
 
-function tagActions(
-  { find, change }: HolderAccess<StoredPrincipal>,
-  title: 'User' | 'Role',
-): QueryActions {
+function tagActions({ title, find, change }: Holder<StoredPrincipal>, named: Field): IamActions {
   return {
-    [`Tag${title}`]: action(IAM_REQUESTS[`Tag${title}`], {
-      run: (params, caller) =>
-        change(params, caller, (found) => {
+    [`Tag${title}`]: action(
+      { ...named, Tags: required(field.TAGS) },
+      ACCESS[title](...TAGS),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) => {
           const tags = mergeTags(found.tags, params.Tags);
           return part([unchanged(found)], putHolder(found, { tags }));
         }),
-    }),
-    [`Untag${title}`]: action(IAM_REQUESTS[`Untag${title}`], {
-      run: (params, caller) =>
-        change(params, caller, (found) => {
+    ),
+    [`Untag${title}`]: action(
+      { ...named, TagKeys: required(field.TAG_KEYS) },
+      ACCESS[title](UNTAGGED),
+      (parts, params, caller) =>
+        change(parts, params, caller, (found) => {
           const tags = withoutTags(found.tags, params.TagKeys);
           return part([unchanged(found)], putHolder(found, { tags }));
         }),
-    }),
-    [`List${title}Tags`]: action(IAM_REQUESTS[`List${title}Tags`], {
-      run: (params, caller) => tagPage(find(params, caller).tags, params),
-    }),
+    ),
+    [`List${title}Tags`]: action(
+      { ...named, ...field.page },
+      ACCESS[title](),
+      (parts, params, caller) => tagPage(find(parts, params, caller).tags, params),
+    ),
   };
 }

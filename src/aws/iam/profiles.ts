@@ -11,7 +11,8 @@ import {
   type StoredProfile,
   type ProfileRecord,
 } from '../../auth/directory/principal-records.js';
-import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
+import { on, TAGS, UNTAGGED } from '../../auth/policies/service-authorization.js';
+import { required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
   simulatedSeconds,
@@ -25,11 +26,13 @@ import {
   describeTags,
   toDate,
   withoutTags,
+  type IamActions,
   type IamParts,
 } from './entities.js';
-import { pageUnderPath, tagPage } from './pagination.js';
+import * as field from './fields.js';
+import { pageUnderPath, tagPage, type PathPage } from './pagination.js';
 import { describeRole } from './roles.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from '../endpoint/query-service.js';
 
 interface ProfileParams {
   readonly InstanceProfileName: string;
@@ -39,71 +42,115 @@ interface ProfileParams {
  * The actions on instance profiles. There are no EC2 instances, but tools that create roles
  * (Ansible, Terraform modules) create a profile for each.
  */
-export function profileActions(parts: IamParts): QueryActions {
-  return {
-    CreateInstanceProfile: action(IAM_REQUESTS.CreateInstanceProfile, {
-      run: (params, caller) => createProfile(parts, params, caller),
-    }),
-    GetInstanceProfile: action(IAM_REQUESTS.GetInstanceProfile, {
-      run: (params, caller) => ({
-        InstanceProfile: describeProfile(parts, requireProfile(parts, params, caller)),
+export const PROFILE_ACTIONS: IamActions = {
+  CreateInstanceProfile: action(
+    { ...field.profile, Path: field.PATH, Tags: field.TAGS },
+    { ...on.profile(...TAGS), isNew: true, tagging: 'TagInstanceProfile' },
+    async (
+      parts,
+      { InstanceProfileName: name, Path: path = '/', Tags = [] },
+      { principal: { account } },
+    ) => {
+      const { directory } = parts;
+      const createdAt = simulatedSeconds(parts);
+      const tags = mergeTags([], Tags);
+      const record = { id: newInstanceProfileId(), account, name, path, createdAt, tags };
+      await directory.change(() => {
+        if (directory.profile(account, name)) {
+          const message = `Instance Profile ${name} already exists.`;
+          throw new KeyspanError('EntityAlreadyExists', message);
+        }
+        const max = LIMITS.iam_instance_profiles_max;
+        if (directory.profiles(account).length >= max) {
+          throw limitExceeded(`Cannot exceed quota for InstanceProfilesPerAccount: ${max}`);
+        }
+        const put = putProfile(record);
+        return part([absent(put)], put);
+      });
+      return { InstanceProfile: describeProfile(parts, record) };
+    },
+  ),
+  GetInstanceProfile: action(field.profile, on.profile(), (parts, params, caller) => ({
+    InstanceProfile: describeProfile(parts, requireProfile(parts, params, caller)),
+  })),
+  /**
+   * Adds a role to a profile. The role is rewritten unchanged, so that it cannot be deleted
+   * concurrently.
+   */
+  AddRoleToInstanceProfile: action(
+    { ...field.profile, ...field.role },
+    { ...on.profile(), also: 'PassRole' },
+    async (parts, params, caller) => {
+      await parts.directory.change((): CommitPart => {
+        const profile = requireProfile(parts, params, caller);
+        const role = requireRole(parts, caller.principal.account, params.RoleName);
+        if (profile.role !== undefined) {
+          throw limitExceeded('Cannot exceed quota for InstanceSessionsPerInstanceProfile: 1');
+        }
+        const put = putProfile({ ...profile, role: role.name });
+        return part([unchanged(profile), unchanged(role)], put, putRole(role));
+      });
+      return {};
+    },
+  ),
+  RemoveRoleFromInstanceProfile: action(
+    { ...field.profile, ...field.role },
+    on.profile(),
+    (parts, params, caller) =>
+      changeProfile(parts, params, caller, ({ role }) => {
+        const { name } = requireRole(parts, caller.principal.account, params.RoleName);
+        if (role === name) return { role: undefined };
+        const { InstanceProfileName: profile } = params;
+        throw noSuchEntity(`Role ${name} in Instance Profile ${profile} cannot be found.`);
       }),
-    }),
-    AddRoleToInstanceProfile: action(IAM_REQUESTS.AddRoleToInstanceProfile, {
-      run: (params, caller) => addRole(parts, params, caller),
-    }),
-    RemoveRoleFromInstanceProfile: action(IAM_REQUESTS.RemoveRoleFromInstanceProfile, {
-      run: (params, caller) =>
-        changeProfile(parts, params, caller, ({ role }) => {
-          const { name } = requireRole(parts, caller.principal.account, params.RoleName);
-          if (role === name) return { role: undefined };
-          const { InstanceProfileName: profile } = params;
-          throw noSuchEntity(`Role ${name} in Instance Profile ${profile} cannot be found.`);
-        }),
-    }),
-    DeleteInstanceProfile: action(IAM_REQUESTS.DeleteInstanceProfile, {
-      run: (params, caller) => deleteProfile(parts, params, caller),
-    }),
-    ...profileLists(parts),
-    TagInstanceProfile: action(IAM_REQUESTS.TagInstanceProfile, {
-      run: (params, caller) =>
-        changeProfile(parts, params, caller, ({ tags }) => ({
-          tags: mergeTags(tags, params.Tags),
-        })),
-    }),
-    UntagInstanceProfile: action(IAM_REQUESTS.UntagInstanceProfile, {
-      run: (params, caller) =>
-        changeProfile(parts, params, caller, ({ tags }) => ({
-          tags: withoutTags(tags, params.TagKeys),
-        })),
-    }),
-    ListInstanceProfileTags: action(IAM_REQUESTS.ListInstanceProfileTags, {
-      run: (params, caller) => tagPage(requireProfile(parts, params, caller).tags, params),
-    }),
-  };
-}
+  ),
+  DeleteInstanceProfile: action(field.profile, on.profile(), deleteProfile),
+  TagInstanceProfile: action(
+    { ...field.profile, Tags: required(field.TAGS) },
+    on.profile(...TAGS),
+    (parts, params, caller) =>
+      changeProfile(parts, params, caller, ({ tags }) => ({
+        tags: mergeTags(tags, params.Tags),
+      })),
+  ),
+  UntagInstanceProfile: action(
+    { ...field.profile, TagKeys: required(field.TAG_KEYS) },
+    on.profile(UNTAGGED),
+    (parts, params, caller) =>
+      changeProfile(parts, params, caller, ({ tags }) => ({
+        tags: withoutTags(tags, params.TagKeys),
+      })),
+  ),
+  ListInstanceProfileTags: action(
+    { ...field.profile, ...field.page },
+    on.profile(),
+    (parts, params, caller) => tagPage(requireProfile(parts, params, caller).tags, params),
+  ),
+  ListInstanceProfiles: action(
+    { PathPrefix: field.PREFIX, ...field.page },
+    on.list('instance-profile'),
+    (parts, params, { principal }) =>
+      pageOfProfiles(parts, parts.directory.profiles(principal.account), params),
+  ),
+  ListInstanceProfilesForRole: action(
+    { ...field.role, ...field.page },
+    on.role(),
+    (parts, params, { principal }) =>
+      pageOfProfiles(
+        parts,
+        profilesWith(parts, requireRole(parts, principal.account, params.RoleName)),
+        params,
+      ),
+  ),
+};
 
-function profileLists(parts: IamParts): QueryActions {
-  const pageOfProfiles = (
-    found: readonly StoredProfile[],
-    params: IamParams<'ListInstanceProfiles'>,
-  ): QueryResult => {
-    const { items, fields } = pageUnderPath(found, params);
-    return { InstanceProfiles: items.map((one) => describeProfile(parts, one)), ...fields };
-  };
-  return {
-    ListInstanceProfiles: action(IAM_REQUESTS.ListInstanceProfiles, {
-      run: (params, { principal }) =>
-        pageOfProfiles(parts.directory.profiles(principal.account), params),
-    }),
-    ListInstanceProfilesForRole: action(IAM_REQUESTS.ListInstanceProfilesForRole, {
-      run: (params, { principal }) =>
-        pageOfProfiles(
-          profilesWith(parts, requireRole(parts, principal.account, params.RoleName)),
-          params,
-        ),
-    }),
-  };
+function pageOfProfiles(
+  parts: IamParts,
+  found: readonly StoredProfile[],
+  params: PathPage,
+): QueryResult {
+  const { items, fields } = pageUnderPath(found, params);
+  return { InstanceProfiles: items.map((one) => describeProfile(parts, one)), ...fields };
 }
 
 /** @throws NoSuchEntity */
@@ -130,51 +177,6 @@ function describeProfile({ directory }: IamParts, profile: ProfileRecord): Query
     Roles: role ? [describeRole(role)] : [],
     ...(tags.length > 0 && { Tags: describeTags(tags) }),
   };
-}
-
-async function createProfile(
-  parts: IamParts,
-  { InstanceProfileName: name, Path: path = '/', Tags = [] }: IamParams<'CreateInstanceProfile'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  const { directory } = parts;
-  const createdAt = simulatedSeconds(parts);
-  const tags = mergeTags([], Tags);
-  const record = { id: newInstanceProfileId(), account, name, path, createdAt, tags };
-  await directory.change(() => {
-    if (directory.profile(account, name)) {
-      const message = `Instance Profile ${name} already exists.`;
-      throw new KeyspanError('EntityAlreadyExists', message);
-    }
-    const max = LIMITS.iam_instance_profiles_max;
-    if (directory.profiles(account).length >= max) {
-      throw limitExceeded(`Cannot exceed quota for InstanceProfilesPerAccount: ${max}`);
-    }
-    const put = putProfile(record);
-    return part([absent(put)], put);
-  });
-  return { InstanceProfile: describeProfile(parts, record) };
-}
-
-/**
- * Adds a role to a profile. The role is rewritten unchanged, so that it cannot be deleted
- * concurrently.
- */
-async function addRole(
-  parts: IamParts,
-  params: IamParams<'AddRoleToInstanceProfile'>,
-  caller: AwsCaller,
-): Promise<QueryResult> {
-  await parts.directory.change((): CommitPart => {
-    const profile = requireProfile(parts, params, caller);
-    const role = requireRole(parts, caller.principal.account, params.RoleName);
-    if (profile.role !== undefined) {
-      throw limitExceeded('Cannot exceed quota for InstanceSessionsPerInstanceProfile: 1');
-    }
-    const put = putProfile({ ...profile, role: role.name });
-    return part([unchanged(profile), unchanged(role)], put, putRole(role));
-  });
-  return {};
 }
 
 async function changeProfile(

@@ -11,7 +11,8 @@ import {
   type RoleRecord,
 } from '../../auth/directory/principal-records.js';
 import { malformed, parsePolicy } from '../../auth/policies/policy-document.js';
-import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
+import { BOUNDARY, on, TAGS } from '../../auth/policies/service-authorization.js';
+import { required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
   simulatedSeconds,
@@ -28,11 +29,13 @@ import {
   requireRole,
   describeTags,
   toDate,
+  type IamActions,
   type IamParts,
 } from './entities.js';
+import * as field from './fields.js';
 import { pageUnderPath } from './pagination.js';
 import { describeBoundary } from './users.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
+import { action, type QueryResult } from '../endpoint/query-service.js';
 
 const SESSION_SECONDS = 3_600;
 
@@ -60,50 +63,97 @@ interface RoleParams {
   readonly RoleName: string;
 }
 
-export function roleActions(parts: IamParts): QueryActions {
-  return {
-    CreateRole: action(IAM_REQUESTS.CreateRole, {
-      run: (params, caller) => createRole(parts, params, caller),
-    }),
-    GetRole: action(IAM_REQUESTS.GetRole, {
-      run: ({ RoleName }, { principal }) => ({
-        Role: describeRoleFully(requireRole(parts, principal.account, RoleName)),
-      }),
-    }),
-    DeleteRole: action(IAM_REQUESTS.DeleteRole, {
-      run: (params, caller) => deleteRole(parts, params, caller),
-    }),
-    ListRoles: action(IAM_REQUESTS.ListRoles, {
-      run: (params, { principal }) => {
-        const { items, fields } = pageUnderPath(parts.directory.roles(principal.account), params);
-        return { Roles: items.map(describeRole), ...fields };
-      },
-    }),
-    UpdateAssumeRolePolicy: action(IAM_REQUESTS.UpdateAssumeRolePolicy, {
-      run: async ({ RoleName, PolicyDocument: trust }, { principal }) => {
-        checkTrust(trust);
-        await changeRole(parts, principal.account, RoleName, { trust });
-        return {};
-      },
-    }),
-    UpdateRole: action(IAM_REQUESTS.UpdateRole, {
-      run: async ({ RoleName, Description, MaxSessionDuration }, { principal }) => {
-        await changeRole(parts, principal.account, RoleName, {
-          ...(Description !== undefined && { description: Description }),
-          ...(MaxSessionDuration !== undefined && { maxSessionSeconds: MaxSessionDuration }),
-        });
-        // UpdateRole is the only change whose response has an empty result element
-        return { UpdateRoleResult: {} };
-      },
-    }),
-    UpdateRoleDescription: action(IAM_REQUESTS.UpdateRoleDescription, {
-      run: async ({ RoleName, Description: description }, { principal: { account } }) => {
-        await changeRole(parts, account, RoleName, { description });
-        return { Role: describeRole(requireRole(parts, account, RoleName)) };
-      },
-    }),
-  };
-}
+export const ROLE_ACTIONS: IamActions = {
+  CreateRole: action(
+    {
+      Path: field.PATH,
+      ...field.role,
+      AssumeRolePolicyDocument: required(field.DOCUMENT),
+      Description: field.ROLE_DESCRIPTION,
+      MaxSessionDuration: field.SESSION_SECONDS,
+      PermissionsBoundary: field.ARN,
+      Tags: field.TAGS,
+    },
+    { ...on.role(...TAGS, BOUNDARY), isNew: true, tagging: 'TagRole' },
+    async (parts, params, { principal: { account } }) => {
+      const { directory } = parts;
+      const { RoleName: name, Description, PermissionsBoundary: boundary } = params;
+      checkTrust(params.AssumeRolePolicyDocument);
+      const record: RoleRecord = {
+        id: newRoleId(),
+        account,
+        name,
+        path: params.Path ?? '/',
+        createdAt: simulatedSeconds(parts),
+        tags: mergeTags([], params.Tags ?? []),
+        policies: [],
+        attached: [],
+        trust: params.AssumeRolePolicyDocument,
+        maxSessionSeconds: params.MaxSessionDuration ?? SESSION_SECONDS,
+        ...(Description !== undefined && { description: Description }),
+        ...(boundary !== undefined && { boundary }),
+      };
+      await directory.change((): CommitPart => {
+        if (directory.role(account, name)) {
+          throw new KeyspanError('EntityAlreadyExists', `Role with name ${name} already exists.`);
+        }
+        if (directory.roles(account).length >= LIMITS.iam_roles_max) {
+          throw limitExceeded(`Cannot exceed quota for RolesPerAccount: ${LIMITS.iam_roles_max}`);
+        }
+        const held = boundary === undefined ? part([]) : requirePolicy(parts, account, boundary);
+        const put = putRole(record);
+        return part([...held.compares, absent(put)], ...held.writes, put);
+      });
+      const tags = record.tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
+      return { Role: { ...describeRole(record), ...tags } };
+    },
+  ),
+  GetRole: action(field.role, on.role(BOUNDARY), (parts, { RoleName }, { principal }) => ({
+    Role: describeRoleFully(requireRole(parts, principal.account, RoleName)),
+  })),
+  DeleteRole: action(field.role, on.role(BOUNDARY), deleteRole),
+  ListRoles: action(
+    { PathPrefix: field.PREFIX, ...field.page },
+    on.list('role'),
+    (parts, params, { principal }) => {
+      const { items, fields } = pageUnderPath(parts.directory.roles(principal.account), params);
+      return { Roles: items.map(describeRole), ...fields };
+    },
+  ),
+  UpdateAssumeRolePolicy: action(
+    { ...field.role, ...field.document },
+    on.role(BOUNDARY),
+    async (parts, { RoleName, PolicyDocument: trust }, { principal }) => {
+      checkTrust(trust);
+      await changeRole(parts, principal.account, RoleName, { trust });
+      return {};
+    },
+  ),
+  UpdateRole: action(
+    {
+      ...field.role,
+      Description: field.ROLE_DESCRIPTION,
+      MaxSessionDuration: field.SESSION_SECONDS,
+    },
+    on.role(BOUNDARY),
+    async (parts, { RoleName, Description, MaxSessionDuration }, { principal }) => {
+      await changeRole(parts, principal.account, RoleName, {
+        ...(Description !== undefined && { description: Description }),
+        ...(MaxSessionDuration !== undefined && { maxSessionSeconds: MaxSessionDuration }),
+      });
+      // UpdateRole is the only change whose response has an empty result element
+      return { UpdateRoleResult: {} };
+    },
+  ),
+  UpdateRoleDescription: action(
+    { ...field.role, Description: required(field.ROLE_DESCRIPTION) },
+    on.role(BOUNDARY),
+    async (parts, { RoleName, Description: description }, { principal: { account } }) => {
+      await changeRole(parts, account, RoleName, { description });
+      return { Role: describeRole(requireRole(parts, account, RoleName)) };
+    },
+  ),
+};
 
 /**
  * The actions allowed in a trust policy. They are case-insensitive and may not contain wildcards.
@@ -138,43 +188,6 @@ async function changeRole(
     const role = (isDescription ? requireRole : requireModifiableRole)(parts, account, name);
     return part([unchanged(role)], putRole({ ...role, ...change }));
   });
-}
-
-async function createRole(
-  parts: IamParts,
-  params: IamParams<'CreateRole'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  const { directory } = parts;
-  const { RoleName: name, Description, PermissionsBoundary: boundary } = params;
-  checkTrust(params.AssumeRolePolicyDocument);
-  const record: RoleRecord = {
-    id: newRoleId(),
-    account,
-    name,
-    path: params.Path ?? '/',
-    createdAt: simulatedSeconds(parts),
-    tags: mergeTags([], params.Tags ?? []),
-    policies: [],
-    attached: [],
-    trust: params.AssumeRolePolicyDocument,
-    maxSessionSeconds: params.MaxSessionDuration ?? SESSION_SECONDS,
-    ...(Description !== undefined && { description: Description }),
-    ...(boundary !== undefined && { boundary }),
-  };
-  await directory.change((): CommitPart => {
-    if (directory.role(account, name)) {
-      throw new KeyspanError('EntityAlreadyExists', `Role with name ${name} already exists.`);
-    }
-    if (directory.roles(account).length >= LIMITS.iam_roles_max) {
-      throw limitExceeded(`Cannot exceed quota for RolesPerAccount: ${LIMITS.iam_roles_max}`);
-    }
-    const held = boundary === undefined ? part([]) : requirePolicy(parts, account, boundary);
-    const put = putRole(record);
-    return part([...held.compares, absent(put)], ...held.writes, put);
-  });
-  const tags = record.tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
-  return { Role: { ...describeRole(record), ...tags } };
 }
 
 async function deleteRole(

@@ -13,24 +13,92 @@ import {
   LINKED_SERVICES,
   newServiceRole,
 } from '../../auth/directory/service-roles.js';
-import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
-import { action, type QueryActions, type QueryResult } from '../endpoint/query-service.js';
-import type { AwsCaller } from '../endpoint/service.js';
-import { noSuchEntity, part, requireRole, simulatedSeconds, type IamParts } from './entities.js';
+import { on } from '../../auth/policies/service-authorization.js';
+import { required, string } from '../../protocol/aws/shapes.js';
+import { action, type QueryResult } from '../endpoint/query-service.js';
+import { noSuchEntity, part, requireRole, simulatedSeconds, type IamActions } from './entities.js';
+import * as field from './fields.js';
 import { describeRole } from './roles.js';
 
 /** The actions on service-linked roles. Those on other roles read, tag and describe them. */
-export const serviceRoleActions = (parts: IamParts): QueryActions => ({
-  CreateServiceLinkedRole: action(IAM_REQUESTS.CreateServiceLinkedRole, {
-    run: (params, caller) => createServiceRole(parts, params, caller),
-  }),
-  DeleteServiceLinkedRole: action(IAM_REQUESTS.DeleteServiceLinkedRole, {
-    run: (params, caller) => deleteServiceRole(parts, params, caller),
-  }),
-  GetServiceLinkedRoleDeletionStatus: action(IAM_REQUESTS.GetServiceLinkedRoleDeletionStatus, {
-    run: (params, caller) => getDeletionStatus(parts, params, caller),
-  }),
-});
+export const SERVICE_ROLE_ACTIONS: IamActions = {
+  CreateServiceLinkedRole: action(
+    {
+      AWSServiceName: required(string({ min: 1, max: 128, pattern: field.NAME })),
+      Description: field.ROLE_DESCRIPTION,
+      CustomSuffix: string({ min: 1, max: 64, pattern: field.NAME }),
+    },
+    { ...on.role('iam:AWSServiceName'), isNew: true },
+    async (
+      parts,
+      { AWSServiceName: service, CustomSuffix, Description },
+      { principal: { account } },
+    ) => {
+      if (!isLinkedService(service)) {
+        const message =
+          `Cannot find Service Linked Role template for ${service}. ` +
+          `Keyspan has those for ${LINKED_SERVICES.join(' and ')}.`;
+        throw new KeyspanError('AccessDeniedException', message);
+      }
+      if (CustomSuffix !== undefined) {
+        throw new KeyspanError('InvalidInput', `Custom suffix is not allowed for ${service}`);
+      }
+      const record = {
+        ...newServiceRole(account, service, simulatedSeconds(parts)),
+        ...(Description !== undefined && { description: Description }),
+      };
+      // as on AWS, these roles may exceed the quota of roles
+      await parts.directory.change(() => {
+        if (parts.directory.role(account, record.name)) {
+          const taken = `Service role name ${record.name} has been taken in this account`;
+          throw new KeyspanError('InvalidInput', `${taken}, please try a different suffix.`);
+        }
+        const put = putRole(record);
+        return part([absent(put)], put);
+      });
+      return { Role: describeRole(record) };
+    },
+  ),
+  /** The task is finished when this returns. It has failed if the service still uses the role. */
+  DeleteServiceLinkedRole: action(
+    field.role,
+    on.role(),
+    async (parts, { RoleName }, { principal: { account } }) => {
+      let id = '';
+      await parts.directory.change(() => {
+        const role = requireRole(parts, account, RoleName);
+        const { linkedService: service = '', path, name } = role;
+        if (!isLinkedService(service)) {
+          throw new KeyspanError('InvalidInput', `The role ${name} is not a service-linked role.`);
+        }
+        id = `task${path}${name}/${randomUUID()}`;
+        const users = parts.findServiceResources?.(account, service) ?? [];
+        const task = { id, usedBy: users.slice(0, LIMITS.iam_role_usages_max) };
+        const earlier = parts.directory.deletionTasks(account, name);
+        const tasks = [...earlier, task].slice(-LIMITS.iam_deletion_tasks_max);
+        const recorded = putDeletions({ account, name, tasks });
+        if (users.length > 0) return part([unchanged(role)], recorded);
+        return part([unchanged(role)], recorded, { op: 'delete', key: role.key });
+      });
+      return { DeletionTaskId: id };
+    },
+  ),
+  GetServiceLinkedRoleDeletionStatus: action(
+    { DeletionTaskId: required(string({ min: 1, max: 1_000 })) },
+    on.role(),
+    ({ directory }, { DeletionTaskId: id }, { principal }) => {
+      const role = parseTaskId(id);
+      if (!role) throw new KeyspanError('InvalidInput', 'Invalid deletion task id.');
+      const task = directory
+        .deletionTasks(principal.account, role.name)
+        .find((one) => one.id === id);
+      if (!task) throw noSuchEntity(`Cannot find the deletion task ${id}.`);
+      if (task.usedBy.length === 0) return { Status: 'SUCCEEDED' };
+      const Reason = 'The role is in use. Delete the resources that use it first.';
+      return { Status: 'FAILED', Reason: { Reason, RoleUsageList: groupByRegion(task.usedBy) } };
+    },
+  ),
+};
 
 const TASK_ID = /^task(\/aws-service-role\/[^/]+\/)([^/]+)\/[^/]+$/;
 
@@ -38,75 +106,6 @@ const TASK_ID = /^task(\/aws-service-role\/[^/]+\/)([^/]+)\/[^/]+$/;
 export function parseTaskId(id: string): { path: string; name: string } | undefined {
   const [, path, name] = TASK_ID.exec(id) ?? [];
   return path === undefined || name === undefined ? undefined : { path, name };
-}
-
-async function createServiceRole(
-  parts: IamParts,
-  { AWSServiceName: service, CustomSuffix, Description }: IamParams<'CreateServiceLinkedRole'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  if (!isLinkedService(service)) {
-    const message =
-      `Cannot find Service Linked Role template for ${service}. ` +
-      `Keyspan has those for ${LINKED_SERVICES.join(' and ')}.`;
-    throw new KeyspanError('AccessDeniedException', message);
-  }
-  if (CustomSuffix !== undefined) {
-    throw new KeyspanError('InvalidInput', `Custom suffix is not allowed for ${service}`);
-  }
-  const record = {
-    ...newServiceRole(account, service, simulatedSeconds(parts)),
-    ...(Description !== undefined && { description: Description }),
-  };
-  // as on AWS, these roles may exceed the quota of roles
-  await parts.directory.change(() => {
-    if (parts.directory.role(account, record.name)) {
-      const taken = `Service role name ${record.name} has been taken in this account`;
-      throw new KeyspanError('InvalidInput', `${taken}, please try a different suffix.`);
-    }
-    const put = putRole(record);
-    return part([absent(put)], put);
-  });
-  return { Role: describeRole(record) };
-}
-
-/** The task is finished when this returns. It has failed if the service still uses the role. */
-async function deleteServiceRole(
-  parts: IamParts,
-  { RoleName }: IamParams<'DeleteServiceLinkedRole'>,
-  { principal: { account } }: AwsCaller,
-): Promise<QueryResult> {
-  let id = '';
-  await parts.directory.change(() => {
-    const role = requireRole(parts, account, RoleName);
-    const { linkedService: service = '', path, name } = role;
-    if (!isLinkedService(service)) {
-      throw new KeyspanError('InvalidInput', `The role ${name} is not a service-linked role.`);
-    }
-    id = `task${path}${name}/${randomUUID()}`;
-    const users = parts.findServiceResources?.(account, service) ?? [];
-    const task = { id, usedBy: users.slice(0, LIMITS.iam_role_usages_max) };
-    const earlier = parts.directory.deletionTasks(account, name);
-    const tasks = [...earlier, task].slice(-LIMITS.iam_deletion_tasks_max);
-    const recorded = putDeletions({ account, name, tasks });
-    if (users.length > 0) return part([unchanged(role)], recorded);
-    return part([unchanged(role)], recorded, { op: 'delete', key: role.key });
-  });
-  return { DeletionTaskId: id };
-}
-
-function getDeletionStatus(
-  { directory }: IamParts,
-  { DeletionTaskId: id }: IamParams<'GetServiceLinkedRoleDeletionStatus'>,
-  { principal }: AwsCaller,
-): QueryResult {
-  const role = parseTaskId(id);
-  if (!role) throw new KeyspanError('InvalidInput', 'Invalid deletion task id.');
-  const task = directory.deletionTasks(principal.account, role.name).find((one) => one.id === id);
-  if (!task) throw noSuchEntity(`Cannot find the deletion task ${id}.`);
-  if (task.usedBy.length === 0) return { Status: 'SUCCEEDED' };
-  const Reason = 'The role is in use. Delete the resources that use it first.';
-  return { Status: 'FAILED', Reason: { Reason, RoleUsageList: groupByRegion(task.usedBy) } };
 }
 
 function groupByRegion(arns: readonly string[]): QueryResult[] {

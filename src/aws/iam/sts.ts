@@ -1,21 +1,20 @@
 import { KeyspanError } from '../../core/errors.js';
 import { DeniedError } from '../../auth/policies/denial-advice.js';
-import { STS_REQUESTS, type StsParams } from '../../protocol/aws/sts.js';
+import { on } from '../../auth/policies/service-authorization.js';
+import { integer, pattern, required, string } from '../../protocol/aws/shapes.js';
 import {
+  ASSUME_ROLE_ACCESS,
+  ASSUME_ROLE_FIELDS,
   assumeRole,
   describeCredentials,
   HOUR_SECONDS,
+  MFA_DEVICE,
   refuseMfa,
   type StsParts,
 } from './assume-role.js';
-import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
+import type { AwsOperations } from '../endpoint/service.js';
 import type { AuditOptions } from '../endpoint/audited-operations.js';
-import {
-  action,
-  queryService,
-  type QueryActions,
-  type QueryResult,
-} from '../endpoint/query-service.js';
+import { action, queryService, type QueryActions } from '../endpoint/query-service.js';
 
 const SESSION_TOKEN_SECONDS = 43_200;
 
@@ -24,7 +23,8 @@ export const stsService = (parts: StsParts, options: AuditOptions): AwsOperation
   queryService({
     ...options,
     name: 'sts',
-    actions: stsActions(parts),
+    actions: STS_ACTIONS,
+    parts,
     access: (name, params) => [
       { action: `sts:${name}`, resource: roleIn(params) ?? '*', conditions: () => [] },
     ],
@@ -34,52 +34,45 @@ export const stsService = (parts: StsParts, options: AuditOptions): AwsOperation
 
 const roleIn = ({ RoleArn }: { readonly RoleArn?: string }): string | undefined => RoleArn;
 
-const stsActions = (parts: StsParts): QueryActions => ({
-  GetCallerIdentity: action(STS_REQUESTS.GetCallerIdentity, {
-    // always allowed, regardless of policies (AWS STS API, GetCallerIdentity)
-    isOpen: true,
-    run: (_params, { principal }) => ({
-      UserId: parts.directory.of(principal).userId ?? principal.account,
-      Account: principal.account,
-      Arn: principal.arn,
-    }),
-  }),
-  AssumeRole: action(STS_REQUESTS.AssumeRole, {
-    // `assumeRole` evaluates the trust policy
-    isOpen: true,
-    run: (params, caller) => assumeRole(parts, params, caller),
-  }),
-  GetSessionToken: action(STS_REQUESTS.GetSessionToken, {
-    isOpen: true,
-    run: (params, caller) => getSessionToken(parts, params, caller),
-  }),
-  GetAccessKeyInfo: action(STS_REQUESTS.GetAccessKeyInfo, {
-    run: ({ AccessKeyId }) => {
+const OPEN = { ...on.everything, isOpen: true } as const;
+
+export const STS_ACTIONS: QueryActions<StsParts> = {
+  // always allowed, regardless of policies (AWS STS API, GetCallerIdentity)
+  GetCallerIdentity: action({}, OPEN, (parts, _params, { principal }) => ({
+    UserId: parts.directory.of(principal).userId ?? principal.account,
+    Account: principal.account,
+    Arn: principal.arn,
+  })),
+  // `assumeRole` evaluates the trust policy
+  AssumeRole: action(ASSUME_ROLE_FIELDS, { ...ASSUME_ROLE_ACCESS, isOpen: true }, assumeRole),
+  GetSessionToken: action(
+    { DurationSeconds: integer({ min: 900, max: 129_600 }), ...MFA_DEVICE },
+    OPEN,
+    (parts, params, { principal }) => {
+      refuseMfa(params);
+      const of = parts.directory.findId(principal);
+      if (principal.session || principal.type === 'AssumedRole' || of === undefined) {
+        const message = 'Cannot call GetSessionToken with session credentials';
+        throw new DeniedError('AccessDeniedException', message);
+      }
+      // sessions of an account root last at most an hour (AWS STS API, GetSessionToken)
+      const isRoot = principal.type === 'Account';
+      const { DurationSeconds = isRoot ? HOUR_SECONDS : SESSION_TOKEN_SECONDS } = params;
+      const credentials = parts.sessions.issue({
+        principal,
+        session: { of, policies: [], policyArns: [], tags: new Map() },
+        durationSeconds: isRoot ? Math.min(DurationSeconds, HOUR_SECONDS) : DurationSeconds,
+      });
+      return { Credentials: describeCredentials(credentials) };
+    },
+  ),
+  GetAccessKeyInfo: action(
+    { AccessKeyId: required(string({ min: 16, max: 128, pattern: pattern('[\\w]*') })) },
+    on.everything,
+    (parts, { AccessKeyId }) => {
       const key = parts.directory.keys.stored(AccessKeyId)?.value;
       if (key) return { Account: key.principal.account };
       throw new KeyspanError('ValidationException', 'Access key ID is not valid.');
     },
-  }),
-});
-
-function getSessionToken(
-  parts: StsParts,
-  params: StsParams<'GetSessionToken'>,
-  { principal }: AwsCaller,
-): QueryResult {
-  refuseMfa(params);
-  const of = parts.directory.findId(principal);
-  if (principal.session || principal.type === 'AssumedRole' || of === undefined) {
-    const message = 'Cannot call GetSessionToken with session credentials';
-    throw new DeniedError('AccessDeniedException', message);
-  }
-  // sessions of an account root last at most an hour (AWS STS API, GetSessionToken)
-  const isRoot = principal.type === 'Account';
-  const { DurationSeconds = isRoot ? HOUR_SECONDS : SESSION_TOKEN_SECONDS } = params;
-  const credentials = parts.sessions.issue({
-    principal,
-    session: { of, policies: [], policyArns: [], tags: new Map() },
-    durationSeconds: isRoot ? Math.min(DurationSeconds, HOUR_SECONDS) : DurationSeconds,
-  });
-  return { Credentials: describeCredentials(credentials) };
-}
+  ),
+};

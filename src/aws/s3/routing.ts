@@ -1,10 +1,11 @@
+import { BODY, BYPASS } from './action.js';
+import { S3_ACTIONS } from './action-table.js';
 import { COPY_SOURCE } from './actions/copy-source.js';
 import { EXPECTED_OWNER } from './actions/lookup.js';
 import type { Operation } from './context.js';
 import { SSE } from './encryption/customer-key.js';
 import { invalidArgument, s3Error, unsupported } from './errors.js';
 import { USER_METADATA } from './formats/metadata.js';
-import { BODY, HARMLESS_VALUES, OPERATIONS } from './operation-table.js';
 import type { S3Request } from './request.js';
 
 export interface Route {
@@ -20,7 +21,7 @@ type RequestHead = Pick<S3Request, 'method' | 'bucket' | 'key' | 'isControl' | '
 const findSelector = (route: string): string[] => /\?\S+/.exec(route) ?? [];
 
 const ROUTES: ReadonlyMap<string, Route> = new Map(
-  Object.entries(OPERATIONS).map(([name, [route, run, ...accepted]]) => [
+  Object.entries(S3_ACTIONS).map(([name, { route, accepted, run }]) => [
     route,
     { name, run, accepted: new Set([...accepted, ...findSelector(route)]) },
   ]),
@@ -81,6 +82,16 @@ export const COMMON_HEADERS: ReadonlySet<string> = new Set([
   // consent to charges, which has no effect unless a bucket asks for it
   'x-amz-request-payer',
 ]);
+
+/** Headers that no operation reads, with the values that ask for what Keyspan does anyway. */
+const HARMLESS_VALUES: Readonly<Record<string, readonly string[]>> = {
+  'x-amz-bucket-namespace': ['global'],
+  'x-amz-bucket-object-lock-enabled': ['false'],
+  [BYPASS]: ['false'],
+  'x-amz-confirm-remove-self-bucket-access': ['false'],
+  // no object has annotations
+  'x-amz-object-annotation-directive': ['copy', 'exclude'],
+};
 
 /**
  * Refuses whatever the operation would otherwise ignore.

@@ -448,3 +448,8 @@ const SCHEMAS: ReadonlyMap<string, Schema> = new Map(Object.entries(KMS_SCHEMAS)
 export const isKmsAction = (action: string): action is KmsAction => SCHEMAS.has(action);
 export const isMutating = (action: string): boolean => SCHEMAS.get(action)?.isMutating === true;
 export const isSilent = (action: string): boolean => SCHEMAS.get(action)?.isSilent === true;
+
+/** Whether a KMS request may generate an RSA key, which can take seconds. */
+export const isSlow = (action: string, params: unknown): boolean =>
+  SCHEMAS.get(action)?.isSlow === true &&
+  Object.values(params ?? {}).some((value) => typeof value === 'string' && /^RSA_\d/.test(value));

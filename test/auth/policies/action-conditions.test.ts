@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { getActionConditions } from '../../../src/auth/policies/action-conditions.js';
 import { withConditions } from '../../../src/auth/policies/request-context.js';
-import { IAM_ACCESS } from '../../../src/auth/policies/service-authorization.js';
+import { findAccess } from '../../../src/aws/iam/iam.js';
 
 const resourceTags = [
   { key: 'Env', value: 'prod' },
@@ -10,18 +10,20 @@ const resourceTags = [
 
 test('an action gets its own condition keys, where the request has values for them', () => {
   const attributes = { resourceTags, boundary: 'arn:a', requestTags: [] };
-  expect(getActionConditions(IAM_ACCESS.GetPolicy, { ...attributes, policyArn: 'arn:b' })).toEqual([
+  expect(
+    getActionConditions(findAccess('GetPolicy'), { ...attributes, policyArn: 'arn:b' }),
+  ).toEqual([
     ['aws:resourcetag/env', ['prod']],
     ['aws:resourcetag/env', ['test']],
   ]);
-  expect(getActionConditions(IAM_ACCESS.TagUser, { requestTags: [] })).toEqual([]);
-  expect(getActionConditions(IAM_ACCESS.UntagUser, { untagged: ['A'] })).toEqual([
+  expect(getActionConditions(findAccess('TagUser'), { requestTags: [] })).toEqual([]);
+  expect(getActionConditions(findAccess('UntagUser'), { untagged: ['A'] })).toEqual([
     ['aws:tagkeys', ['A']],
   ]);
 });
 
 test('tags whose keys differ only in case do not hide each other', () => {
-  const conditions = getActionConditions(IAM_ACCESS.GetPolicy, { resourceTags });
+  const conditions = getActionConditions(findAccess('GetPolicy'), { resourceTags });
   const context = withConditions(new Map(), conditions);
   expect(context.get('aws:resourcetag/env')).toEqual(['prod', 'test']);
 });

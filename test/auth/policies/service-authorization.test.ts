@@ -1,11 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import {
-  CLOUDHSM_ACCESS,
-  IAM_ACCESS,
-  type ActionAccess,
-} from '../../../src/auth/policies/service-authorization.js';
-import { IAM_REQUESTS } from '../../../src/protocol/aws/iam.js';
+import type { ActionAccess } from '../../../src/auth/policies/service-authorization.js';
 import {
   ACCOUNT,
   ALICE,
@@ -13,6 +8,7 @@ import {
   PrincipalsFixture,
   trusting,
 } from '../../support/aws/principals-fixture.js';
+import { CLOUDHSM_ACCESS, IAM_ACCESS, IAM_REQUESTS } from '../../support/aws/declared-actions.js';
 
 interface Row {
   readonly resource: string;
@@ -109,7 +105,7 @@ describe('what policies are evaluated against', () => {
     const wrong: string[] = [];
     for (const [action, row] of listRows('iam')) {
       if (!(action in IAM_REQUESTS)) continue;
-      const fields = Object.keys(IAM_REQUESTS[action as keyof typeof IAM_REQUESTS]);
+      const fields = Object.keys(IAM_REQUESTS[action] ?? {});
       const params = fields.flatMap((name) => (name in FIELDS ? [[name, FIELDS[name]]] : []));
       const refusal = await fixture.refused(action, Object.fromEntries(params), ALICE);
       const isNew = /^Create(User|Role|ServiceLinkedRole|Policy|InstanceProfile)$/.test(action);

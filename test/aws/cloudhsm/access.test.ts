@@ -11,12 +11,12 @@ import { newRequestId } from '../../../src/core/ids.js';
 import { cloudHsmService } from '../../../src/aws/cloudhsm/cloudhsm.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
-import { CLOUDHSM_REQUESTS, type CloudHsmAction } from '../../../src/protocol/aws/cloudhsm.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { backupRecord } from '../../support/cluster/backup-content.js';
 import { clusterRecord } from '../../support/cluster/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { CLOUDHSM_REQUESTS } from '../../support/aws/declared-actions.js';
 
 const ACCOUNT = '111122223333';
 const REGION = 'eu-central-1';
@@ -61,8 +61,8 @@ async function scene(Statement: object[]) {
     TrustAnchor: 'a',
     NeverExpires: true,
   };
-  const ask = async (action: CloudHsmAction, more: object = {}): Promise<string> => {
-    const names = Object.keys(CLOUDHSM_REQUESTS[action]).filter((name) => name in fields);
+  const ask = async (action: string, more: object = {}): Promise<string> => {
+    const names = Object.keys(CLOUDHSM_REQUESTS[action] ?? {}).filter((name) => name in fields);
     const params = Object.fromEntries(names.map((name) => [name, fields[name]]));
     const call = { requestId: newRequestId(), deadline: deadlineIn(10_000) };
     const caller = { principal: parsePrincipal(ALICE), region: REGION, origin: {} };
@@ -99,7 +99,7 @@ test.each([
 ])('%s is present for the actions that AWS documents, and no others', async (key, whole) => {
   const { ask } = await scene([denyIf(whole, 'false', 'Null')]);
   for (const { keys, actions } of REFERENCE) {
-    for (const action of actions.split(' ') as CloudHsmAction[]) {
+    for (const action of actions.split(' ')) {
       const refusal = await ask(action);
       expect(refusal, action).toMatch(/^CloudHsmAccessDeniedException/);
       expect(refusal.includes('explicit deny'), `${action}: ${refusal}`).toBe(keys.includes(key));

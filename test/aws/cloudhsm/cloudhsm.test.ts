@@ -7,7 +7,6 @@ import { callAdmin } from '../../../src/cli/admin-client.js';
 import { credentialVariables, endpointVariables } from '../../../src/cli/client-variables.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
-import { CLOUDHSM_RESPONSES, type CloudHsmAction } from '../../../src/protocol/aws/cloudhsm.js';
 import {
   awsRequest,
   wire,
@@ -17,6 +16,7 @@ import {
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { parseMetrics } from '../../support/daemon/metrics-text.js';
 import { THROUGH_FOLLOWER } from '../../support/machines/follower.js';
+import { CLOUDHSM_RESPONSES } from '../../support/aws/declared-actions.js';
 
 const ACCOUNT = '111122223333';
 const REGION = 'eu-west-1';
@@ -103,7 +103,7 @@ describe('DescribeClusters', () => {
 
   test('responds in the format of the API', async () => {
     const { json } = await raw('DescribeClusters', {});
-    const plan = getPlan(CLOUDHSM_RESPONSES.DescribeClusters);
+    const plan = getPlan(CLOUDHSM_RESPONSES['DescribeClusters'] ?? {});
     expect(() => parseStructure(plan, json, 'json')).not.toThrow();
     const { Clusters } = json as { Clusters: Record<string, unknown>[] };
     expect(Clusters[0]).toMatchObject({ Mode: 'NON_FIPS', NetworkType: 'IPV4' });
@@ -247,7 +247,7 @@ describe('invalid parameters', () => {
   });
 
   /** each constraint of the API reference, violated once */
-  test.each<[CloudHsmAction, object, string]>([
+  test.each<[string, object, string]>([
     ['DeleteCluster', { ClusterId: SHORT }, 'clusterId'],
     ['DeleteHsm', { ClusterId, HsmId: 'hsm-abcdefghij1' }, 'hsmId'],
     ['DeleteHsm', { ClusterId, EniId: 'eni-xyz' }, 'eniId'],

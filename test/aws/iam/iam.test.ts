@@ -1,7 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { IAM_REQUESTS, type IamAction } from '../../../src/protocol/aws/iam.js';
-import { STS_REQUESTS } from '../../../src/protocol/aws/sts.js';
 import {
   ACCOUNT,
   ALICE,
@@ -10,6 +8,7 @@ import {
   ROOT,
   trusting,
 } from '../../support/aws/principals-fixture.js';
+import { IAM_REQUESTS, STS_REQUESTS } from '../../support/aws/declared-actions.js';
 
 let fixture: PrincipalsFixture;
 beforeEach(async () => {
@@ -444,8 +443,11 @@ const NAMED = /^(?!InternalFailure|no code|Store|Keyspan)[A-Za-z]+: ./;
 
 describe('invalid input is refused with an AWS error', () => {
   const all = { ...IAM_REQUESTS, ...STS_REQUESTS };
-  test.each(Object.keys(all) as IamAction[])('%s', async (action) => {
-    const fields = Object.entries(all[action]) as [string, { kind: string; required?: true }][];
+  test.each(Object.keys(all))('%s', async (action) => {
+    const fields = Object.entries(all[action] ?? {}) as [
+      string,
+      { kind: string; required?: true },
+    ][];
     const needed = fields.filter(([, shape]) => shape.required).map(([name]) => name);
     const good = Object.fromEntries(needed.map((name) => [name, GOOD[name]]));
     for (const name of needed) expect(GOOD[name], name).toBeDefined();

@@ -3,8 +3,8 @@ import type { HsmRecord } from '../../../src/cluster/records/cluster.js';
 import { describeCluster, type MemberView } from '../../../src/cluster/records/api-description.js';
 import type { ClusterId, HsmId, MaskingKeyId } from '../../../src/core/ids.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
-import { CLOUDHSM_RESPONSES } from '../../../src/protocol/aws/cloudhsm.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
+import { CLOUDHSM_RESPONSES } from '../../support/aws/declared-actions.js';
 
 const RECORD = clusterRecord({
   id: 'cluster-igklspoyj5v' as ClusterId,
@@ -67,7 +67,7 @@ describe('a cluster', () => {
       TagList: [{ Key: 'team', Value: 'x' }],
       VpcId: 'vpc-50ae0636',
     });
-    const plan = getPlan(CLOUDHSM_RESPONSES.DescribeClusters);
+    const plan = getPlan(CLOUDHSM_RESPONSES['DescribeClusters'] ?? {});
     expect(() => parseStructure(plan, { Clusters: [cluster] }, 'json')).not.toThrow();
   });
 

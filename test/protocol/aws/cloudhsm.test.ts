@@ -4,19 +4,12 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
-import {
-  BACKUP_STATES,
-  CLOUDHSM_REQUESTS,
-  CLOUDHSM_RESPONSES,
-  CLUSTER_STATES,
-  HSM_STATES,
-  isCloudHsmAction,
-  parseCloudHsmRequest,
-  type CloudHsmAction,
-} from '../../../src/protocol/aws/cloudhsm.js';
+import { BACKUP_STATES, CLUSTER_STATES, HSM_STATES } from '../../../src/protocol/aws/cloudhsm.js';
 import { serviceModel, type ModelShape } from '../../support/aws/botocore-model.js';
+import { parseCloudHsmRequest } from '../../../src/aws/cloudhsm/cloudhsm.js';
+import { CLOUDHSM_REQUESTS, CLOUDHSM_RESPONSES } from '../../support/aws/declared-actions.js';
 
-const ACTIONS = Object.keys(CLOUDHSM_REQUESTS) as CloudHsmAction[];
+const ACTIONS = Object.keys(CLOUDHSM_REQUESTS);
 const model = serviceModel('cloudhsmv2', '2017-04-28');
 
 /** Actions that are newer than the installable AWS models. */
@@ -145,10 +138,10 @@ describe("the tables agree with AWS's model, except for newer parts", () => {
   test('for every field, with its bounds and its pattern', () => {
     const found = new Map<string, string>();
     for (const [action, { input, output }] of Object.entries(model.operations)) {
-      if (!isCloudHsmAction(action)) throw new Error(action);
+      if (!ACTIONS.includes(action)) throw new Error(action);
       for (const [path, said] of [
-        ...differences(CLOUDHSM_REQUESTS[action], input.shape),
-        ...differences(CLOUDHSM_RESPONSES[action], output?.shape ?? ''),
+        ...differences(CLOUDHSM_REQUESTS[action] ?? {}, input.shape),
+        ...differences(CLOUDHSM_RESPONSES[action] ?? {}, output?.shape ?? ''),
       ]) {
         found.set(path, said);
       }
@@ -173,8 +166,8 @@ function sdkMembers(name: string): string[] {
 describe('the tables agree with the SDK, except for newer parts', () => {
   test.each(ACTIONS.filter((action) => !NEWER_ACTIONS.includes(action)))('%s', (action) => {
     const sides: [string, Fields][] = [
-      [`${action}Request`, CLOUDHSM_REQUESTS[action]],
-      [`${action}Response`, CLOUDHSM_RESPONSES[action]],
+      [`${action}Request`, CLOUDHSM_REQUESTS[action] ?? {}],
+      [`${action}Response`, CLOUDHSM_RESPONSES[action] ?? {}],
     ];
     for (const [name, members] of sides) {
       const expected = [...sdkMembers(name), ...(NEWER_MEMBERS[name] ?? [])];
@@ -204,7 +197,7 @@ const CLUSTER = 'cluster-igklspoyj5v';
 const CREATE = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-49a1bc00'] };
 
 describe('a valid request', () => {
-  test.each<[CloudHsmAction, object]>([
+  test.each<[string, object]>([
     ['CreateCluster', { ...CREATE, Mode: 'NON_FIPS', NetworkType: 'DUALSTACK' }],
     ['CreateCluster', { ...CREATE, SourceBackupId: 'backup-ro5c4er4aac' }],
     [
@@ -245,7 +238,7 @@ const broken = (value: string, path: string, constraint: string): string =>
 const pattern = (text: string): string => `satisfy regular expression pattern: ${text}`;
 
 describe('each pattern, violated once', () => {
-  test.each<[CloudHsmAction, object, string]>([
+  test.each<[string, object, string]>([
     [
       'DeleteCluster',
       { ClusterId: 'cluster-1' },
@@ -385,7 +378,7 @@ describe('each pattern, violated once', () => {
 });
 
 describe('malformed requests', () => {
-  test.each<[CloudHsmAction, unknown]>([
+  test.each<[string, unknown]>([
     ['DescribeClusters', []],
     ['DescribeClusters', { Filters: [] }],
     ['DescribeClusters', { Filters: { clusterIds: 'x' } }],

@@ -1,6 +1,6 @@
 import * as sdk from '@aws-sdk/client-kms';
 import { describe, expect, test } from 'vitest';
-import { isMutating, KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
+import { isMutating, isSlow, KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import { parseKmsRequest } from '../../../src/aws/kms/action-table.js';
 import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 
@@ -321,4 +321,13 @@ test('isMutating recognizes actions that change state', () => {
     expect([action, isMutating(action)]).toEqual([action, !reading.test(action)]);
   }
   expect(isMutating('NoSuchAction')).toBe(false);
+});
+
+test('only requests that can generate an RSA key are slow', () => {
+  expect(isSlow('CreateKey', { KeySpec: 'RSA_4096', KeyUsage: 'SIGN_VERIFY' })).toBe(true);
+  expect(isSlow('GetParametersForImport', { WrappingKeySpec: 'RSA_2048' })).toBe(true);
+  expect(isSlow('GenerateDataKeyPair', { KeyPairSpec: 'RSA_3072' })).toBe(true);
+  expect(isSlow('CreateKey', { KeySpec: 'ECC_NIST_P256' })).toBe(false);
+  expect(isSlow('CreateKey', undefined)).toBe(false);
+  expect(isSlow('Encrypt', { EncryptionAlgorithm: 'RSA_2048' })).toBe(false);
 });

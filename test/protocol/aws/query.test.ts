@@ -3,9 +3,8 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { queryFields, readQuery } from '../../../src/protocol/aws/query.js';
 import { formatXml, QUERY_XML } from '../../../src/protocol/aws/xml.js';
 import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
-import { IAM_REQUESTS } from '../../../src/protocol/aws/iam.js';
-import { STS_REQUESTS } from '../../../src/protocol/aws/sts.js';
 import { serviceModel } from '../../support/aws/botocore-model.js';
+import { IAM_REQUESTS, STS_REQUESTS } from '../../support/aws/declared-actions.js';
 
 const body = (text: string): Uint8Array => Buffer.from(text);
 

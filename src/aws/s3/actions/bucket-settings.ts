@@ -1,3 +1,4 @@
+import { action, BODY_PARTS, type S3Actions } from '../action.js';
 import { blocked } from '../access/authorize.js';
 import { isPublic, normalizePolicy, parseBucketPolicy } from '../access/bucket-policy.js';
 import type { Operation, S3Context } from '../context.js';
@@ -30,19 +31,6 @@ export const setting =
 
 const ENCRYPTION = 'ServerSideEncryptionConfiguration';
 
-export const putBucketEncryption = setting('PutEncryptionConfiguration', ENCRYPTION, (root) => {
-  const rule = root.only('Rule').require('Rule');
-  rule.only('ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled', 'BlockedEncryptionTypes');
-  const usual = rule.find('ApplyServerSideEncryptionByDefault');
-  const blockedTypes = rule.find('BlockedEncryptionTypes')?.only('EncryptionType').children ?? [];
-  const [type = 'SSE-C', another] = blockedTypes.map((one) => one.choice('NONE', 'SSE-C'));
-  if (another) throw malformedXml('EncryptionType must appear only once');
-  const bucketKey = rule.find('BucketKeyEnabled')?.flag ?? false;
-  const chosen = usual ? readDefault(usual) : { algorithm: DEFAULT_ENCRYPTION.algorithm };
-  const encryption = { ...chosen, bucketKey, blocksCustomerKeys: type === 'SSE-C' };
-  return { encryption, isEncryptionSet: true };
-});
-
 /** As on AWS, the key is not looked up until an object is written. */
 function readDefault(usual: XmlElement): Pick<BucketRecord['encryption'], 'algorithm' | 'keyId'> {
   const element = usual.only('SSEAlgorithm', 'KMSMasterKeyID').require('SSEAlgorithm');
@@ -62,34 +50,7 @@ function readDefault(usual: XmlElement): Pick<BucketRecord['encryption'], 'algor
 /** KMS API reference, KeyId */
 const KEY_ID_MAX_CHARS = 2_048;
 
-export const getBucketEncryption: Operation = async (s3, request) => {
-  const { encryption } = await accessBucket(s3, request, 'GetEncryptionConfiguration');
-  const { algorithm, keyId, bucketKey, blocksCustomerKeys } = encryption;
-  const Rule = {
-    ApplyServerSideEncryptionByDefault: { SSEAlgorithm: algorithm, KMSMasterKeyID: keyId },
-    BucketKeyEnabled: bucketKey,
-    BlockedEncryptionTypes: { EncryptionType: blocksCustomerKeys ? 'SSE-C' : 'NONE' },
-  };
-  return { body: formatResult(ENCRYPTION, { Rule }) };
-};
-
-export const deleteBucketEncryption = resetting('PutEncryptionConfiguration', {
-  encryption: DEFAULT_ENCRYPTION,
-  isEncryptionSet: undefined,
-});
-
 const VERSIONING = 'VersioningConfiguration';
-
-export const putBucketVersioning = setting('PutBucketVersioning', VERSIONING, (root) => {
-  const mfa = root.only('Status', 'MfaDelete').find('MfaDelete')?.choice('Enabled', 'Disabled');
-  if (mfa === 'Enabled') throw unsupported('MFA delete');
-  return { versioning: root.require('Status').choice('Enabled', 'Suspended') };
-});
-
-export const getBucketVersioning: Operation = async (s3, request) => {
-  const { versioning } = await accessBucket(s3, request, 'GetBucketVersioning');
-  return { body: formatResult(VERSIONING, { Status: versioning }) };
-};
 
 /** Other accounts never manage a bucket's policy, even if it allows them to. */
 async function accessPolicy(s3: S3Context, request: S3Request, action: string): Promise<Bucket> {
@@ -98,28 +59,81 @@ async function accessPolicy(s3: S3Context, request: S3Request, action: string): 
   throw s3Error('MethodNotAllowed', { Method: request.method, ResourceType: 'BUCKETPOLICY' });
 }
 
-export const putBucketPolicy: Operation = async (s3, request) => {
-  const bucket = await accessPolicy(s3, request, 'PutBucketPolicy');
-  const text = (await readSmallBody(request)).toString('utf8');
-  const document = parseBucketPolicy(text, bucket.name);
-  await s3.buckets.update(bucket, ({ publicAccessBlock }) => {
-    if (!publicAccessBlock?.BlockPublicPolicy || !isPublic(document)) {
-      return { policy: normalizePolicy(text) };
-    }
-    const why = 'public policies are blocked by the BlockPublicPolicy block public access setting.';
-    throw blocked(request, 'PutBucketPolicy', bucketArn(bucket.name), why);
-  });
-  return NO_CONTENT;
-};
-
-export const getBucketPolicy: Operation = async (s3, request) => {
-  const { name, policy } = await accessPolicy(s3, request, 'GetBucketPolicy');
-  if (policy === undefined) throw s3Error('NoSuchBucketPolicy', { BucketName: name });
-  return { headers: { 'Content-Type': 'application/json' }, body: policy };
-};
-
-export const deleteBucketPolicy: Operation = async (s3, request) => {
-  const bucket = await accessPolicy(s3, request, 'DeleteBucketPolicy');
-  await s3.buckets.update(bucket, () => ({ policy: undefined }));
-  return NO_CONTENT;
+export const SETTING_ACTIONS: S3Actions = {
+  PutBucketEncryption: action(
+    'PUT bucket?encryption',
+    BODY_PARTS,
+    setting('PutEncryptionConfiguration', ENCRYPTION, (root) => {
+      const rule = root.only('Rule').require('Rule');
+      rule.only('ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled', 'BlockedEncryptionTypes');
+      const usual = rule.find('ApplyServerSideEncryptionByDefault');
+      const blockedTypes =
+        rule.find('BlockedEncryptionTypes')?.only('EncryptionType').children ?? [];
+      const [type = 'SSE-C', another] = blockedTypes.map((one) => one.choice('NONE', 'SSE-C'));
+      if (another) throw malformedXml('EncryptionType must appear only once');
+      const bucketKey = rule.find('BucketKeyEnabled')?.flag ?? false;
+      const chosen = usual ? readDefault(usual) : { algorithm: DEFAULT_ENCRYPTION.algorithm };
+      const encryption = { ...chosen, bucketKey, blocksCustomerKeys: type === 'SSE-C' };
+      return { encryption, isEncryptionSet: true };
+    }),
+  ),
+  GetBucketEncryption: action('GET bucket?encryption', [], async (s3, request) => {
+    const { encryption } = await accessBucket(s3, request, 'GetEncryptionConfiguration');
+    const { algorithm, keyId, bucketKey, blocksCustomerKeys } = encryption;
+    const Rule = {
+      ApplyServerSideEncryptionByDefault: { SSEAlgorithm: algorithm, KMSMasterKeyID: keyId },
+      BucketKeyEnabled: bucketKey,
+      BlockedEncryptionTypes: { EncryptionType: blocksCustomerKeys ? 'SSE-C' : 'NONE' },
+    };
+    return { body: formatResult(ENCRYPTION, { Rule }) };
+  }),
+  DeleteBucketEncryption: action(
+    'DELETE bucket?encryption',
+    [],
+    resetting('PutEncryptionConfiguration', {
+      encryption: DEFAULT_ENCRYPTION,
+      isEncryptionSet: undefined,
+    }),
+  ),
+  PutBucketPolicy: action(
+    'PUT bucket?policy',
+    ['x-amz-confirm-remove-self-bucket-access', ...BODY_PARTS],
+    async (s3, request) => {
+      const bucket = await accessPolicy(s3, request, 'PutBucketPolicy');
+      const text = (await readSmallBody(request)).toString('utf8');
+      const document = parseBucketPolicy(text, bucket.name);
+      await s3.buckets.update(bucket, ({ publicAccessBlock }) => {
+        if (!publicAccessBlock?.BlockPublicPolicy || !isPublic(document)) {
+          return { policy: normalizePolicy(text) };
+        }
+        const why =
+          'public policies are blocked by the BlockPublicPolicy block public access setting.';
+        throw blocked(request, 'PutBucketPolicy', bucketArn(bucket.name), why);
+      });
+      return NO_CONTENT;
+    },
+  ),
+  GetBucketPolicy: action('GET bucket?policy', [], async (s3, request) => {
+    const { name, policy } = await accessPolicy(s3, request, 'GetBucketPolicy');
+    if (policy === undefined) throw s3Error('NoSuchBucketPolicy', { BucketName: name });
+    return { headers: { 'Content-Type': 'application/json' }, body: policy };
+  }),
+  DeleteBucketPolicy: action('DELETE bucket?policy', [], async (s3, request) => {
+    const bucket = await accessPolicy(s3, request, 'DeleteBucketPolicy');
+    await s3.buckets.update(bucket, () => ({ policy: undefined }));
+    return NO_CONTENT;
+  }),
+  PutBucketVersioning: action(
+    'PUT bucket?versioning',
+    BODY_PARTS,
+    setting('PutBucketVersioning', VERSIONING, (root) => {
+      const mfa = root.only('Status', 'MfaDelete').find('MfaDelete')?.choice('Enabled', 'Disabled');
+      if (mfa === 'Enabled') throw unsupported('MFA delete');
+      return { versioning: root.require('Status').choice('Enabled', 'Suspended') };
+    }),
+  ),
+  GetBucketVersioning: action('GET bucket?versioning', [], async (s3, request) => {
+    const { versioning } = await accessBucket(s3, request, 'GetBucketVersioning');
+    return { body: formatResult(VERSIONING, { Status: versioning }) };
+  }),
 };

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Operation, S3Context } from '../context.js';
+import { action, BODY_PARTS, CONDITIONAL, type S3Actions } from '../action.js';
+import type { S3Context } from '../context.js';
 import { describeEncryption } from '../encryption/encryption-headers.js';
 import type { SecretKey } from '../encryption/secret-key.js';
 import { invalidRequest, S3Error, s3Error } from '../errors.js';
@@ -30,29 +31,11 @@ import { authorizeWrite, newVersionHeader } from './put-object.js';
 import { findDefaultAlgorithm } from './upload-part.js';
 import { CHECKSUM_TYPE, findUpload, openUploadKey, removeParts } from './uploads.js';
 import type { FoundUpload } from './uploads.js';
+import { CUSTOMER_KEY_HEADERS } from '../encryption/customer-key.js';
 
-export const OBJECT_SIZE = 'x-amz-mp-object-size';
+const OBJECT_SIZE = 'x-amz-mp-object-size';
 /** Some SDKs give the root element the name of its shape. */
 const ROOTS = ['CompleteMultipartUpload', 'CompletedMultipartUpload'];
-
-/** The parts' files become the object as they are, so no data is read or copied. */
-export const completeMultipartUpload: Operation = async (s3, request) => {
-  // here the checksum headers are about the object, not about the body
-  const headers = new Map([...request.headers].filter(([name]) => name === 'content-md5'));
-  const listed = readPartList(await readXmlBody({ headers, body: request.body }, ...ROOTS));
-  try {
-    const found = await findUpload(s3, request, (target, conditions) =>
-      authorizeWrite(s3, request, target, { conditions, creates: true }),
-    );
-    const condition = found.authorized && refusingConflicts(found.upload, found.authorized);
-    return await complete(s3, request, found, { listed, condition });
-  } catch (error) {
-    const isUnknown = error instanceof S3Error && error.code === 'NoSuchUpload';
-    const repeated = isUnknown && (await repeatCompletion(s3, request, listed));
-    if (repeated) return repeated;
-    throw error;
-  }
-};
 
 /** A conditional completion also fails if the key was written or deleted since the upload began. */
 const refusingConflicts =
@@ -186,3 +169,28 @@ function formatCompletion(request: S3Request, version: Version, checksum?: Check
     body: formatResult('CompleteMultipartUploadResult', result),
   };
 }
+
+export const COMPLETE_UPLOAD_ACTIONS: S3Actions = {
+  /** The parts' files become the object as they are, so no data is read or copied. */
+  CompleteMultipartUpload: action(
+    'POST object?uploadId',
+    [OBJECT_SIZE, CHECKSUM_TYPE, ...CONDITIONAL, ...CUSTOMER_KEY_HEADERS, ...BODY_PARTS],
+    async (s3, request) => {
+      // here the checksum headers are about the object, not about the body
+      const headers = new Map([...request.headers].filter(([name]) => name === 'content-md5'));
+      const listed = readPartList(await readXmlBody({ headers, body: request.body }, ...ROOTS));
+      try {
+        const found = await findUpload(s3, request, (target, conditions) =>
+          authorizeWrite(s3, request, target, { conditions, creates: true }),
+        );
+        const condition = found.authorized && refusingConflicts(found.upload, found.authorized);
+        return await complete(s3, request, found, { listed, condition });
+      } catch (error) {
+        const isUnknown = error instanceof S3Error && error.code === 'NoSuchUpload';
+        const repeated = isUnknown && (await repeatCompletion(s3, request, listed));
+        if (repeated) return repeated;
+        throw error;
+      }
+    },
+  ),
+};

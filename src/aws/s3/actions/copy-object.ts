@@ -1,47 +1,29 @@
+import { action, CHECKSUM_ALGORITHM, CONDITIONAL, NEW_OBJECT, type S3Actions } from '../action.js';
 import { authorize } from '../access/authorize.js';
 import { describeExistingTags } from '../access/conditions.js';
-import type { Operation, S3Context } from '../context.js';
+import type { S3Context } from '../context.js';
 import { ENCRYPTION_HEADERS } from '../encryption/encryption-headers.js';
 import { invalidRequest } from '../errors.js';
 import { ALGORITHMS, DEFAULT_ALGORITHM } from '../formats/checksums.js';
 import { formatResult } from '../formats/xml-writer.js';
 import type { Attributes } from '../records/schemas.js';
 import { readChoice, type S3Request } from '../request.js';
-import { accessSource, openSource, sourceVersionHeader, type CopySource } from './copy-source.js';
+import {
+  SOURCE_HEADERS,
+  accessSource,
+  openSource,
+  sourceVersionHeader,
+  type CopySource,
+} from './copy-source.js';
 import { forVersion, versionHeader } from './lookup.js';
 import { checksumFields } from './object-checksums.js';
 import { retryIfReplaced } from './object-data.js';
 import { beginWrite, readAttributes, writeObject, type Write } from './put-object.js';
 
-export const CHECKSUM_ALGORITHM = 'x-amz-checksum-algorithm';
-export const DIRECTIVES = ['x-amz-metadata-directive', 'x-amz-tagging-directive'] as const;
+const DIRECTIVES = ['x-amz-metadata-directive', 'x-amz-tagging-directive'] as const;
 
 const replaces = (request: S3Request, directive: string): boolean =>
   readChoice(request, directive, ['COPY', 'REPLACE']) === 'REPLACE';
-
-/** The copy has a new data key. It inherits neither the encryption nor the storage class. */
-export const copyObject: Operation = (s3, request) =>
-  retryIfReplaced(async () => {
-    const chosen = readChoice(request, CHECKSUM_ALGORITHM, ALGORITHMS);
-    const source = await accessSource(s3, request);
-    const attributes = chooseAttributes(s3, request, source);
-    const write = await beginWrite(s3, request, { attributes, creates: true });
-    requireChange(request, source, write);
-    await using chunks = await openSource(s3, request, source);
-    const algorithm = chosen ?? source.content.checksum?.algorithm ?? DEFAULT_ALGORITHM;
-    const written = await writeObject(s3, request, write, { source: { chunks }, algorithm });
-    const result = {
-      LastModified: new Date(written.modifiedAt),
-      ETag: written.etag,
-      ...checksumFields(written.checksum),
-    };
-    // unlike PutObject, a copy also names the version `null`
-    const version = versionHeader({ ...write.target, version: written.version });
-    return {
-      headers: { ...written.headers, ...version, ...sourceVersionHeader(source) },
-      body: formatResult('CopyObjectResult', result),
-    };
-  });
 
 function chooseAttributes(s3: S3Context, request: S3Request, source: CopySource): Attributes {
   const { bucket, key, content, versionId } = source;
@@ -73,3 +55,40 @@ function requireChange(request: S3Request, source: CopySource, { target, choice 
       'attributes.',
   );
 }
+
+export const COPY_OBJECT_ACTIONS: S3Actions = {
+  /** The copy has a new data key. It inherits neither the encryption nor the storage class. */
+  CopyObject: action(
+    'PUT object copy',
+    [
+      CHECKSUM_ALGORITHM,
+      ...NEW_OBJECT,
+      ...CONDITIONAL,
+      ...SOURCE_HEADERS,
+      ...DIRECTIVES,
+      'x-amz-object-annotation-directive',
+    ],
+    (s3, request) =>
+      retryIfReplaced(async () => {
+        const chosen = readChoice(request, CHECKSUM_ALGORITHM, ALGORITHMS);
+        const source = await accessSource(s3, request);
+        const attributes = chooseAttributes(s3, request, source);
+        const write = await beginWrite(s3, request, { attributes, creates: true });
+        requireChange(request, source, write);
+        await using chunks = await openSource(s3, request, source);
+        const algorithm = chosen ?? source.content.checksum?.algorithm ?? DEFAULT_ALGORITHM;
+        const written = await writeObject(s3, request, write, { source: { chunks }, algorithm });
+        const result = {
+          LastModified: new Date(written.modifiedAt),
+          ETag: written.etag,
+          ...checksumFields(written.checksum),
+        };
+        // unlike PutObject, a copy also names the version `null`
+        const version = versionHeader({ ...write.target, version: written.version });
+        return {
+          headers: { ...written.headers, ...version, ...sourceVersionHeader(source) },
+          body: formatResult('CopyObjectResult', result),
+        };
+      }),
+  ),
+};

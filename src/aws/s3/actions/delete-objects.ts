@@ -1,8 +1,9 @@
 import { LIMITS } from '../../../core/limits.js';
 import { TaskQueue } from '../../../core/tasks/queue.js';
+import { action, BODY_PARTS, BYPASS, VERSION, type S3Actions } from '../action.js';
 import { authorize } from '../access/authorize.js';
 import { toConditions } from '../access/conditions.js';
-import type { Operation, S3Context } from '../context.js';
+import type { S3Context } from '../context.js';
 import { invalidRequest, S3Error, unsupported } from '../errors.js';
 import { requireMatch } from '../formats/preconditions.js';
 import { BODY_HEADERS, readXmlBody } from '../formats/stated-checksums.js';
@@ -49,44 +50,6 @@ async function deleteOne(
   return version?.content ? undefined : version?.id;
 }
 
-export const deleteObject: Operation = async (s3, request) => {
-  const { key, query, headers: given } = request;
-  const versionId = query.get('versionId') ?? undefined;
-  const bucket = await openBucket(s3, request);
-  const marker = await deleteOne(s3, request, bucket, {
-    key,
-    versionId,
-    etag: given.get('if-match'),
-  });
-  const headers = {
-    'x-amz-delete-marker': marker && 'true',
-    'x-amz-version-id': bucket.versioning && (marker ?? versionId),
-  };
-  return { status: 204, headers };
-};
-
-/** Each object is authorized and deleted by itself, in a commit of its own. */
-export const deleteObjects: Operation = async (s3, request) => {
-  const bucket = await openBucket(s3, request);
-  if (!BODY_HEADERS.some((name) => request.headers.has(name))) {
-    throw invalidRequest('Missing required header for this request: Content-MD5');
-  }
-  const root = (await readXmlBody(request, 'Delete')).only('Object', 'Quiet');
-  const isQuiet = root.find('Quiet')?.flag ?? false;
-  const deletions = root.all('Object').map(readDeletion);
-  if (deletions.length === 0 || deletions.length > LIMITS.s3_page_max) {
-    throw malformedXml(`Delete must contain 1 to ${LIMITS.s3_page_max} objects`);
-  }
-  const concurrent = LIMITS.s3_deletes_concurrent_max;
-  const queue = new TaskQueue({ concurrent, waiting: Infinity, refusal: 'ThrottlingException' });
-  const outcomes = await Promise.all(
-    deletions.map((one) => queue.run(() => report(one, deleteOne(s3, request, bucket, one)))),
-  );
-  const Deleted = isQuiet ? [] : outcomes.filter((outcome) => !('Code' in outcome));
-  const Error = outcomes.filter((outcome) => 'Code' in outcome);
-  return { body: formatResult('DeleteResult', { Deleted, Error }) };
-};
-
 function readDeletion(object: XmlElement): Deletion {
   for (const name of ['LastModifiedTime', 'Size']) {
     if (object.find(name)) throw unsupported(`${name} in DeleteObjects`);
@@ -109,3 +72,42 @@ async function report(
     return { Key, VersionId, Code, Message: error.message };
   }
 }
+
+export const DELETE_OBJECT_ACTIONS: S3Actions = {
+  DeleteObject: action('DELETE object', [VERSION, BYPASS, 'if-match'], async (s3, request) => {
+    const { key, query, headers: given } = request;
+    const versionId = query.get('versionId') ?? undefined;
+    const bucket = await openBucket(s3, request);
+    const marker = await deleteOne(s3, request, bucket, {
+      key,
+      versionId,
+      etag: given.get('if-match'),
+    });
+    const headers = {
+      'x-amz-delete-marker': marker && 'true',
+      'x-amz-version-id': bucket.versioning && (marker ?? versionId),
+    };
+    return { status: 204, headers };
+  }),
+  /** Each object is authorized and deleted by itself, in a commit of its own. */
+  DeleteObjects: action('POST bucket?delete', [BYPASS, ...BODY_PARTS], async (s3, request) => {
+    const bucket = await openBucket(s3, request);
+    if (!BODY_HEADERS.some((name) => request.headers.has(name))) {
+      throw invalidRequest('Missing required header for this request: Content-MD5');
+    }
+    const root = (await readXmlBody(request, 'Delete')).only('Object', 'Quiet');
+    const isQuiet = root.find('Quiet')?.flag ?? false;
+    const deletions = root.all('Object').map(readDeletion);
+    if (deletions.length === 0 || deletions.length > LIMITS.s3_page_max) {
+      throw malformedXml(`Delete must contain 1 to ${LIMITS.s3_page_max} objects`);
+    }
+    const concurrent = LIMITS.s3_deletes_concurrent_max;
+    const queue = new TaskQueue({ concurrent, waiting: Infinity, refusal: 'ThrottlingException' });
+    const outcomes = await Promise.all(
+      deletions.map((one) => queue.run(() => report(one, deleteOne(s3, request, bucket, one)))),
+    );
+    const Deleted = isQuiet ? [] : outcomes.filter((outcome) => !('Code' in outcome));
+    const Error = outcomes.filter((outcome) => 'Code' in outcome);
+    return { body: formatResult('DeleteResult', { Deleted, Error }) };
+  }),
+};

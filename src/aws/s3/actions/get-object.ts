@@ -1,12 +1,17 @@
+import { action, CONDITIONAL, query, type S3Actions } from '../action.js';
 import { isAllowed } from '../access/authorize.js';
 import { describeExistingTags } from '../access/conditions.js';
 import type { Operation, S3Context } from '../context.js';
-import { readCustomerKey, type CustomerKey } from '../encryption/customer-key.js';
+import {
+  CUSTOMER_KEY_HEADERS,
+  readCustomerKey,
+  type CustomerKey,
+} from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
 import { describeEncryption, requireKmsTransport } from '../encryption/encryption-headers.js';
 import type { SecretKey } from '../encryption/secret-key.js';
 import { invalidRequest, s3Error } from '../errors.js';
-import { readOverrides } from '../formats/metadata.js';
+import { OVERRIDES, readOverrides } from '../formats/metadata.js';
 import { checkReadConditions, isRangeCurrent, quote } from '../formats/preconditions.js';
 import { parsePartNumber, parseRange, type ByteRange } from '../formats/ranges.js';
 import type { Manifest } from '../records/manifest.js';
@@ -55,7 +60,7 @@ interface Selection extends ByteRange {
 }
 
 /** GetObject and HeadObject. HeadObject needs the data key only for a checksum. */
-export const readObject: Operation = (s3, request) =>
+const readObject: Operation = (s3, request) =>
   retryIfReplaced(async () => {
     const overrides = readOverrides(request);
     const wantsChecksum = readChoice(request, 'x-amz-checksum-mode', ['ENABLED']) !== undefined;
@@ -152,3 +157,19 @@ const describeSelection = (
   'Content-Range': isPartial ? `bytes ${start}-${end - 1}/${content.size}` : undefined,
   'Content-Length': end - start,
 });
+
+const READ = [
+  ...query('versionId', 'partNumber', ...OVERRIDES),
+  ...CONDITIONAL,
+  ...CUSTOMER_KEY_HEADERS,
+  'if-modified-since',
+  'if-range',
+  'if-unmodified-since',
+  'range',
+  'x-amz-checksum-mode',
+];
+
+export const GET_OBJECT_ACTIONS: S3Actions = {
+  GetObject: action('GET object', READ, readObject),
+  HeadObject: action('HEAD object', READ, readObject),
+};

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { LIMITS } from '../../../core/limits.js';
-import type { Operation, S3Context } from '../context.js';
+import { action, BODY_PARTS, type S3Actions } from '../action.js';
+import type { S3Context } from '../context.js';
 import { invalidArgument, invalidRequest, S3Error, s3Error, unsupported } from '../errors.js';
 import { checkCorsRules } from '../formats/cors-rules.js';
 import { checkLifecycleRules } from '../formats/lifecycle-rules.js';
@@ -14,7 +15,7 @@ import { accessBucket } from './lookup.js';
 
 /** Settings that most templates of a bucket have. They are validated and stored, but do nothing. */
 
-export const MINIMUM_SIZE = 'x-amz-transition-default-minimum-object-size';
+const MINIMUM_SIZE = 'x-amz-transition-default-minimum-object-size';
 const MINIMUM_SIZES = ['all_storage_classes_128K', 'varies_by_storage_class'] as const;
 
 function readChecksummedXml(request: S3Request, root: string): Promise<XmlElement> {
@@ -30,58 +31,7 @@ function formatStored({ name, value }: XmlElement, MaxMessageLengthBytes: number
   throw s3Error('MaxMessageLengthExceeded', { MaxMessageLengthBytes });
 }
 
-export const putLifecycle: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'PutLifecycleConfiguration');
-  const minimumSize = readChoice(request, MINIMUM_SIZE, MINIMUM_SIZES) ?? MINIMUM_SIZES[0];
-  const root = await readChecksummedXml(request, 'LifecycleConfiguration');
-  checkLifecycleRules(root);
-  for (const rule of root.children) {
-    if (!rule.find('ID')) rule.children.unshift(new XmlElement('ID'));
-    rule.require('ID').content ||= btoa(randomUUID());
-  }
-  const document = formatStored(root, LIMITS.s3_lifecycle_max_bytes);
-  await s3.buckets.update(bucket, () => ({ lifecycle: { document, minimumSize } }));
-  const note = 'Lifecycle rules have no effect in Keyspan: nothing expires or moves.';
-  return { headers: { [MINIMUM_SIZE]: minimumSize }, note };
-};
-
-export const getLifecycle: Operation = async (s3, request) => {
-  const { name, lifecycle } = await accessBucket(s3, request, 'GetLifecycleConfiguration');
-  if (!lifecycle) throw s3Error('NoSuchLifecycleConfiguration', { BucketName: name });
-  return { headers: { [MINIMUM_SIZE]: lifecycle.minimumSize }, body: lifecycle.document };
-};
-
-export const deleteLifecycle = resetting('PutLifecycleConfiguration', { lifecycle: undefined });
-
-export const putCors: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'PutBucketCORS');
-  const root = await readChecksummedXml(request, 'CORSConfiguration');
-  checkCorsRules(root);
-  const cors = formatStored(root, LIMITS.s3_cors_max_bytes);
-  await s3.buckets.update(bucket, () => ({ cors }));
-  return { note: 'CORS rules have no effect in Keyspan: they neither allow nor refuse a page.' };
-};
-
-export const getCors: Operation = async (s3, request) => {
-  const { name, cors } = await accessBucket(s3, request, 'GetBucketCORS');
-  if (cors === undefined) throw s3Error('NoSuchCORSConfiguration', { BucketName: name });
-  return { body: cors };
-};
-
-export const deleteCors = resetting('PutBucketCORS', { cors: undefined });
-
 const LOGGING = 'BucketLoggingStatus';
-
-export const putLogging: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'PutBucketLogging');
-  const root = await readXmlBody(request, LOGGING);
-  const enabled = root.only('LoggingEnabled').find('LoggingEnabled');
-  if (enabled) await requireLogTarget(s3, bucket, readLogTarget(enabled));
-  await s3.buckets.update(bucket, () => ({
-    logging: enabled && formatResult(LOGGING, root.value),
-  }));
-  return { note: enabled && 'Access logging has no effect in Keyspan: no logs are delivered.' };
-};
 
 /** @returns the name of the bucket that would receive the logs */
 function readLogTarget(enabled: XmlElement): string {
@@ -114,7 +64,65 @@ async function requireLogTarget(s3: S3Context, source: Bucket, name: string): Pr
   throw s3Error('CrossLocationLoggingProhibitted', { TargetBucketLocation: target.region });
 }
 
-export const getLogging: Operation = async (s3, request) => {
-  const { logging } = await accessBucket(s3, request, 'GetBucketLogging');
-  return { body: logging ?? formatResult(LOGGING, {}) };
+export const INERT_SETTING_ACTIONS: S3Actions = {
+  PutBucketLifecycleConfiguration: action(
+    'PUT bucket?lifecycle',
+    [MINIMUM_SIZE, ...BODY_PARTS],
+    async (s3, request) => {
+      const bucket = await accessBucket(s3, request, 'PutLifecycleConfiguration');
+      const minimumSize = readChoice(request, MINIMUM_SIZE, MINIMUM_SIZES) ?? MINIMUM_SIZES[0];
+      const root = await readChecksummedXml(request, 'LifecycleConfiguration');
+      checkLifecycleRules(root);
+      for (const rule of root.children) {
+        if (!rule.find('ID')) rule.children.unshift(new XmlElement('ID'));
+        rule.require('ID').content ||= btoa(randomUUID());
+      }
+      const document = formatStored(root, LIMITS.s3_lifecycle_max_bytes);
+      await s3.buckets.update(bucket, () => ({ lifecycle: { document, minimumSize } }));
+      const note = 'Lifecycle rules have no effect in Keyspan: nothing expires or moves.';
+      return { headers: { [MINIMUM_SIZE]: minimumSize }, note };
+    },
+  ),
+  GetBucketLifecycleConfiguration: action('GET bucket?lifecycle', [], async (s3, request) => {
+    const { name, lifecycle } = await accessBucket(s3, request, 'GetLifecycleConfiguration');
+    if (!lifecycle) throw s3Error('NoSuchLifecycleConfiguration', { BucketName: name });
+    return { headers: { [MINIMUM_SIZE]: lifecycle.minimumSize }, body: lifecycle.document };
+  }),
+  DeleteBucketLifecycle: action(
+    'DELETE bucket?lifecycle',
+    [],
+    resetting('PutLifecycleConfiguration', { lifecycle: undefined }),
+  ),
+  PutBucketCors: action('PUT bucket?cors', BODY_PARTS, async (s3, request) => {
+    const bucket = await accessBucket(s3, request, 'PutBucketCORS');
+    const root = await readChecksummedXml(request, 'CORSConfiguration');
+    checkCorsRules(root);
+    const cors = formatStored(root, LIMITS.s3_cors_max_bytes);
+    await s3.buckets.update(bucket, () => ({ cors }));
+    return { note: 'CORS rules have no effect in Keyspan: they neither allow nor refuse a page.' };
+  }),
+  GetBucketCors: action('GET bucket?cors', [], async (s3, request) => {
+    const { name, cors } = await accessBucket(s3, request, 'GetBucketCORS');
+    if (cors === undefined) throw s3Error('NoSuchCORSConfiguration', { BucketName: name });
+    return { body: cors };
+  }),
+  DeleteBucketCors: action(
+    'DELETE bucket?cors',
+    [],
+    resetting('PutBucketCORS', { cors: undefined }),
+  ),
+  PutBucketLogging: action('PUT bucket?logging', BODY_PARTS, async (s3, request) => {
+    const bucket = await accessBucket(s3, request, 'PutBucketLogging');
+    const root = await readXmlBody(request, LOGGING);
+    const enabled = root.only('LoggingEnabled').find('LoggingEnabled');
+    if (enabled) await requireLogTarget(s3, bucket, readLogTarget(enabled));
+    await s3.buckets.update(bucket, () => ({
+      logging: enabled && formatResult(LOGGING, root.value),
+    }));
+    return { note: enabled && 'Access logging has no effect in Keyspan: no logs are delivered.' };
+  }),
+  GetBucketLogging: action('GET bucket?logging', [], async (s3, request) => {
+    const { logging } = await accessBucket(s3, request, 'GetBucketLogging');
+    return { body: logging ?? formatResult(LOGGING, {}) };
+  }),
 };

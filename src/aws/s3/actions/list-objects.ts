@@ -1,5 +1,5 @@
 import { LIMITS } from '../../../core/limits.js';
-import type { Operation } from '../context.js';
+import { action, query, type S3Actions } from '../action.js';
 import { invalidArgument } from '../errors.js';
 import { quote } from '../formats/preconditions.js';
 import { formatResult, UNWRAPPED, type XmlFields } from '../formats/xml-writer.js';
@@ -10,7 +10,7 @@ import { parseCount, readChoice, type S3Request } from '../request.js';
 import { accessBucket, formatOwner, parseVersionId, requireValidKey } from './lookup.js';
 
 export const LIST_PARAMETERS = ['prefix', 'delimiter', 'encoding-type'];
-export const OPTIONAL_ATTRIBUTES = 'x-amz-optional-object-attributes';
+const OPTIONAL_ATTRIBUTES = 'x-amz-optional-object-attributes';
 
 /** What all listings of keys have in common. */
 export class Listing {
@@ -84,42 +84,6 @@ const formatListing = (root: string, { name, region }: Bucket, fields: XmlFields
   body: formatResult(root, { Name: name, ...fields }),
 });
 
-export const listObjects: Operation = async (s3, request) => {
-  const listing = new Listing(request, { marker: request.query.get('marker'), size: 'max-keys' });
-  const bucket = await accessBucket(s3, request, 'ListBucket');
-  const page = await s3.versions.listObjects(bucket.name, listing.query);
-  const owner = formatOwner(bucket.account);
-  return formatListing('ListBucketResult', bucket, {
-    Marker: listing.encode(listing.query.marker),
-    // without a delimiter, clients continue from the last key
-    NextMarker: listing.query.delimiter ? listing.encode(page.next?.marker) : undefined,
-    MaxKeys: listing.max,
-    Contents: page.items.map((item) => formatObject(listing, item, owner)),
-    ...listing.formatPage(page),
-  });
-};
-
-export const listObjectsV2: Operation = async (s3, request) => {
-  const { query } = request;
-  if (query.get('list-type') !== '2') throw invalidArgument('list-type', 'Invalid List Type');
-  const [token, startAfter] = [query.get('continuation-token'), query.get('start-after')];
-  const marker = token === null ? startAfter : parseToken(token);
-  const listing = new Listing(request, { marker, size: 'max-keys' });
-  const bucket = await accessBucket(s3, request, 'ListBucket');
-  const page = await s3.versions.listObjects(bucket.name, listing.query);
-  const hasOwner = query.get('fetch-owner')?.toLowerCase() === 'true';
-  const owner = hasOwner ? formatOwner(bucket.account) : undefined;
-  return formatListing('ListBucketResult', bucket, {
-    StartAfter: token === null ? listing.encode(startAfter) : undefined,
-    ContinuationToken: token ?? undefined,
-    NextContinuationToken: page.next && formatToken(page.next.marker),
-    KeyCount: page.items.length + page.prefixes.length,
-    MaxKeys: listing.max,
-    Contents: page.items.map((item) => formatObject(listing, item, owner)),
-    ...listing.formatPage(page),
-  });
-};
-
 /** The format's version, followed by the marker. */
 const formatToken = (marker: string): string => `1${Buffer.from(marker).toString('base64url')}`;
 
@@ -129,29 +93,75 @@ function parseToken(token: string): string {
   throw invalidArgument('continuation-token', 'The continuation token provided is incorrect');
 }
 
-export const listObjectVersions: Operation = async (s3, request) => {
-  const { query } = request;
-  const listing = new Listing(request, { marker: query.get('key-marker'), size: 'max-keys' });
-  const afterId = parseVersionId(query.get('version-id-marker') || undefined);
-  if (afterId !== undefined && listing.query.marker === '') {
-    const message = 'A version-id marker cannot be specified without a key marker.';
-    throw invalidArgument('version-id-marker', message);
-  }
-  const bucket = await accessBucket(s3, request, 'ListBucketVersions');
-  const page = await s3.versions.listVersions(bucket.name, listing.query, afterId);
-  const owner = formatOwner(bucket.account);
-  const entries = page.items.map((item) => {
-    const { version, isLatest: IsLatest } = item;
-    const fields = { ...formatObject(listing, item, owner), VersionId: version.id, IsLatest };
-    return { [version.content ? 'Version' : 'DeleteMarker']: fields };
-  });
-  return formatListing('ListVersionsResult', bucket, {
-    KeyMarker: listing.encode(listing.query.marker),
-    VersionIdMarker: afterId ?? '',
-    NextKeyMarker: listing.encode(page.next?.marker),
-    NextVersionIdMarker: page.next?.item?.version.id,
-    MaxKeys: listing.max,
-    [UNWRAPPED]: entries,
-    ...listing.formatPage(page),
-  });
+const LIST = [...query('max-keys', ...LIST_PARAMETERS), OPTIONAL_ATTRIBUTES];
+
+export const LIST_ACTIONS: S3Actions = {
+  ListObjects: action('GET bucket', [...LIST, '?marker'], async (s3, request) => {
+    const listing = new Listing(request, { marker: request.query.get('marker'), size: 'max-keys' });
+    const bucket = await accessBucket(s3, request, 'ListBucket');
+    const page = await s3.versions.listObjects(bucket.name, listing.query);
+    const owner = formatOwner(bucket.account);
+    return formatListing('ListBucketResult', bucket, {
+      Marker: listing.encode(listing.query.marker),
+      // without a delimiter, clients continue from the last key
+      NextMarker: listing.query.delimiter ? listing.encode(page.next?.marker) : undefined,
+      MaxKeys: listing.max,
+      Contents: page.items.map((item) => formatObject(listing, item, owner)),
+      ...listing.formatPage(page),
+    });
+  }),
+  ListObjectsV2: action(
+    'GET bucket?list-type',
+    [...LIST, ...query('continuation-token', 'fetch-owner', 'start-after')],
+    async (s3, request) => {
+      const { query } = request;
+      if (query.get('list-type') !== '2') throw invalidArgument('list-type', 'Invalid List Type');
+      const [token, startAfter] = [query.get('continuation-token'), query.get('start-after')];
+      const marker = token === null ? startAfter : parseToken(token);
+      const listing = new Listing(request, { marker, size: 'max-keys' });
+      const bucket = await accessBucket(s3, request, 'ListBucket');
+      const page = await s3.versions.listObjects(bucket.name, listing.query);
+      const hasOwner = query.get('fetch-owner')?.toLowerCase() === 'true';
+      const owner = hasOwner ? formatOwner(bucket.account) : undefined;
+      return formatListing('ListBucketResult', bucket, {
+        StartAfter: token === null ? listing.encode(startAfter) : undefined,
+        ContinuationToken: token ?? undefined,
+        NextContinuationToken: page.next && formatToken(page.next.marker),
+        KeyCount: page.items.length + page.prefixes.length,
+        MaxKeys: listing.max,
+        Contents: page.items.map((item) => formatObject(listing, item, owner)),
+        ...listing.formatPage(page),
+      });
+    },
+  ),
+  ListObjectVersions: action(
+    'GET bucket?versions',
+    [...LIST, ...query('key-marker', 'version-id-marker')],
+    async (s3, request) => {
+      const { query } = request;
+      const listing = new Listing(request, { marker: query.get('key-marker'), size: 'max-keys' });
+      const afterId = parseVersionId(query.get('version-id-marker') || undefined);
+      if (afterId !== undefined && listing.query.marker === '') {
+        const message = 'A version-id marker cannot be specified without a key marker.';
+        throw invalidArgument('version-id-marker', message);
+      }
+      const bucket = await accessBucket(s3, request, 'ListBucketVersions');
+      const page = await s3.versions.listVersions(bucket.name, listing.query, afterId);
+      const owner = formatOwner(bucket.account);
+      const entries = page.items.map((item) => {
+        const { version, isLatest: IsLatest } = item;
+        const fields = { ...formatObject(listing, item, owner), VersionId: version.id, IsLatest };
+        return { [version.content ? 'Version' : 'DeleteMarker']: fields };
+      });
+      return formatListing('ListVersionsResult', bucket, {
+        KeyMarker: listing.encode(listing.query.marker),
+        VersionIdMarker: afterId ?? '',
+        NextKeyMarker: listing.encode(page.next?.marker),
+        NextVersionIdMarker: page.next?.item?.version.id,
+        MaxKeys: listing.max,
+        [UNWRAPPED]: entries,
+        ...listing.formatPage(page),
+      });
+    },
+  ),
 };

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../../core/limits.js';
-import type { Operation, S3Context } from '../context.js';
+import { action, VERSION, type S3Actions } from '../action.js';
+import type { S3Context } from '../context.js';
 import type { SecretKey } from '../encryption/secret-key.js';
 import { invalidArgument } from '../errors.js';
 import { formatResult, type XmlFields } from '../formats/xml-writer.js';
@@ -9,35 +10,11 @@ import { accessReadable, openDataKey } from './get-object.js';
 import { formatHttpDate, versionHeader } from './lookup.js';
 import { checksumFields, openChecksum, openPartChecksums } from './object-checksums.js';
 import { readManifest, retryIfReplaced } from './object-data.js';
+import { CUSTOMER_KEY_HEADERS } from '../encryption/customer-key.js';
 
 const ATTRIBUTES = 'x-amz-object-attributes';
 const NAMES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'];
-export const ATTRIBUTE_HEADERS = [ATTRIBUTES, 'x-amz-max-parts', 'x-amz-part-number-marker'];
-
-export const getObjectAttributes: Operation = (s3, request) =>
-  retryIfReplaced(async () => {
-    const wanted = (request.headers.get(ATTRIBUTES) ?? '').split(',').map((name) => name.trim());
-    if (!wanted.every((name) => NAMES.includes(name))) {
-      throw invalidArgument(ATTRIBUTES, 'Invalid attribute name specified.');
-    }
-    const found = await accessReadable(s3, request);
-    const { content, version } = found;
-    using dataKey = await openDataKey(s3, request, found);
-    const checksum = openChecksum(content, dataKey);
-    const all: XmlFields = {
-      ETag: content.etag,
-      // here a composite checksum comes without the number of parts
-      Checksum: checksum && checksumFields({ ...checksum, parts: undefined }),
-      ObjectParts: await describeParts(s3, request, content, dataKey),
-      StorageClass: content.storageClass,
-      ObjectSize: content.size,
-    };
-    const result = Object.entries(all).filter(([name]) => wanted.includes(name));
-    return {
-      headers: { 'Last-Modified': formatHttpDate(version.modifiedAt), ...versionHeader(found) },
-      body: formatResult('GetObjectAttributesResponse', Object.fromEntries(result)),
-    };
-  });
+const ATTRIBUTE_HEADERS = [ATTRIBUTES, 'x-amz-max-parts', 'x-amz-part-number-marker'];
 
 /** S3 lists the parts only of objects with a composite checksum. */
 async function describeParts(
@@ -63,3 +40,36 @@ async function describeParts(
   const IsTruncated = NextPartNumberMarker < PartsCount;
   return { PartsCount, PartNumberMarker, NextPartNumberMarker, MaxParts, IsTruncated, Part };
 }
+
+export const OBJECT_ATTRIBUTE_ACTIONS: S3Actions = {
+  GetObjectAttributes: action(
+    'GET object?attributes',
+    [VERSION, ...ATTRIBUTE_HEADERS, ...CUSTOMER_KEY_HEADERS],
+    (s3, request) =>
+      retryIfReplaced(async () => {
+        const wanted = (request.headers.get(ATTRIBUTES) ?? '')
+          .split(',')
+          .map((name) => name.trim());
+        if (!wanted.every((name) => NAMES.includes(name))) {
+          throw invalidArgument(ATTRIBUTES, 'Invalid attribute name specified.');
+        }
+        const found = await accessReadable(s3, request);
+        const { content, version } = found;
+        using dataKey = await openDataKey(s3, request, found);
+        const checksum = openChecksum(content, dataKey);
+        const all: XmlFields = {
+          ETag: content.etag,
+          // here a composite checksum comes without the number of parts
+          Checksum: checksum && checksumFields({ ...checksum, parts: undefined }),
+          ObjectParts: await describeParts(s3, request, content, dataKey),
+          StorageClass: content.storageClass,
+          ObjectSize: content.size,
+        };
+        const result = Object.entries(all).filter(([name]) => wanted.includes(name));
+        return {
+          headers: { 'Last-Modified': formatHttpDate(version.modifiedAt), ...versionHeader(found) },
+          body: formatResult('GetObjectAttributesResponse', Object.fromEntries(result)),
+        };
+      }),
+  ),
+};

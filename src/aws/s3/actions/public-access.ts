@@ -1,4 +1,4 @@
-import type { Operation } from '../context.js';
+import { action, ACL, BODY_PARTS, VERSION, type S3Actions } from '../action.js';
 import { S3Error, s3Error } from '../errors.js';
 import { requirePrivateAcl } from '../formats/metadata.js';
 import { readSmallBody, readXmlBody } from '../formats/stated-checksums.js';
@@ -14,23 +14,6 @@ import { accessBucket, accessObject, formatOwner } from './lookup.js';
 
 const BLOCK = 'PublicAccessBlockConfiguration';
 
-export const putPublicAccessBlock = setting('PutBucketPublicAccessBlock', BLOCK, (root) => {
-  const names = Object.keys(NEW_BUCKET.publicAccessBlock);
-  root.only(...names);
-  const flags = names.map((name) => [name, root.find(name)?.flag ?? false] as const);
-  return { publicAccessBlock: Object.fromEntries(flags) as Bucket['publicAccessBlock'] };
-});
-
-export const getPublicAccessBlock: Operation = async (s3, request) => {
-  const { name, publicAccessBlock } = await accessBucket(s3, request, 'GetBucketPublicAccessBlock');
-  if (publicAccessBlock) return { body: formatResult(BLOCK, publicAccessBlock) };
-  throw s3Error('NoSuchPublicAccessBlockConfiguration', { BucketName: name });
-};
-
-export const deletePublicAccessBlock = resetting('PutBucketPublicAccessBlock', {
-  publicAccessBlock: undefined,
-});
-
 const OWNERSHIP = 'OwnershipControls';
 const ENFORCED = 'BucketOwnerEnforced';
 
@@ -38,27 +21,6 @@ export const noteOwnership = (ownership: Bucket['ownership']): string | undefine
   ownership === ENFORCED
     ? undefined
     : `${ownership} has no effect on objects in Keyspan: the bucket's owner owns them all.`;
-
-export const putOwnershipControls: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'PutBucketOwnershipControls');
-  const rule = (await readXmlBody(request, OWNERSHIP)).only('Rule').require('Rule');
-  const ownership = rule
-    .only('ObjectOwnership')
-    .require('ObjectOwnership')
-    .choice(...OWNERSHIPS);
-  await s3.buckets.update(bucket, () => ({ ownership }));
-  return { note: noteOwnership(ownership) };
-};
-
-export const getOwnershipControls: Operation = async (s3, request) => {
-  const { name, ownership } = await accessBucket(s3, request, 'GetBucketOwnershipControls');
-  if (!ownership) throw s3Error('OwnershipControlsNotFoundError', { BucketName: name });
-  return { body: formatResult(OWNERSHIP, { Rule: { ObjectOwnership: ownership } }) };
-};
-
-export const deleteOwnershipControls = resetting('PutBucketOwnershipControls', {
-  ownership: undefined,
-});
 
 const GRANTEE =
   'Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"';
@@ -68,12 +30,6 @@ function formatPrivateAcl({ account }: Bucket): S3Response {
   const Grant = { [GRANTEE]: Owner, Permission: 'FULL_CONTROL' };
   return { body: formatResult('AccessControlPolicy', { Owner, AccessControlList: { Grant } }) };
 }
-
-export const getBucketAcl: Operation = async (s3, request) =>
-  formatPrivateAcl(await accessBucket(s3, request, 'GetBucketAcl'));
-
-export const getObjectAcl: Operation = async (s3, request) =>
-  formatPrivateAcl((await accessObject(s3, request, { action: 'GetObjectAcl' })).bucket);
 
 /** Whether an AccessControlPolicy gives full control to the owner, and nothing to others. */
 function isPrivate(policy: XmlElement, { account }: Bucket): boolean {
@@ -99,13 +55,72 @@ async function keepPrivate(request: S3Request, bucket: Bucket): Promise<S3Respon
   throw new S3Error('AccessControlListNotSupported', message);
 }
 
-export const putBucketAcl: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'PutBucketAcl');
-  if (bucket.ownership === ENFORCED) throw s3Error('AccessControlListNotSupported');
-  return await keepPrivate(request, bucket);
-};
-
-export const putObjectAcl: Operation = async (s3, request) => {
-  const { bucket } = await accessObject(s3, request, { action: 'PutObjectAcl' });
-  return await keepPrivate(request, bucket);
+export const PUBLIC_ACCESS_ACTIONS: S3Actions = {
+  PutPublicAccessBlock: action(
+    'PUT bucket?publicAccessBlock',
+    BODY_PARTS,
+    setting('PutBucketPublicAccessBlock', BLOCK, (root) => {
+      const names = Object.keys(NEW_BUCKET.publicAccessBlock);
+      root.only(...names);
+      const flags = names.map((name) => [name, root.find(name)?.flag ?? false] as const);
+      return { publicAccessBlock: Object.fromEntries(flags) as Bucket['publicAccessBlock'] };
+    }),
+  ),
+  GetPublicAccessBlock: action('GET bucket?publicAccessBlock', [], async (s3, request) => {
+    const { name, publicAccessBlock } = await accessBucket(
+      s3,
+      request,
+      'GetBucketPublicAccessBlock',
+    );
+    if (publicAccessBlock) return { body: formatResult(BLOCK, publicAccessBlock) };
+    throw s3Error('NoSuchPublicAccessBlockConfiguration', { BucketName: name });
+  }),
+  DeletePublicAccessBlock: action(
+    'DELETE bucket?publicAccessBlock',
+    [],
+    resetting('PutBucketPublicAccessBlock', {
+      publicAccessBlock: undefined,
+    }),
+  ),
+  PutBucketOwnershipControls: action(
+    'PUT bucket?ownershipControls',
+    BODY_PARTS,
+    async (s3, request) => {
+      const bucket = await accessBucket(s3, request, 'PutBucketOwnershipControls');
+      const rule = (await readXmlBody(request, OWNERSHIP)).only('Rule').require('Rule');
+      const ownership = rule
+        .only('ObjectOwnership')
+        .require('ObjectOwnership')
+        .choice(...OWNERSHIPS);
+      await s3.buckets.update(bucket, () => ({ ownership }));
+      return { note: noteOwnership(ownership) };
+    },
+  ),
+  GetBucketOwnershipControls: action('GET bucket?ownershipControls', [], async (s3, request) => {
+    const { name, ownership } = await accessBucket(s3, request, 'GetBucketOwnershipControls');
+    if (!ownership) throw s3Error('OwnershipControlsNotFoundError', { BucketName: name });
+    return { body: formatResult(OWNERSHIP, { Rule: { ObjectOwnership: ownership } }) };
+  }),
+  DeleteBucketOwnershipControls: action(
+    'DELETE bucket?ownershipControls',
+    [],
+    resetting('PutBucketOwnershipControls', {
+      ownership: undefined,
+    }),
+  ),
+  PutBucketAcl: action('PUT bucket?acl', [ACL, ...BODY_PARTS], async (s3, request) => {
+    const bucket = await accessBucket(s3, request, 'PutBucketAcl');
+    if (bucket.ownership === ENFORCED) throw s3Error('AccessControlListNotSupported');
+    return await keepPrivate(request, bucket);
+  }),
+  GetBucketAcl: action('GET bucket?acl', [], async (s3, request) =>
+    formatPrivateAcl(await accessBucket(s3, request, 'GetBucketAcl')),
+  ),
+  PutObjectAcl: action('PUT object?acl', [VERSION, ACL, ...BODY_PARTS], async (s3, request) => {
+    const { bucket } = await accessObject(s3, request, { action: 'PutObjectAcl' });
+    return await keepPrivate(request, bucket);
+  }),
+  GetObjectAcl: action('GET object?acl', [VERSION], async (s3, request) =>
+    formatPrivateAcl((await accessObject(s3, request, { action: 'GetObjectAcl' })).bucket),
+  ),
 };

@@ -1,11 +1,19 @@
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
+import {
+  action,
+  CHECKSUM_ALGORITHM,
+  BODY_PARTS,
+  CONDITIONAL,
+  NEW_OBJECT,
+  type S3Actions,
+} from '../action.js';
 import { authorize, blocked } from '../access/authorize.js';
 import {
   describeEncryptionHeaders,
   describeRequestTags,
   toConditions,
 } from '../access/conditions.js';
-import type { Operation, S3Context } from '../context.js';
+import type { S3Context } from '../context.js';
 import {
   chooseEncryption,
   CONTEXT,
@@ -140,13 +148,22 @@ export async function writeObject(
   return { ...written, version: version as Version, headers };
 }
 
-export const putObject: Operation = async (s3, request) => {
-  const source = readBodySource(request);
-  const write = await beginWrite(s3, request, {
-    attributes: readAttributes(request),
-    creates: true,
-  });
-  const algorithm = source.stated.algorithm ?? DEFAULT_ALGORITHM;
-  const { etag, checksum, headers } = await writeObject(s3, request, write, { source, algorithm });
-  return { headers: { ETag: etag, ...checksumHeaders(checksum), ...headers } };
+export const PUT_OBJECT_ACTIONS: S3Actions = {
+  PutObject: action(
+    'PUT object',
+    [CHECKSUM_ALGORITHM, ...NEW_OBJECT, ...CONDITIONAL, ...BODY_PARTS],
+    async (s3, request) => {
+      const source = readBodySource(request);
+      const write = await beginWrite(s3, request, {
+        attributes: readAttributes(request),
+        creates: true,
+      });
+      const algorithm = source.stated.algorithm ?? DEFAULT_ALGORITHM;
+      const { etag, checksum, headers } = await writeObject(s3, request, write, {
+        source,
+        algorithm,
+      });
+      return { headers: { ETag: etag, ...checksumHeaders(checksum), ...headers } };
+    },
+  ),
 };

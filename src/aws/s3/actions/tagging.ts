@@ -1,6 +1,7 @@
 import type { Tag } from '../../../auth/policies/action-conditions.js';
+import { action, BODY_PARTS, VERSION, type S3Actions } from '../action.js';
 import { describeRequestTags } from '../access/conditions.js';
-import type { Operation, S3Context } from '../context.js';
+import type { S3Context } from '../context.js';
 import { s3Error } from '../errors.js';
 import { readXmlBody } from '../formats/stated-checksums.js';
 import { formatTagSet, readTagSet, requireValidTags } from '../formats/tags.js';
@@ -15,23 +16,6 @@ const readTagging = async (request: S3Request, of: 'Object' | 'Bucket'): Promise
 const formatTagging = (tags: readonly Tag[]): string =>
   formatResult('Tagging', { TagSet: formatTagSet(tags) });
 
-export const getObjectTagging: Operation = async (s3, request) => {
-  const found = await accessObject(s3, request, { action: 'GetObjectTagging' });
-  return { headers: versionHeader(found), body: formatTagging(found.content.tags) };
-};
-
-export const putObjectTagging: Operation = async (s3, request) => {
-  const tags = await readTagging(request, 'Object');
-  const conditions = describeRequestTags(tags);
-  const found = await accessObject(s3, request, { action: 'PutObjectTagging', conditions });
-  return { headers: await replaceTags(s3, found, tags) };
-};
-
-export const deleteObjectTagging: Operation = async (s3, request) => {
-  const found = await accessObject(s3, request, { action: 'DeleteObjectTagging' });
-  return { ...NO_CONTENT, headers: await replaceTags(s3, found, []) };
-};
-
 /** If the object was replaced meanwhile, the tags count as set just before that. */
 async function replaceTags(
   s3: S3Context,
@@ -42,47 +26,62 @@ async function replaceTags(
   return versionHeader(found);
 }
 
-export const getBucketTagging: Operation = async (s3, request) => {
-  const { name, tags } = await accessBucket(s3, request, 'GetBucketTagging');
-  if (tags.length === 0) throw s3Error('NoSuchTagSet', { BucketName: name });
-  return { body: formatTagging(tags) };
-};
-
-export const putBucketTagging: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'PutBucketTagging');
-  const tags = await readTagging(request, 'Bucket');
-  await s3.buckets.update(bucket, () => ({ tags }));
-  return NO_CONTENT;
-};
-
-export const deleteBucketTagging = resetting('PutBucketTagging', { tags: [] });
-
 // Terraform manages a bucket's tags through these three operations of S3 Control.
 
 const CONTROL_NAMESPACE = 'http://awss3control.amazonaws.com/doc/2018-08-20/';
 
-export const listTagsForResource: Operation = async (s3, request) => {
-  const { tags } = await accessBucket(s3, request, 'ListTagsForResource');
-  const result = { Tags: formatTagSet(tags) };
-  return { body: formatResult('ListTagsForResourceResult', result, CONTROL_NAMESPACE) };
-};
-
-export const tagResource: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'TagResource');
-  const root = await readXmlBody(request, 'TagResourceRequest');
-  const added = readTagSet(root.only('Tags').require('Tags'), 'Bucket');
-  await s3.buckets.update(bucket, ({ tags }) => {
-    const kept = tags.filter(({ key }) => !added.some((tag) => tag.key === key));
-    return { tags: requireValidTags([...kept, ...added], 'Bucket') };
-  });
-  return NO_CONTENT;
-};
-
-export const untagResource: Operation = async (s3, request) => {
-  const bucket = await accessBucket(s3, request, 'UntagResource');
-  const removed = request.query.getAll('tagKeys');
-  await s3.buckets.update(bucket, ({ tags }) => ({
-    tags: tags.filter(({ key }) => !removed.includes(key)),
-  }));
-  return NO_CONTENT;
+export const TAGGING_ACTIONS: S3Actions = {
+  PutBucketTagging: action('PUT bucket?tagging', BODY_PARTS, async (s3, request) => {
+    const bucket = await accessBucket(s3, request, 'PutBucketTagging');
+    const tags = await readTagging(request, 'Bucket');
+    await s3.buckets.update(bucket, () => ({ tags }));
+    return NO_CONTENT;
+  }),
+  GetBucketTagging: action('GET bucket?tagging', [], async (s3, request) => {
+    const { name, tags } = await accessBucket(s3, request, 'GetBucketTagging');
+    if (tags.length === 0) throw s3Error('NoSuchTagSet', { BucketName: name });
+    return { body: formatTagging(tags) };
+  }),
+  DeleteBucketTagging: action(
+    'DELETE bucket?tagging',
+    [],
+    resetting('PutBucketTagging', { tags: [] }),
+  ),
+  TagResource: action('POST control', ['x-amz-account-id', ...BODY_PARTS], async (s3, request) => {
+    const bucket = await accessBucket(s3, request, 'TagResource');
+    const root = await readXmlBody(request, 'TagResourceRequest');
+    const added = readTagSet(root.only('Tags').require('Tags'), 'Bucket');
+    await s3.buckets.update(bucket, ({ tags }) => {
+      const kept = tags.filter(({ key }) => !added.some((tag) => tag.key === key));
+      return { tags: requireValidTags([...kept, ...added], 'Bucket') };
+    });
+    return NO_CONTENT;
+  }),
+  ListTagsForResource: action('GET control', ['x-amz-account-id'], async (s3, request) => {
+    const { tags } = await accessBucket(s3, request, 'ListTagsForResource');
+    const result = { Tags: formatTagSet(tags) };
+    return { body: formatResult('ListTagsForResourceResult', result, CONTROL_NAMESPACE) };
+  }),
+  UntagResource: action('DELETE control', ['x-amz-account-id', '?tagKeys'], async (s3, request) => {
+    const bucket = await accessBucket(s3, request, 'UntagResource');
+    const removed = request.query.getAll('tagKeys');
+    await s3.buckets.update(bucket, ({ tags }) => ({
+      tags: tags.filter(({ key }) => !removed.includes(key)),
+    }));
+    return NO_CONTENT;
+  }),
+  PutObjectTagging: action('PUT object?tagging', [VERSION, ...BODY_PARTS], async (s3, request) => {
+    const tags = await readTagging(request, 'Object');
+    const conditions = describeRequestTags(tags);
+    const found = await accessObject(s3, request, { action: 'PutObjectTagging', conditions });
+    return { headers: await replaceTags(s3, found, tags) };
+  }),
+  GetObjectTagging: action('GET object?tagging', [VERSION], async (s3, request) => {
+    const found = await accessObject(s3, request, { action: 'GetObjectTagging' });
+    return { headers: versionHeader(found), body: formatTagging(found.content.tags) };
+  }),
+  DeleteObjectTagging: action('DELETE object?tagging', [VERSION], async (s3, request) => {
+    const found = await accessObject(s3, request, { action: 'DeleteObjectTagging' });
+    return { ...NO_CONTENT, headers: await replaceTags(s3, found, []) };
+  }),
 };

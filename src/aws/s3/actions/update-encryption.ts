@@ -1,40 +1,10 @@
 import { parseArn } from '../../../core/arn.js';
-import type { Operation } from '../context.js';
+import { action, BODY_PARTS, VERSION, type S3Actions } from '../action.js';
 import { KMS_KEY_ID, requireKmsTransport } from '../encryption/encryption-headers.js';
 import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { readXmlBody } from '../formats/stated-checksums.js';
 import type { S3Request } from '../request.js';
 import { accessObject } from './lookup.js';
-
-/** Encrypts an object's data key under another KMS key. Its files, ETag and dates stay. */
-export const updateObjectEncryption: Operation = async (s3, request) => {
-  requireKmsTransport(request, s3);
-  const { keyId, bucketKey } = await readNewEncryption(request);
-  const conditions = [[`s3:${KMS_KEY_ID}`, [keyId]]] as const;
-  const found = await accessObject(s3, request, { action: 'UpdateObjectEncryption', conditions });
-  const { bucket, key, version, content } = found;
-  const stored = content.encryption;
-  if (stored.type === 'SSE-C') {
-    throw invalidRequest(
-      "The UpdateObjectEncryption operation doesn't support source objects with the encryption " +
-        'type DSSE-KMS or SSE-C. Only source objects encrypted with SSE-S3 or SSE-KMS are ' +
-        'supported.',
-    );
-  }
-  if (parseArn(keyId)?.account !== bucket.account) {
-    throw new S3Error(
-      'AccessDenied',
-      'The AWS KMS key in the request must be owned by the same account as the bucket. Modify ' +
-        'the request to specify a KMS key from the same account, and then try again.',
-    );
-  }
-  const context = stored.type === 'SSE-KMS' ? stored.context : [];
-  const choice = { type: 'SSE-KMS', keyId, context, bucketKey } as const;
-  const use = { bucket, key, caller: request.caller };
-  const encryption = await s3.dataKeys.rewrap(use, stored, choice);
-  if (await s3.versions.update(found, version, { encryption })) return {};
-  throw s3Error('OperationAborted');
-};
 
 async function readNewEncryption(
   request: S3Request,
@@ -59,3 +29,42 @@ async function readNewEncryption(
   }
   return { keyId, bucketKey: element.find('BucketKeyEnabled')?.flag ?? false };
 }
+
+export const UPDATE_ENCRYPTION_ACTIONS: S3Actions = {
+  /** Encrypts an object's data key under another KMS key. Its files, ETag and dates stay. */
+  UpdateObjectEncryption: action(
+    'PUT object?encryption',
+    [VERSION, ...BODY_PARTS],
+    async (s3, request) => {
+      requireKmsTransport(request, s3);
+      const { keyId, bucketKey } = await readNewEncryption(request);
+      const conditions = [[`s3:${KMS_KEY_ID}`, [keyId]]] as const;
+      const found = await accessObject(s3, request, {
+        action: 'UpdateObjectEncryption',
+        conditions,
+      });
+      const { bucket, key, version, content } = found;
+      const stored = content.encryption;
+      if (stored.type === 'SSE-C') {
+        throw invalidRequest(
+          "The UpdateObjectEncryption operation doesn't support source objects with the " +
+            'encryption type DSSE-KMS or SSE-C. Only source objects encrypted ' +
+            'with SSE-S3 or SSE-KMS are supported.',
+        );
+      }
+      if (parseArn(keyId)?.account !== bucket.account) {
+        throw new S3Error(
+          'AccessDenied',
+          'The AWS KMS key in the request must be owned by the same account as the bucket. ' +
+            'Modify the request to specify a KMS key from the same account, and then try again.',
+        );
+      }
+      const context = stored.type === 'SSE-KMS' ? stored.context : [];
+      const choice = { type: 'SSE-KMS', keyId, context, bucketKey } as const;
+      const use = { bucket, key, caller: request.caller };
+      const encryption = await s3.dataKeys.rewrap(use, stored, choice);
+      if (await s3.versions.update(found, version, { encryption })) return {};
+      throw s3Error('OperationAborted');
+    },
+  ),
+};

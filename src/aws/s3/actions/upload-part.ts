@@ -1,16 +1,21 @@
-import type { Operation, S3Context } from '../context.js';
-import { readCustomerKey, type CustomerKey } from '../encryption/customer-key.js';
+import { action, BODY_PARTS, type S3Actions } from '../action.js';
+import type { S3Context } from '../context.js';
+import {
+  CUSTOMER_KEY_HEADERS,
+  readCustomerKey,
+  type CustomerKey,
+} from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
 import { describeEncryption, requireKmsTransport } from '../encryption/encryption-headers.js';
 import { invalidRequest } from '../errors.js';
 import { DEFAULT_ALGORITHM, type Algorithm } from '../formats/checksums.js';
 import { quote } from '../formats/preconditions.js';
-import { parsePartNumber } from '../formats/ranges.js';
+import { COPY_RANGE, parsePartNumber } from '../formats/ranges.js';
 import { formatResult } from '../formats/xml-writer.js';
 import { newPartFile } from '../records/manifest.js';
 import type { Upload } from '../records/uploads.js';
 import type { S3Request } from '../request.js';
-import { accessSource, openSource, sourceVersionHeader } from './copy-source.js';
+import { SOURCE_HEADERS, accessSource, openSource, sourceVersionHeader } from './copy-source.js';
 import { currentSecond } from './lookup.js';
 import { checksumFields, checksumHeaders, sealDigest } from './object-checksums.js';
 import {
@@ -69,14 +74,6 @@ async function writePart(s3: S3Context, request: S3Request, write: PartWrite, so
   return { ...written, headers: describeEncryption(encryption, customerKey) };
 }
 
-export const uploadPart: Operation = async (s3, request) => {
-  const source = readBodySource(request);
-  const write = await beginPart(s3, request);
-  requireUploadAlgorithm(write.upload, source.stated.algorithm);
-  const { etag, checksum, headers } = await writePart(s3, request, write, source);
-  return { headers: { ETag: quote(etag), ...checksumHeaders(checksum), ...headers } };
-};
-
 /** A part may come without its checksum only if the upload's is of the full object. */
 function requireUploadAlgorithm({ checksum }: Upload, stated: Algorithm | undefined): void {
   if (!checksum || stated === checksum.algorithm) return;
@@ -87,15 +84,32 @@ function requireUploadAlgorithm({ checksum }: Upload, stated: Algorithm | undefi
   );
 }
 
-export const uploadPartCopy: Operation = (s3, request) =>
-  retryIfReplaced(async () => {
+const PART = ['?partNumber', ...CUSTOMER_KEY_HEADERS];
+
+export const UPLOAD_PART_ACTIONS: S3Actions = {
+  UploadPart: action('PUT object?uploadId', [...PART, ...BODY_PARTS], async (s3, request) => {
+    const source = readBodySource(request);
     const write = await beginPart(s3, request);
-    const source = await accessSource(s3, request);
-    await using chunks = await openSource(s3, request, source);
-    const { etag, modifiedAt, checksum, headers } = await writePart(s3, request, write, { chunks });
-    const result = { LastModified: new Date(modifiedAt), ETag: quote(etag) };
-    return {
-      headers: { ...headers, ...sourceVersionHeader(source) },
-      body: formatResult('CopyPartResult', { ...result, ...checksumFields(checksum) }),
-    };
-  });
+    requireUploadAlgorithm(write.upload, source.stated.algorithm);
+    const { etag, checksum, headers } = await writePart(s3, request, write, source);
+    return { headers: { ETag: quote(etag), ...checksumHeaders(checksum), ...headers } };
+  }),
+  UploadPartCopy: action(
+    'PUT object?uploadId copy',
+    [COPY_RANGE, ...PART, ...SOURCE_HEADERS],
+    (s3, request) =>
+      retryIfReplaced(async () => {
+        const write = await beginPart(s3, request);
+        const source = await accessSource(s3, request);
+        await using chunks = await openSource(s3, request, source);
+        const { etag, modifiedAt, checksum, headers } = await writePart(s3, request, write, {
+          chunks,
+        });
+        const result = { LastModified: new Date(modifiedAt), ETag: quote(etag) };
+        return {
+          headers: { ...headers, ...sourceVersionHeader(source) },
+          body: formatResult('CopyPartResult', { ...result, ...checksumFields(checksum) }),
+        };
+      }),
+  ),
+};

@@ -1,9 +1,10 @@
 import { LIMITS } from '../../../core/limits.js';
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
+import { action, CHECKSUM_ALGORITHM, NEW_OBJECT, query, type S3Actions } from '../action.js';
 import { authorize } from '../access/authorize.js';
 import { describeEncryptionHeaders, describeUploadEncryption } from '../access/conditions.js';
-import type { Operation, S3Context } from '../context.js';
-import { readCustomerKey } from '../encryption/customer-key.js';
+import type { S3Context } from '../context.js';
+import { CUSTOMER_KEY_HEADERS, readCustomerKey } from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
 import { describeEncryption } from '../encryption/encryption-headers.js';
 import type { SecretKey } from '../encryption/secret-key.js';
@@ -17,38 +18,12 @@ import type { UploadRecord } from '../records/schemas.js';
 import type { Part, Upload } from '../records/uploads.js';
 import type { Target } from '../records/versions.js';
 import { NO_CONTENT, parseCount, readChoice, type S3Request } from '../request.js';
-import { CHECKSUM_ALGORITHM } from './copy-object.js';
-import { Listing } from './list-objects.js';
+import { LIST_PARAMETERS, Listing } from './list-objects.js';
 import { accessBucket, currentSecond, formatOwner, openTarget } from './lookup.js';
 import { checksumFields, openDigest } from './object-checksums.js';
 import { beginWrite, describeChoice, readAttributes } from './put-object.js';
 
 export const CHECKSUM_TYPE = 'x-amz-checksum-type';
-
-/** All parts are encrypted under the data key that is created here. */
-export const createMultipartUpload: Operation = async (s3, request) => {
-  const { caller } = request;
-  const checksum = readChecksumKind(request);
-  const attributes = readAttributes(request);
-  const { target, choice } = await beginWrite(s3, request, { attributes, creates: false });
-  const { dataKey, encryption } = await s3.dataKeys.create({ ...target, caller }, choice);
-  dataKey[Symbol.dispose]();
-  const UploadId = await s3.uploads.create(target, {
-    initiatedAt: currentSecond(s3),
-    initiator: caller.principal.arn,
-    encryption,
-    checksum,
-    conditions: describeEncryptionHeaders(request, target.bucket.region),
-    replaces: (await s3.versions.find(target))?.content?.id ?? '',
-    ...attributes,
-  });
-  const result = { Bucket: target.bucket.name, Key: target.key, UploadId };
-  const kind = { [CHECKSUM_ALGORITHM]: checksum?.algorithm, [CHECKSUM_TYPE]: checksum?.type };
-  return {
-    headers: { ...describeChoice(request, choice, encryption), ...kind },
-    body: formatResult('InitiateMultipartUploadResult', result),
-  };
-};
 
 /** Only CRCs can be combined into a checksum of the whole, and CRC64NVME always is. */
 function readChecksumKind(request: S3Request): UploadRecord['checksum'] {
@@ -119,13 +94,6 @@ export async function openUploadKey(
   return isNeeded ? await s3.dataKeys.open(use, upload.encryption, key) : undefined;
 }
 
-export const abortMultipartUpload: Operation = async (s3, request) => {
-  const { upload } = await accessUpload(s3, request, 'AbortMultipartUpload');
-  await s3.uploads.abort(upload);
-  await removeParts(s3, upload);
-  return NO_CONTENT;
-};
-
 export async function abortAllUploads(s3: S3Context, { name }: Bucket): Promise<void> {
   const query = { prefix: '', delimiter: '', marker: '', limit: LIMITS.s3_page_max };
   for (let more = true; more;) {
@@ -171,56 +139,105 @@ function describeUpload({ account }: Bucket, upload: Upload): XmlFields {
   };
 }
 
-export const listParts: Operation = async (s3, request) => {
-  const count = (name: string): number | undefined =>
-    parseCount(name, request.query.get(name) || undefined);
-  const MaxParts = Math.min(count('max-parts') ?? Infinity, LIMITS.s3_page_max);
-  const PartNumberMarker = count('part-number-marker') ?? 0;
-  const found = await accessUpload(s3, request, 'ListMultipartUploadParts');
-  const { target, upload } = found;
-  const algorithm = upload.checksum?.algorithm;
-  using dataKey = await openUploadKey(s3, request, found, { isNeeded: algorithm !== undefined });
-  const parts: Part[] = [];
-  const after = Math.min(PartNumberMarker, LIMITS.s3_parts_max);
-  for await (const part of s3.uploads.parts(upload, after)) if (parts.push(part) > MaxParts) break;
-  const Part = parts.slice(0, MaxParts).map(({ number, modifiedAt, etag, size, checksums }) => {
-    const sealed = algorithm && checksums[algorithm];
-    const checksum = dataKey && sealed && { algorithm, digest: openDigest(dataKey, sealed) };
-    const fields = { LastModified: new Date(modifiedAt), ETag: quote(etag), Size: size };
-    return { PartNumber: number, ...fields, ...checksumFields(checksum) };
-  });
-  const result = {
-    Bucket: target.bucket.name,
-    Key: target.key,
-    ...describeUpload(target.bucket, upload),
-    PartNumberMarker,
-    NextPartNumberMarker: Part.at(-1)?.PartNumber ?? 0,
-    MaxParts,
-    IsTruncated: parts.length > MaxParts,
-    Part,
-  };
-  return { body: formatResult('ListPartsResult', result) };
-};
-
-export const listMultipartUploads: Operation = async (s3, request) => {
-  const { query } = request;
-  const listing = new Listing(request, { marker: query.get('key-marker'), size: 'max-uploads' });
-  const afterId = query.get('upload-id-marker')?.slice(0, 64) || undefined;
-  const bucket = await accessBucket(s3, request, 'ListBucketMultipartUploads');
-  const page = await s3.uploads.list(bucket.name, listing.query, afterId);
-  const result = {
-    Bucket: bucket.name,
-    KeyMarker: listing.encode(listing.query.marker),
-    UploadIdMarker: afterId ?? '',
-    NextKeyMarker: listing.encode(page.next?.marker ?? page.items.at(-1)?.key ?? ''),
-    NextUploadIdMarker: (page.next ? page.next.item : page.items.at(-1))?.id ?? '',
-    MaxUploads: listing.max,
-    Upload: page.items.map((upload) => ({
-      Key: listing.encode(upload.key),
-      Initiated: new Date(upload.initiatedAt),
-      ...describeUpload(bucket, upload),
-    })),
-    ...listing.formatPage(page),
-  };
-  return { body: formatResult('ListMultipartUploadsResult', result) };
+export const UPLOAD_ACTIONS: S3Actions = {
+  /** All parts are encrypted under the data key that is created here. */
+  CreateMultipartUpload: action(
+    'POST object?uploads',
+    [CHECKSUM_ALGORITHM, CHECKSUM_TYPE, ...NEW_OBJECT],
+    async (s3, request) => {
+      const { caller } = request;
+      const checksum = readChecksumKind(request);
+      const attributes = readAttributes(request);
+      const { target, choice } = await beginWrite(s3, request, { attributes, creates: false });
+      const { dataKey, encryption } = await s3.dataKeys.create({ ...target, caller }, choice);
+      dataKey[Symbol.dispose]();
+      const UploadId = await s3.uploads.create(target, {
+        initiatedAt: currentSecond(s3),
+        initiator: caller.principal.arn,
+        encryption,
+        checksum,
+        conditions: describeEncryptionHeaders(request, target.bucket.region),
+        replaces: (await s3.versions.find(target))?.content?.id ?? '',
+        ...attributes,
+      });
+      const result = { Bucket: target.bucket.name, Key: target.key, UploadId };
+      const kind = { [CHECKSUM_ALGORITHM]: checksum?.algorithm, [CHECKSUM_TYPE]: checksum?.type };
+      return {
+        headers: { ...describeChoice(request, choice, encryption), ...kind },
+        body: formatResult('InitiateMultipartUploadResult', result),
+      };
+    },
+  ),
+  AbortMultipartUpload: action('DELETE object?uploadId', [], async (s3, request) => {
+    const { upload } = await accessUpload(s3, request, 'AbortMultipartUpload');
+    await s3.uploads.abort(upload);
+    await removeParts(s3, upload);
+    return NO_CONTENT;
+  }),
+  ListParts: action(
+    'GET object?uploadId',
+    [...query('max-parts', 'part-number-marker'), ...CUSTOMER_KEY_HEADERS],
+    async (s3, request) => {
+      const count = (name: string): number | undefined =>
+        parseCount(name, request.query.get(name) || undefined);
+      const MaxParts = Math.min(count('max-parts') ?? Infinity, LIMITS.s3_page_max);
+      const PartNumberMarker = count('part-number-marker') ?? 0;
+      const found = await accessUpload(s3, request, 'ListMultipartUploadParts');
+      const { target, upload } = found;
+      const algorithm = upload.checksum?.algorithm;
+      using dataKey = await openUploadKey(s3, request, found, {
+        isNeeded: algorithm !== undefined,
+      });
+      const parts: Part[] = [];
+      const after = Math.min(PartNumberMarker, LIMITS.s3_parts_max);
+      for await (const part of s3.uploads.parts(upload, after))
+        if (parts.push(part) > MaxParts) break;
+      const Part = parts.slice(0, MaxParts).map(({ number, modifiedAt, etag, size, checksums }) => {
+        const sealed = algorithm && checksums[algorithm];
+        const checksum = dataKey && sealed && { algorithm, digest: openDigest(dataKey, sealed) };
+        const fields = { LastModified: new Date(modifiedAt), ETag: quote(etag), Size: size };
+        return { PartNumber: number, ...fields, ...checksumFields(checksum) };
+      });
+      const result = {
+        Bucket: target.bucket.name,
+        Key: target.key,
+        ...describeUpload(target.bucket, upload),
+        PartNumberMarker,
+        NextPartNumberMarker: Part.at(-1)?.PartNumber ?? 0,
+        MaxParts,
+        IsTruncated: parts.length > MaxParts,
+        Part,
+      };
+      return { body: formatResult('ListPartsResult', result) };
+    },
+  ),
+  ListMultipartUploads: action(
+    'GET bucket?uploads',
+    [...query('key-marker', 'max-uploads', 'upload-id-marker', ...LIST_PARAMETERS)],
+    async (s3, request) => {
+      const { query } = request;
+      const listing = new Listing(request, {
+        marker: query.get('key-marker'),
+        size: 'max-uploads',
+      });
+      const afterId = query.get('upload-id-marker')?.slice(0, 64) || undefined;
+      const bucket = await accessBucket(s3, request, 'ListBucketMultipartUploads');
+      const page = await s3.uploads.list(bucket.name, listing.query, afterId);
+      const result = {
+        Bucket: bucket.name,
+        KeyMarker: listing.encode(listing.query.marker),
+        UploadIdMarker: afterId ?? '',
+        NextKeyMarker: listing.encode(page.next?.marker ?? page.items.at(-1)?.key ?? ''),
+        NextUploadIdMarker: (page.next ? page.next.item : page.items.at(-1))?.id ?? '',
+        MaxUploads: listing.max,
+        Upload: page.items.map((upload) => ({
+          Key: listing.encode(upload.key),
+          Initiated: new Date(upload.initiatedAt),
+          ...describeUpload(bucket, upload),
+        })),
+        ...listing.formatPage(page),
+      };
+      return { body: formatResult('ListMultipartUploadsResult', result) };
+    },
+  ),
 };
