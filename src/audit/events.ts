@@ -81,7 +81,7 @@ export interface RepairEvent {
   readonly conflicting: number;
 }
 
-/** An operator action on the admin socket. */
+/** An operator action on the operator socket. */
 export interface OperatorEvent {
   readonly action: string;
   readonly target?: string | undefined;

@@ -38,7 +38,7 @@ export async function callAdmin(
   home: Home,
   action: AdminAction,
   params: unknown = {},
-  timeoutMs: number = LIMITS.admin_timeout_ms,
+  timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
@@ -60,10 +60,10 @@ export async function callLongRunning<A extends AdminAction, P extends OperatorR
   home: Home,
   action: A,
   params: Exact<P, OperatorRequest<A>>,
-  probeMs: number = LIMITS.admin_timeout_ms,
+  probeMs: number = LIMITS.operator_timeout_ms,
 ): Promise<OperatorResult<A>> {
   const ended = new AbortController();
-  const work = callAdmin<A, P>(home, action, params, LIMITS.admin_long_timeout_ms);
+  const work = callAdmin<A, P>(home, action, params, LIMITS.operator_long_timeout_ms);
   try {
     return await Promise.race([work, rejectWhenUnresponsive(home, probeMs, ended.signal)]);
   } finally {
@@ -102,7 +102,7 @@ export async function findStatus(home: Home): Promise<AdminResults['Status'] | u
  * @throws the same errors as `callAdmin`
  */
 export async function fetchMetrics(home: Home): Promise<string> {
-  const signal = AbortSignal.timeout(LIMITS.admin_timeout_ms);
+  const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
   try {
     const message = { method: 'GET', body: '', signal };
     const { status, body } = await exchange(home.adminSocket, '/metrics', message);

@@ -35,7 +35,7 @@ export class AdminServer {
       toErrorBody(new KeyspanError('ThrottlingException')),
     );
     this.#server = createServer(HTTP_TIMEOUTS, serve);
-    this.#server.maxConnections = LIMITS.admin_connections_max;
+    this.#server.maxConnections = LIMITS.operator_connections_max;
   }
 
   /** Adds the actions of a service that has just started. Until then they are refused. */

@@ -7,7 +7,7 @@ import { validate, type Schema } from '../protocol/schema.js';
 import { readBody } from '../aws/endpoint/request-body.js';
 
 /**
- * Answers a POST request with a JSON body, in the format that the operator's socket and the console
+ * Answers a POST request with a JSON body, in the format that the operator socket and the console
  * share.
  * @param perform undefined if the request names no known action
  */
@@ -20,7 +20,7 @@ export async function serveAction(
     if (response.req.method !== 'POST' || !perform) {
       return replyWithError(response, 404, new KeyspanError('UnknownOperationException'));
     }
-    const body = await readBody(response.req, LIMITS.admin_body_max_bytes);
+    const body = await readBody(response.req, LIMITS.operator_body_max_bytes);
     if (!body) throw new KeyspanError('SerializationException');
     reply(response, 200, await perform(parseJson(Buffer.from(body).toString('utf8'))));
   } catch (error) {

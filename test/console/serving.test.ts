@@ -119,7 +119,7 @@ describe('the server', () => {
     expect(await code('HsmKill', '{')).toBe('SerializationException');
     expect(await code('HsmKill', 'null')).toBe('ValidationException');
     expect(await code('AuditSearch', '{"after":-1}')).toBe('ValidationException');
-    expect(await code('KeyList', ' '.repeat(LIMITS.admin_body_max_bytes + 1))).toBe(
+    expect(await code('KeyList', ' '.repeat(LIMITS.operator_body_max_bytes + 1))).toBe(
       'SerializationException',
     );
     expect(await code('UserKeyCopies', '{"session":"x","key":"0x0000000000000001"}')).toBe(

@@ -312,7 +312,7 @@ describe('over a WebSocket whose upgrade request an IAM user signed', () => {
   });
 });
 
-/** Requests an access key from the admin API. */
+/** Requests an access key from the operator socket. */
 const issueCredentials = (principal: string, seconds?: number): Promise<Credentials> =>
   callAdmin(daemon.home, 'IssueCredentials', { principal, ...(seconds && { seconds }) });
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

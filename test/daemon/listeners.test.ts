@@ -63,7 +63,7 @@ test.each([
   ['xks', LIMITS.xks_connections_max, ''],
   ['metrics', LIMITS.metrics_connections_max, ''],
   ['eni', LIMITS.connections_max, ''],
-  ['operator', LIMITS.admin_connections_max, ''],
+  ['operator', LIMITS.operator_connections_max, ''],
   ['pkcs11', LIMITS.p11_connections_max, ''],
 ] as const)('%s frees its %i slots when clients close after %j', async (name, max, sent) => {
   for (let i = 0; i < max + 8; i += 1) {

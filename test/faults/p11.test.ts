@@ -148,7 +148,7 @@ const encrypt = async (
 /** Finds the HSM that handles a key: the one whose operation count grows. */
 async function findHolder(client: P11Client, session: number, key: number): Promise<string> {
   const counts = async (): Promise<ReadonlyMap<string, number>> => {
-    const { body } = await fixture.daemon.adminRequest('/metrics', '', 'GET');
+    const { body } = await fixture.daemon.operatorRequest('/metrics', '', 'GET');
     const lines = body.matchAll(/^keyspan_hsm_operations_total\{.*?hsm="([^"]+)".*?\} (\d+)$/gm);
     return new Map([...lines].map(([, id = '', count]) => [id, Number(count)]));
   };

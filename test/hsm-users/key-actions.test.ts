@@ -33,7 +33,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** The admin endpoint encodes blobs in base64. */
+/** The operator socket encodes blobs in base64. */
 const decodeBlob = (blob: unknown): Buffer => Buffer.from(String(blob), 'base64');
 const DATA = Buffer.from('what is signed');
 const data = DATA.toString('base64');

@@ -30,7 +30,7 @@ test.each([
   ['/v1/Status', 'GET'],
   ['/v1/Status', 'DELETE'],
 ])('the path %s with method %s is not an action', async (path, method) => {
-  const { status, body } = await daemon.adminRequest(path, '{}', method);
+  const { status, body } = await daemon.operatorRequest(path, '{}', method);
   expect([status, parseErrorCode(body)]).toEqual([404, 'UnknownOperationException']);
 });
 
@@ -40,18 +40,18 @@ test.each([
   ['[]', 'ValidationException'],
   ['{"more":1}', 'ValidationException'],
 ])('a Status request with the body %s is refused', async (text, code) => {
-  const { status, body } = await daemon.adminRequest('/v1/Status', text);
+  const { status, body } = await daemon.operatorRequest('/v1/Status', text);
   expect([status, parseErrorCode(body)]).toEqual([400, code]);
 });
 
 test('an empty body is treated as no parameters', async () => {
-  const { status, body } = await daemon.adminRequest('/v1/Status', '');
+  const { status, body } = await daemon.operatorRequest('/v1/Status', '');
   expect([status, JSON.parse(body)]).toMatchObject([200, { state: 'READY', pid: daemon.pid }]);
 });
 
 test('a body over the size limit is refused, and the next request is served', async () => {
-  const large = Buffer.alloc(4 * LIMITS.admin_body_max_bytes, ' ');
-  const { status, body } = await daemon.adminRequest('/v1/Status', large);
+  const large = Buffer.alloc(4 * LIMITS.operator_body_max_bytes, ' ');
+  const { status, body } = await daemon.operatorRequest('/v1/Status', large);
   expect([status, parseErrorCode(body)]).toEqual([400, 'SerializationException']);
   expect((await daemon.status()).pid).toBe(daemon.pid);
 });

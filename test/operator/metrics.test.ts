@@ -71,13 +71,13 @@ describe('a daemon', () => {
     (await get((await daemon.status()).endpoints.metrics ?? '')).body;
   const samples = async (): Promise<Samples> => parseMetrics(await scrape());
 
-  test('serves the same metrics on its admin socket', async () => {
-    const { status, body } = await daemon.adminRequest('/metrics', '', 'GET');
+  test('serves the same metrics on its operator socket', async () => {
+    const { status, body } = await daemon.operatorRequest('/metrics', '', 'GET');
     expect(status).toBe(200);
     const names = (text: string): string[] =>
       [...parseMetrics(text).keys()].filter((name) => name.startsWith('keyspan_'));
     expect(names(await scrape())).toEqual(names(body));
-    expect((await daemon.adminRequest('/metrics', '', 'POST')).status).toBe(404);
+    expect((await daemon.operatorRequest('/metrics', '', 'POST')).status).toBe(404);
   });
 
   test('counts requests by stage, and reveals no key or secret', async () => {
@@ -117,7 +117,7 @@ describe('a daemon', () => {
   });
 
   async function adminPasswords(): Promise<{ admin: string }> {
-    const { body } = await daemon.adminRequest('/v1/Credentials', '');
+    const { body } = await daemon.operatorRequest('/v1/Credentials', '');
     return { admin: (JSON.parse(body) as { admin: { password: string } }).admin.password };
   }
 
@@ -134,13 +134,13 @@ describe('a daemon', () => {
     expect(before.get('keyspan_queue_depth{queue="create"}')).toBe(0);
     expect(before.get(`keyspan_queue_depth{queue="channel",hsm="${id}"}`)).toBe(0);
     expect(before.get('keyspan_inflight_requests')).toBe(0);
-    await daemon.adminRequest('/v1/HsmKill', JSON.stringify({ id }));
+    await daemon.operatorRequest('/v1/HsmKill', JSON.stringify({ id }));
     await daemon.hsm(id, 'KILLED');
     const dead = await samples();
     expect([state(dead, 'ACTIVE'), state(dead, 'KILLED')]).toEqual([0, 1]);
     expect(dead.has(`keyspan_hsm_keys{hsm="${id}"}`)).toBe(false);
     expect(dead.get(`keyspan_hsm_state{hsm="${first?.id ?? ''}",state="ACTIVE"}`)).toBe(1);
-    await daemon.adminRequest('/v1/HsmStart', JSON.stringify({ id }));
+    await daemon.operatorRequest('/v1/HsmStart', JSON.stringify({ id }));
     await daemon.hsm(id);
     const again = await eventually(async () => {
       const all = await samples();
@@ -154,7 +154,7 @@ describe('a daemon', () => {
 
   test('counts repairs', async () => {
     const id = (await daemon.allActive())[1]?.id;
-    const { body } = await daemon.adminRequest('/v1/HsmWipe', JSON.stringify({ id }));
+    const { body } = await daemon.operatorRequest('/v1/HsmWipe', JSON.stringify({ id }));
     const joined = (JSON.parse(body) as { id: string }).id;
     const copied = `keyspan_repairs_total{hsm="${joined}",kind="copied"}`;
     expect((await samples()).get(copied)).toBeGreaterThan(0);

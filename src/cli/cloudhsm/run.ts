@@ -10,7 +10,7 @@ import type { Transport } from './transport.js';
 
 /**
  * Runs `cloudhsm-cli` with these arguments, either as a single command or in interactive mode.
- * @param transport by default the operator's socket of the installation
+ * @param transport by default the operator socket of the installation
  * @returns the exit code, which equals the error_code in the output
  */
 export async function runCloudhsmCli(

@@ -19,7 +19,7 @@ export interface Transport {
   close?(): Promise<void>;
 }
 
-/** The operator's socket of an installation, which reaches all its clusters. */
+/** The operator socket of an installation, which reaches all its clusters. */
 export class OperatorTransport implements Transport {
   readonly #home: Home;
 

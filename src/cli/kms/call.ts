@@ -49,7 +49,7 @@ async function call(options: CallOptions): Promise<number> {
   const { action, region } = options;
   const params = readParams(action, options.params);
   try {
-    // an HSM's address belongs to one region, but the operator's socket reaches them all
+    // an HSM's address belongs to one region, but the operator socket reaches them all
     if (region === undefined) await callThroughHsm(options, params);
     else printJson(await callKms(options, action as KmsAction, params));
     return EXIT.ok;

@@ -25,12 +25,12 @@ export const CLIENT_LIMITS = {
   client_retired_addresses_max: 1_000,
   client_answer_max_bytes: 4 << 20,
   // operator's tools
-  admin_timeout_ms: 10_000,
+  operator_timeout_ms: 10_000,
   /**
    * for commands whose duration grows with the number of keys, as long as the daemon stays
    * responsive
    */
-  admin_long_timeout_ms: 86_400_000,
+  operator_long_timeout_ms: 86_400_000,
   /** passwords set with cloudhsm-cli */
   cli_password_min_chars: 8,
   cli_password_max_chars: 32,

@@ -19,8 +19,8 @@ export const ENDPOINT_LIMITS = {
   idempotency_ttl_ms: 600_000,
   /** how often expired idempotency records are removed from the store */
   idempotency_sweep_ms: 60_000,
-  admin_body_max_bytes: 1 << 20,
-  admin_connections_max: 1_024,
+  operator_body_max_bytes: 1 << 20,
+  operator_connections_max: 1_024,
   /** HTTP requests that wait behind the one in progress on their connection; more are refused */
   pipelined_requests_max: 128,
   /** unsent responses to pipelined requests, on all connections of one HTTP server */

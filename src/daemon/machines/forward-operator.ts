@@ -11,7 +11,7 @@ import { OPERATOR, SEED } from './calls.js';
 import type { Machine } from './machine.js';
 
 /** Joining an HSM takes as long as its keys need, and the command has its own timeout. */
-const eventually = (): number => deadlineIn(LIMITS.admin_long_timeout_ms);
+const eventually = (): number => deadlineIn(LIMITS.operator_long_timeout_ms);
 
 /** Passes every action of the operator on to the leader, with the files that it names. */
 export function forwardOperator(machine: Machine): AdminHandlers {

@@ -45,7 +45,7 @@ export type {
 } from './user-schemas.js';
 
 /**
- * The data plane: the actions of HSM users, over the WebSocket and the operator's socket.
+ * The data plane: the actions of HSM users, over the WebSocket and the operator socket.
  * `UserLogin` returns a session id, which the user's other actions need. Blobs are bytes in CBOR
  * and base64 in JSON.
  */

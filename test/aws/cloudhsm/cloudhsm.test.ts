@@ -346,7 +346,7 @@ describe('the AWS endpoint', () => {
   test('counts each request', async () => {
     const label = 'door="cloudhsm",action="DeleteBackup",code="CloudHsmResourceNotFoundException"';
     const count = async (): Promise<number> => {
-      const { body } = await daemon.leader.adminRequest('/metrics', '', 'GET');
+      const { body } = await daemon.leader.operatorRequest('/metrics', '', 'GET');
       return parseMetrics(body).get(`keyspan_requests_total{${label}}`) ?? 0;
     };
     const before = await count();

@@ -21,7 +21,7 @@ export interface WrittenApproval {
 const base64 = (bytes: Uint8Array): Base64 => Buffer.from(bytes).toString('base64');
 const fromBase64 = (text: Base64): Buffer => Buffer.from(text, 'base64');
 
-/** Acts as HSM users on the admin endpoint, the way cloudhsm-cli does. */
+/** Acts as HSM users on the operator socket, the way cloudhsm-cli does. */
 export class QuorumClient {
   readonly daemon: DaemonFixture;
 

@@ -221,8 +221,8 @@ export class DaemonFixture implements AsyncDisposable {
     return socket;
   }
 
-  /** Sends a raw HTTP request to the admin socket. */
-  async adminRequest(
+  /** Sends a raw HTTP request to the operator socket. */
+  async operatorRequest(
     path: string,
     body: string | Buffer,
     method = 'POST',

@@ -9,17 +9,17 @@ import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { FakeEni, type Arrival } from './fake-daemon.js';
 import { makeTlsFiles } from '../cryptography/tls-files.js';
 
-/** Produces the responses of the admin socket. A result with `error` becomes a 400. */
-export type AdminBehaviour = (action: string, params: object) => unknown;
+/** Produces the responses of the operator socket. A result with `error` becomes a 400. */
+export type OperatorBehaviour = (action: string, params: object) => unknown;
 
 /**
- * A fake installation: a home with certificates, the admin socket, and one ENI with a minimal KMS.
+ * A fake installation: a home with certificates, the operator socket, and one ENI with a minimal KMS.
  * It uses none of the daemon's code, so the tools are tested purely as clients.
  */
 export class FakeInstallation {
   readonly home: Home;
   readonly calls: { action: string; params: object }[] = [];
-  admin: AdminBehaviour = () => ({});
+  admin: OperatorBehaviour = () => ({});
   #eni: FakeEni | undefined;
   #server: Server | undefined;
   readonly #folder: string;
@@ -105,7 +105,7 @@ export class FakeInstallation {
  * Shares one installation among all tests of a file. Before each test, the recorded calls are
  * cleared and the behaviour is reset to `admin`.
  */
-export function useFakeInstallation(admin: AdminBehaviour = () => ({})): FakeInstallation {
+export function useFakeInstallation(admin: OperatorBehaviour = () => ({})): FakeInstallation {
   const place = new FakeInstallation();
   beforeAll(() => place.start());
   afterAll(() => place.stop());
