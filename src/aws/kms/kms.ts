@@ -21,7 +21,6 @@ import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { KeyInventory } from './keys/key-inventory.js';
 import { ExplainedError } from './explained-error.js';
-import { explainAccess } from './access/explanation.js';
 import { takeMaterialTag } from './formats/custom-tags.js';
 import { RecordCache } from './cache/record-cache.js';
 import { GrantTokens } from './tokens/grant-tokens.js';
@@ -210,8 +209,10 @@ export class Kms implements AsyncDisposable {
    * Explains to the operator how a request would be decided.
    * @throws the errors of `explainAccess`
    */
-  explain(question: PolicyQuestion, caller: KmsCaller): Promise<PolicyExplanation> {
-    return explainAccess(this.#parts, question, caller);
+  async explain(question: PolicyQuestion, caller: KmsCaller): Promise<PolicyExplanation> {
+    // loaded on first use, to keep the daemon's start fast
+    const { explainAccess } = await import('./access/explanation.js');
+    return await explainAccess(this.#parts, question, caller);
   }
 
   /**
