@@ -8,12 +8,12 @@ import type { ClusterView } from './records/api-description.js';
 import { listClusters } from './records/cluster-records.js';
 import { freeEni, type Block, type Eni } from './records/eni-addresses.js';
 import type { Repair } from './repair/member-startup.js';
-import type { RunningClusterOptions } from './cluster-parts.js';
-import { RunningCluster } from './running-cluster.js';
+import { RunningCluster, type RunningClusterOptions } from './running-cluster.js';
+import type { ServedCluster } from './served-cluster.js';
 
 export interface ClustersOptions extends Pick<
   RunningClusterOptions,
-  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host' | 'follower'
+  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host'
 > {
   readonly block: Block;
   /** clusters other than the installation's own that hold KMS keys */
@@ -25,43 +25,80 @@ export interface ClustersOptions extends Pick<
   readonly membersChanged: (cluster: ClusterId) => void;
 }
 
-/** The clusters that this daemon runs. */
-export class Clusters implements AsyncDisposable {
-  readonly #options: ClustersOptions;
-  readonly #running = new Map<ClusterId, RunningCluster>();
-  readonly #joinQueue = new KeyedQueue();
+/** The clusters that this daemon serves. */
+export abstract class ClusterSet<C extends ServedCluster = ServedCluster> {
+  readonly #running = new Map<ClusterId, C>();
 
-  private constructor(options: ClustersOptions) {
-    this.#options = options;
-  }
+  protected abstract build(id: ClusterId): Promise<C>;
 
   /** Opens all clusters in the store, without starting them. */
-  static async open(options: ClustersOptions): Promise<Clusters> {
-    const clusters = new Clusters(options);
+  protected async openAll(store: RunningClusterOptions['store']): Promise<this> {
     try {
-      const ids = await listClusters(options.store);
-      const opened = await Promise.allSettled(ids.map((id) => clusters.#open(id)));
+      const ids = await listClusters(store);
+      const opened = await Promise.allSettled(ids.map((id) => this.build(id)));
       // add them in the store's order
-      for (const one of opened) if (one.status === 'fulfilled') clusters.#add(one.value);
+      for (const one of opened)
+        if (one.status === 'fulfilled') this.#running.set(one.value.id, one.value);
       for (const one of opened) if (one.status === 'rejected') throw one.reason;
-      return clusters;
+      return this;
     } catch (error) {
-      await clusters[Symbol.asyncDispose]();
+      await this[Symbol.asyncDispose]();
       throw error;
     }
   }
 
   /** Opens a cluster from its record. */
-  async openCluster(id: ClusterId): Promise<RunningCluster> {
-    return this.#add(await this.#open(id));
-  }
-
-  #add(cluster: RunningCluster): RunningCluster {
-    this.#running.set(cluster.id, cluster);
+  async openCluster(id: ClusterId): Promise<C> {
+    const cluster = await this.build(id);
+    this.#running.set(id, cluster);
     return cluster;
   }
 
-  async #open(id: ClusterId): Promise<RunningCluster> {
+  get all(): C[] {
+    return [...this.#running.values()];
+  }
+
+  /** The installation's own cluster, which holds KMS keys, if there is one. */
+  get own(): C | undefined {
+    return this.all.find(({ record }) => record.origin === 'installation');
+  }
+
+  get(id: string): C | undefined {
+    return this.#running.get(id as ClusterId);
+  }
+
+  /** Finds the cluster that an HSM belongs to. */
+  withHsm(hsm: string): C | undefined {
+    return this.all.find(({ members }) => members.some(({ id }) => id === hsm));
+  }
+
+  /** Stops running a cluster, and leaves its records as they are. */
+  async close(id: ClusterId): Promise<void> {
+    const cluster = this.#running.get(id);
+    this.#running.delete(id);
+    await cluster?.[Symbol.asyncDispose]();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.all.map((cluster) => cluster[Symbol.asyncDispose]()));
+  }
+}
+
+/** The clusters that this daemon runs and changes. */
+export class Clusters extends ClusterSet<RunningCluster> {
+  readonly #options: ClustersOptions;
+  readonly #joinQueue = new KeyedQueue();
+
+  private constructor(options: ClustersOptions) {
+    super();
+    this.#options = options;
+  }
+
+  static open(options: ClustersOptions): Promise<Clusters> {
+    return new Clusters(options).openAll(options.store);
+  }
+
+  protected async build(id: ClusterId): Promise<RunningCluster> {
     const { block, regional, changed, repaired, membersChanged, ...common } = this.#options;
     return await RunningCluster.open(
       {
@@ -78,24 +115,6 @@ export class Clusters implements AsyncDisposable {
       },
       id,
     );
-  }
-
-  get all(): RunningCluster[] {
-    return [...this.#running.values()];
-  }
-
-  /** The installation's own cluster, which holds KMS keys, if there is one. */
-  get own(): RunningCluster | undefined {
-    return this.all.find(({ record }) => record.origin === 'installation');
-  }
-
-  get(id: string): RunningCluster | undefined {
-    return this.#running.get(id as ClusterId);
-  }
-
-  /** Finds the cluster that an HSM belongs to. */
-  withHsm(hsm: string): RunningCluster | undefined {
-    return this.all.find(({ members }) => members.some(({ id }) => id === hsm));
   }
 
   /** The addresses of all HSMs. */
@@ -121,24 +140,13 @@ export class Clusters implements AsyncDisposable {
 
   /** Deletes a cluster, which must have no HSMs. */
   async erase(id: ClusterId): Promise<void> {
-    const cluster = this.#running.get(id);
+    const cluster = this.get(id);
     if (!cluster) return;
     if (cluster.members.length > 0) {
       throw new KeyspanError('KeyspanRefused', `${id} still has HSMs`);
     }
     await this.close(id);
     await eraseRecords(this.#options.store, id);
-  }
-
-  /** Stops running a cluster, and leaves its records as they are. */
-  async close(id: ClusterId): Promise<void> {
-    const cluster = this.#running.get(id);
-    this.#running.delete(id);
-    await cluster?.[Symbol.asyncDispose]();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.all.map((cluster) => cluster[Symbol.asyncDispose]()));
   }
 }
 

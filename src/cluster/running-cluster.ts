@@ -1,85 +1,204 @@
 import { deadlineIn, within } from '../core/deadline.js';
-import type { ClusterId, HsmKeyId } from '../core/ids.js';
+import type { BackupId, ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
+import type { Home } from '../core/system/home.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
+import { Condition } from '../core/tasks/condition.js';
+import type { Channel } from '../hsm/supervision/channel.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
-import type { ClusterCheck, HsmStatus } from '../protocol/keyspan/admin.js';
-import { currentRevision } from '../store/revision.js';
-import { getFamily, type ClusterRecord, type HsmRecord } from './records/cluster.js';
-import { makeClusterKey, readClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';
+import type { ClusterCheck, HsmState } from '../protocol/keyspan/admin.js';
+import { RestoreSource, type OpenedBackup } from './backups/restoring.js';
+import { makeClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';
+import { CopyDiscarder } from './keys/copy-discarder.js';
+import { Replicator } from './keys/replicator.js';
+import { StoreAge } from './keys/store-age.js';
+import { LeaderPartitions } from './partitions/leader-partitions.js';
 import { ClusterRecords } from './records/cluster-records.js';
-import type { ClusterSession } from './sessions/cluster-session.js';
-import type { UserLogin } from './sessions/session-logins.js';
-import { KeyLedger } from './keys/key-ledger.js';
-import { USERS } from './records/new-cluster.js';
-import { type Member, fetchHsmStatus } from './records/member.js';
+import type { ClusterRecord, HsmRecord } from './records/cluster.js';
+import type { Eni } from './records/eni-addresses.js';
+import { FaultInjector, type StepName } from './records/fault-injector.js';
+import type { Member } from './records/member.js';
+import { Lease } from './repair/lease.js';
+import { MemberStartup, type Repair } from './repair/member-startup.js';
+import { Membership } from './repair/membership.js';
+import { RecordChanges } from './repair/record-changes.js';
+import { TokenRepair } from './repair/token-repair.js';
+import { UnknownCopies } from './repair/unknown-copies.js';
+import { Upkeep } from './repair/upkeep.js';
+import {
+  readCluster,
+  ServedCluster,
+  type ServedClusterOptions,
+  type StoredCluster,
+} from './served-cluster.js';
+import { ClusterVault } from './sessions/cluster-vault.js';
+import { Logins } from './sessions/logins.js';
+import { UserTable } from './sessions/user-table.js';
+import {
+  LocalHost,
+  type HostedSupervisor,
+  type HsmHost,
+  type WatchedHsm,
+} from './startup/hsm-host.js';
+import { prepareLaunch } from './startup/launch.js';
 import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
-import { ClusterParts, type RunningClusterOptions } from './cluster-parts.js';
+import { Mtls } from './trust/mtls.js';
+import { LeaderObjects } from './users/leader-objects.js';
+import { UserKeys } from './users/user-keys.js';
 
-/** A cluster that this daemon runs. */
-export class RunningCluster extends ClusterParts implements AsyncDisposable {
-  /** its records were read no later than at this revision */
-  openedAt = 0;
+export interface RunningClusterOptions extends ServedClusterOptions {
+  readonly home: Home;
+  /** called when an HSM was repaired or has unexpected copies */
+  readonly repaired: (hsm: HsmId, repair: Repair) => void;
+  /** the time between repair rounds */
+  readonly syncMs?: number | undefined;
+  /** allow fault injection, for tests */
+  readonly faults: boolean;
+  /** opens the backup from which the cluster is restored */
+  readonly openBackup: (id: BackupId) => Promise<OpenedBackup>;
+  /** called when an HSM joins or leaves, which makes a backup due */
+  readonly membersChanged: () => void;
+  /** finds a free ENI */
+  readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
+  /** shared with other clusters */
+  readonly joinQueue?: KeyedQueue | undefined;
+  /** where the HSMs run; by default in this home */
+  readonly host?: HsmHost | undefined;
+}
+
+/** A cluster that this daemon runs and changes, because it is the only one or the leader. */
+export class RunningCluster extends ServedCluster<HostedSupervisor> {
+  readonly vault: ClusterVault;
+  readonly clusterRecords: ClusterRecords;
+  readonly replicator: Replicator;
+  readonly membership: Membership;
+  readonly records: RecordChanges;
+  readonly unknown: UnknownCopies;
+  readonly keys: UserKeys;
+  readonly users: UserTable;
+  readonly mtls: Mtls = new Mtls(this.state.members, () => this.users);
+  readonly logins: Logins;
+  readonly objects: LeaderObjects;
+  readonly partitions: LeaderPartitions;
+  override readonly faults: FaultInjector | undefined;
+  readonly watermarkAt = this.state.watermarkAt;
+  readonly #options: RunningClusterOptions;
+  readonly #host: HsmHost;
+  readonly #discarder: CopyDiscarder;
+  readonly #upkeep: Upkeep;
+  readonly #age = new StoreAge(this.state);
+  readonly #startup: MemberStartup;
+  /** notified when an HSM changes state or becomes able to hand over the masking keys */
+  readonly #progress = new Condition();
   /** intents that an earlier daemon left in the store */
   #leftIntents: HsmKeyId[] = [];
 
+  private constructor(options: RunningClusterOptions, stored: StoredCluster) {
+    super(options, stored);
+    const { store, home, host = new LocalHost(home), joinQueue = new KeyedQueue() } = options;
+    const { id, ledger, members } = this.state;
+    this.#options = options;
+    this.#host = host;
+    this.clusterRecords = new ClusterRecords(store, id);
+    const faults = options.faults ? new FaultInjector(members) : undefined;
+    this.faults = faults;
+    const step = faults && ((name: StepName): Promise<void> => faults.step(name));
+    this.#discarder = new CopyDiscarder({ ledger, members, step });
+    // each part picks what it needs from these
+    const common = {
+      ...options,
+      ...this.state,
+      clusterRecords: this.clusterRecords,
+      discarder: this.#discarder,
+      age: this.#age,
+      progress: this.#progress,
+      step,
+      epoch: () => this.record.epoch,
+      repair: (member: Member, reason: string) => this.#upkeep.report(member, reason),
+      crash: (member: Member) => this.supervisors.get(member)?.crash(),
+    };
+    this.replicator = new Replicator(common);
+    this.users = new UserTable({ ...common, mtls: this.mtls });
+    const repairing = { ...common, replicator: this.replicator, users: this.users };
+    const tokens = new TokenRepair({ ...repairing, isLoggedIn: (name) => this.logins.has(name) });
+    const changed = (now: ClusterRecord): void => void (this.stored = now);
+    const source = new RestoreSource(() => this.record.restoreFrom, options.openBackup);
+    const backup = (): Promise<OpenedBackup | undefined> => source.open();
+    this.#startup = new MemberStartup({ ...repairing, tokens, changed, backup });
+    const shared = { ...repairing, tokens, startup: this.#startup };
+    this.records = new RecordChanges({ ...shared, settled: (id) => this.objects.settled([id]) });
+    this.objects = new LeaderObjects({ ...shared, records: this.records });
+    this.keys = new UserKeys({ ...shared, objects: this.objects });
+    this.partitions = new LeaderPartitions(shared);
+    this.unknown = new UnknownCopies(shared);
+    this.#upkeep = new Upkeep({ ...shared, records: this.records, lease: new Lease(store, id) });
+    const applyChange = this.apply.bind(this);
+    this.membership = new Membership({ ...shared, joinQueue, applyChange, host });
+    this.logins = new Logins(shared);
+    this.vault = new ClusterVault({ ...shared, session: this.openKmsSession(stored) });
+    for (const hsm of stored.hsms) this.add(hsm);
+  }
+
   static async open(options: RunningClusterOptions, id: ClusterId): Promise<RunningCluster> {
-    const clusterRecords = new ClusterRecords(options.store, id);
-    let hear = (_ids: readonly HsmKeyId[]): void => undefined;
-    const record = await clusterRecords.cluster();
-    const isForKms = record.origin === 'installation' || options.holdsKmsKeys === true;
-    const [hsms, ledger, kms] = await Promise.all([
-      clusterRecords.hsms(),
-      KeyLedger.open(options.store, id, (ids) => hear(ids)),
-      // a cluster restored from a backup has the same KMS user and password as the original
-      isForKms ? options.secrets.getPassword(getFamily(record), USERS.kms) : null,
-    ]);
-    const cluster = new RunningCluster(options, { record, clusterRecords, ledger, kms });
-    hear = (ids) => cluster.upkeep.changed(ids);
-    for (const hsm of hsms) cluster.hsms.add(hsm);
-    if (options.follower) return await cluster.#openAsFollower();
+    const cluster = new RunningCluster(options, await readCluster(options, id));
+    cluster.ledger.onChange((ids) => cluster.#upkeep.changed(ids));
     await cluster.membership.finishRemovals();
-    for (const [key, { state }] of ledger.all())
+    for (const [key, { state }] of cluster.ledger.all())
       if (state === 'intent') cluster.#leftIntents.push(key);
     return cluster;
   }
 
-  async #openAsFollower(): Promise<this> {
-    await this.upkeep[Symbol.asyncDispose]();
-    this.openedAt = await currentRevision(this.options.store);
-    return this;
+  protected supervise(hsm: WatchedHsm, member: Member): HostedSupervisor {
+    return this.#host.supervise({
+      ...hsm,
+      launch: () => prepareLaunch(this, member, this.#options),
+      tokenCreated: async (serial) => {
+        if (member.record.serial !== serial) await this.#changeHsm(member, { serial });
+      },
+    });
   }
 
-  /** Takes over the records that the leader has stored. */
-  follow(record: ClusterRecord, hsms: readonly HsmRecord[]): void {
-    this.hsms.follow(record, hsms);
+  protected async prepare(member: Member, channel: Channel): Promise<void> {
+    await this.#startup.start(member, channel, async () => {
+      await Promise.all([this.mtls.read(member), this.logins.attach(member, channel)]);
+    });
+  }
+
+  protected override changed(member: Member, state: HsmState): void {
+    super.changed(member, state);
+    if (state === 'ACTIVE') {
+      this.#upkeep.repairMissing();
+      this.membership.hsmActive();
+    }
+    this.#progress.notify();
   }
 
   /** Whether this daemon runs the cluster's jobs. */
   leads(): Promise<boolean> {
-    return this.upkeep.leads();
+    return this.#upkeep.leads();
   }
 
   /** The store's current watermark, for key records. */
   stamp(): Promise<number> {
-    return this.age.now();
+    return this.#age.now();
   }
 
-  /** the number of running and waiting creates */
-  get creates(): number {
+  override get creates(): number {
     return this.replicator.depth;
   }
 
-  /** Starts the HSMs and their repair. */
-  async start(): Promise<void> {
+  /** Starts the HSMs and their repair, and kills leftover processes of those that should rest. */
+  override async start(): Promise<void> {
     const starting = this.members.filter(({ supervisor }) => supervisor.isExpected);
-    this.age.expect(starting.map(({ id }) => id));
-    this.upkeep.start();
-    await this.hsms.start();
+    this.#age.expect(starting.map(({ id }) => id));
+    this.#upkeep.start();
+    const resting = this.members.filter(({ supervisor }) => supervisor.intent !== 'run');
+    await Promise.all([super.start(), ...resting.map(({ id }) => this.#host.killLeftover(id))]);
   }
 
   /** Waits until the HSMs are active; see `waitUntilReady`. */
   ready(options: ReadyOptions): Promise<void> {
-    return waitUntilReady(this, this.progress, options);
+    return waitUntilReady(this, this.#progress, options);
   }
 
   /**
@@ -88,50 +207,21 @@ export class RunningCluster extends ClusterParts implements AsyncDisposable {
    * @returns a function that ends this, after which the hidden copies are destroyed
    */
   withhold(keys: ReadonlyMap<HsmKeyId, unknown>): () => void {
-    const { snapshots } = this.discarder;
+    const { snapshots } = this.#discarder;
     snapshots.add(keys);
     return () => {
       snapshots.delete(keys);
-      this.upkeep.repairMissing();
+      this.#upkeep.repairMissing();
     };
-  }
-
-  /** See `Logins.login`. */
-  login(...user: UserLogin): Promise<ClusterSession> {
-    return this.logins.login(...user);
-  }
-
-  /** See `Logins.loginAgain`. */
-  loginAgain(username: string, password: string): Promise<ClusterSession> {
-    return this.logins.loginAgain(username, password);
-  }
-
-  /** See `Logins.logout`. */
-  logout(session: ClusterSession): void {
-    this.logins.logout(session);
   }
 
   /** Checks all HSMs against the ledger. */
   check(repair: boolean): Promise<ClusterCheck> {
-    return this.upkeep.check(repair);
+    return this.#upkeep.check(repair);
   }
 
-  /** Call it before answering from memory. See `ClusterFollower.requireCurrent`. */
-  requireCurrent(): void {
-    this.options.follower?.requireCurrent();
-  }
-
-  /** Whether any HSM is active. */
-  get isServing(): boolean {
-    return this.members.some(({ channel }) => channel !== undefined);
-  }
-
-  /**
-   * Whether the store is an old copy. If so, nothing is repaired or destroyed until the operator
-   * adopts it.
-   */
-  get isStoreBehind(): boolean {
-    return this.age.isBehind;
+  override get isStoreBehind(): boolean {
+    return this.#age.isBehind;
   }
 
   /**
@@ -142,10 +232,10 @@ export class RunningCluster extends ClusterParts implements AsyncDisposable {
   async adoptStore(): Promise<void> {
     for (const id of this.#leftIntents) await this.ledger.dropIntent(id);
     this.#leftIntents = [];
-    const adoption = this.age.nextAdoption();
+    const adoption = this.#age.nextAdoption();
     await this.changeRecord((record) => ({ ...record, adoption }));
-    this.age.adopted();
-    await this.upkeep.round();
+    this.#age.adopted();
+    await this.#upkeep.round();
   }
 
   /**
@@ -153,59 +243,55 @@ export class RunningCluster extends ClusterParts implements AsyncDisposable {
    * copy, because those intents may have been committed later.
    */
   async abandonLeftIntents(): Promise<void> {
-    await this.age.settled();
-    if (this.age.isBehind) return;
+    await this.#age.settled();
+    if (this.#age.isBehind) return;
     for (const id of this.#leftIntents) await this.ledger.abandon(id);
     this.#leftIntents = [];
-    this.upkeep.repairMissing();
+    this.#upkeep.repairMissing();
   }
 
   /** Generates the key of the cluster's certificate. */
   async makeClusterKey(algorithm: ClusterKeyAlgorithm): Promise<HsmKeyId> {
-    const { store } = this.options;
+    const { store } = this.#options;
     const parts = { members: this.members, replicator: this.replicator, store };
     return await makeClusterKey(parts, algorithm);
   }
 
-  /** Reads the cluster's private key (PKCS #8). The caller wipes it. */
-  async clusterKey(id: HsmKeyId): Promise<Uint8Array> {
-    return await readClusterKey(this.members, id);
+  async changeRecord(change: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
+    return (this.stored = await this.clusterRecords.changeCluster(change));
   }
 
-  changeRecord(change: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
-    return this.hsms.changeRecord(change);
+  async #changeHsm(member: Member, change: Partial<HsmRecord>): Promise<void> {
+    member.record = await this.clusterRecords.changeHsm(member.id, (hsm) => ({
+      ...hsm,
+      ...change,
+    }));
   }
 
-  member(id: string): Member {
-    return this.hsms.find(id);
-  }
-
-  /** Sets the state that the operator wants an HSM to be in. */
+  /** Sets the state that the operator wants an HSM to be in. It survives a restart. */
   async setIntent(id: string, intent: Intent): Promise<void> {
-    await this.hsms.setIntent(this.member(id), intent);
+    const member = this.member(id);
+    await this.#changeHsm(member, { intent });
+    member.supervisor.setIntent(intent);
   }
 
   crash(id: string): void {
-    this.member(id).supervisor.crash();
-  }
-
-  async status(): Promise<HsmStatus[]> {
-    return await Promise.all(this.members.map((member) => fetchHsmStatus(member)));
+    this.supervisors.get(this.member(id))?.crash();
   }
 
   /** Writes the current watermark to all reachable tokens. */
   async #writeWatermarks(): Promise<void> {
     const reachable = this.members.filter((member) => member.isReachable);
-    const notes = Promise.allSettled(reachable.map((member) => this.age.note(member)));
+    const notes = Promise.allSettled(reachable.map((member) => this.#age.note(member)));
     const deadline = deadlineIn(LIMITS.status_timeout_ms);
     await within(notes, deadline, 'writing the watermark').catch(() => undefined);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (!this.options.follower) await this.#writeWatermarks();
+  override async [Symbol.asyncDispose](): Promise<void> {
+    await this.#writeWatermarks();
     // running repairs stop when their channels close
-    const upkeep = this.upkeep[Symbol.asyncDispose]();
-    await this.hsms[Symbol.asyncDispose]();
+    const upkeep = this.#upkeep[Symbol.asyncDispose]();
+    await this.disconnect();
     await upkeep;
     await this.ledger[Symbol.asyncDispose]();
   }

@@ -1,8 +1,8 @@
 import type { Completion } from './completion.js';
-import type { Deadline } from './deadline.js';
+import { deadlineIn, type Deadline } from './deadline.js';
 import { monotonic } from './clock.js';
 import { isKeyspanError } from './errors.js';
-import type { HsmId } from './ids.js';
+import { newRequestId, type HsmId } from './ids.js';
 import { LIMITS } from './limits.js';
 
 /** One attempt to run a request on an HSM. Its times are monotonic. */
@@ -50,6 +50,14 @@ export interface Call {
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;
 }
+
+export const newCall = (timeoutMs: number = LIMITS.request_timeout_ms): Call => ({
+  requestId: newRequestId(),
+  deadline: deadlineIn(timeoutMs),
+});
+
+/** A part of a call's work, which may run on another machine. */
+export type CallStep<P, R> = (params: P, call: Call) => Promise<R>;
 
 /** Copies the outcome of a call that was made on behalf of another. */
 export function copyOutcome(call: Call, { servedBy, vaultAskedAt, hsmMs, attempts }: Call): void {

@@ -1,6 +1,7 @@
 import type { Call } from './call.js';
 import type { CommitPart } from './commit.js';
 import type { HashName } from './cryptography/hashes.js';
+import { KeyspanError } from './errors.js';
 import type { HsmKeyId } from './ids.js';
 import type { ParameterSet } from './cryptography/post-quantum.js';
 
@@ -93,14 +94,6 @@ export interface Vault {
   /** the id of the cluster or of the external key store */
   readonly id: string;
 
-  /** @throws VaultNotDurable, VaultUnavailable, VaultTimeout, VaultUnsupported */
-  createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey>;
-  /**
-   * Returns the part of a commit that marks the key as deleted; HSMs destroy their copies
-   * afterwards.
-   */
-  destroyKey(key: HsmKeyId): Promise<CommitPart>;
-
   /** AES-256-GCM with an IV from the token; `plaintext` is 1 to 4096 bytes. */
   encrypt(key: HsmKeyId, input: EncryptInput, call: Call): Promise<Sealed>;
   /** @throws VaultDataInvalid when the tag does not match the data, the IV, the AAD or the key */
@@ -117,6 +110,17 @@ export interface Vault {
   dataKey(key: HsmKeyId, input: DataKeyInput, call: Call): Promise<DataKey>;
   /** Generates `length` random bytes (1 to 1024) on a token. */
   random(length: number, call: Call): Promise<Uint8Array>;
+}
+
+/** The ability to create and destroy keys. A follower's vaults lack it. */
+export interface CreatingVault {
+  /** @throws VaultNotDurable, VaultUnavailable, VaultTimeout, VaultUnsupported */
+  createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey>;
+  /**
+   * Returns the part of a commit that marks the key as deleted; HSMs destroy their copies
+   * afterwards.
+   */
+  destroyKey(key: HsmKeyId): Promise<CommitPart>;
 }
 
 /** The ability to import key material. */
@@ -199,6 +203,12 @@ export interface Encapsulated {
 export interface MacVault {
   mac(key: HsmKeyId, input: MacInput, call: Call): Promise<Uint8Array>;
   verifyMac(key: HsmKeyId, input: MacInput & { mac: Uint8Array }, call: Call): Promise<boolean>;
+}
+
+/** @throws KeyspanError VaultUnsupported */
+export function requireCreating(vault: Vault): CreatingVault {
+  if ('createKey' in vault) return vault as Vault & CreatingVault;
+  throw new KeyspanError('VaultUnsupported');
 }
 
 export const canImport = (vault: Vault): vault is Vault & ImportingVault => 'importKey' in vault;

@@ -17,7 +17,7 @@ import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
-import type { HsmServices } from './clusters/startup.js';
+import type { HsmServices, ServedClusters } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
@@ -104,7 +104,7 @@ export const daemonHandlers = (
 export async function listenForOperator(
   { config, events: { metrics }, log, cleanup, endpoints }: DaemonContext,
   admin: AdminServer,
-  clusters: HsmServices['clusters'],
+  clusters: ServedClusters['clusters'],
 ): Promise<void> {
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));

@@ -4,7 +4,8 @@ import { wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { isWildcardAddress } from '../core/system/server.js';
 import type { Eni } from '../cluster/records/eni-addresses.js';
-import type { RunningCluster } from '../cluster/running-cluster.js';
+import { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyCluster, certifyServer, privateKeyPem } from '../cluster/trust/certificates.js';
 import type { ServerIdentity } from '../aws/endpoint/listener.js';
@@ -12,16 +13,16 @@ import type { TlsIdentity } from '../websocket/eni-listener.js';
 import type { DaemonConfig } from './config.js';
 
 /**
- * Loads the TLS key and certificate for a cluster's ENIs, creating them if they are missing. The
- * key is stored in the HSMs and loaded into the daemon's memory. The operator's CA signs the
- * certificate.
+ * Loads the TLS key and certificate for a cluster's ENIs, which the leader creates if they are
+ * missing. The key is stored in the HSMs and loaded into the daemon's memory. The operator's CA
+ * signs the certificate.
  */
 export async function loadClusterTls(
-  cluster: RunningCluster,
+  cluster: ServedCluster,
   secrets: Secrets,
   enis: readonly Eni[],
 ): Promise<TlsIdentity> {
-  if (cluster.record.clusterKey === null) {
+  if (cluster.record.clusterKey === null && cluster instanceof RunningCluster) {
     const clusterKey = await cluster.makeClusterKey('P-256');
     await cluster.changeRecord((record) => ({ ...record, clusterKey }));
   }
@@ -48,10 +49,12 @@ export async function loadClusterTls(
  * this.
  */
 async function certify(
-  cluster: RunningCluster,
+  cluster: ServedCluster,
   secrets: Secrets,
   subject: { privateKey: Uint8Array; enis: readonly Eni[] },
 ): Promise<string> {
+  if (!(cluster instanceof RunningCluster))
+    throw new KeyspanError('KeyspanRefused', 'the leader has not created the certificate yet');
   const operator = await secrets.authority('operator');
   const certificate = certifyCluster({
     operator,

@@ -1,13 +1,7 @@
-import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
-import type { RunningCluster } from '../cluster/running-cluster.js';
-import { describeToken } from '../operator/token-actions.js';
-import type {
-  ClusterStatus,
-  HsmStatus,
-  InstallationStatus,
-  TokenStatus,
-} from '../protocol/keyspan/admin.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
+import { listTokens } from '../operator/token-actions.js';
+import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/admin.js';
 import { findNextStep } from '../protocol/keyspan/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { ServedClusters } from './clusters/startup.js';
@@ -43,18 +37,15 @@ export async function collectStatus(
     account: cluster?.account ?? config.account,
     ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
-    ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms) }),
+    ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms.clusters.all) }),
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
     endpoints,
   };
   return context.describeMachines?.(status) ?? status;
 }
 
-const listTokens = ({ clusters }: ServedClusters): TokenStatus[] =>
-  findTokenCluster(clusters.all)?.partitions.list().map(describeToken) ?? [];
-
 async function clusterStatus(
-  cluster: RunningCluster,
+  cluster: ServedCluster,
   nowMs: number,
   ownAccount: string,
 ): Promise<ClusterStatus> {
@@ -75,7 +66,7 @@ async function clusterStatus(
 }
 
 const describeHealth = (
-  own: RunningCluster,
+  own: ServedCluster,
 ): { keyAvailabilityCheck: boolean; storeBehind?: boolean } => ({
   keyAvailabilityCheck: own.record.availability > 1,
   ...(own.isStoreBehind && { storeBehind: true }),

@@ -1,10 +1,11 @@
 import type { Events } from '../audit/events.js';
+import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { ClientChain } from '../cluster/trust/client-chain.js';
-import type { Call } from '../core/call.js';
+import { newCall, type Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
-import { deadlineIn } from '../core/deadline.js';
 import { KeyspanError, isKeyspanError, type ErrorCode } from '../core/errors.js';
-import { newRequestId, type HsmId } from '../core/ids.js';
+import type { HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Principal } from '../auth/principal.js';
 import { validate } from '../protocol/schema.js';
@@ -21,7 +22,7 @@ import { keyActions } from './key-actions.js';
 import { mtlsActions } from './mtls-actions.js';
 import { quorumActions } from './quorum-actions.js';
 import { userActions } from './user-actions.js';
-import type { HsmSessionHandlers, UserContext } from './user-context.js';
+import type { HsmSessionHandlers, LoginContext, UserContext } from './user-context.js';
 
 export interface DataPlaneOptions extends Omit<UserContext, 'sessions' | 'events'> {
   readonly events: Pick<Events, 'loginEvent' | 'operatorEvent' | 'requestEvent'>;
@@ -75,51 +76,30 @@ function withCloudHsmDefaults<P>(action: HsmSessionAction, params: P): P {
 const REFERENCE_CHARS = 18;
 
 /**
- * The actions of HSM users, shared by all endpoints. A login belongs to the principal that created
+ * Runs actions of HSM users for all endpoints. A login belongs to the principal that created
  * it, or to the operator, and nobody else can use its token.
  */
-export class DataPlane {
+export class ActionRunner<Action extends HsmSessionAction, C extends ServedCluster> {
   readonly #events: DataPlaneOptions['events'];
-  readonly #findCluster: DataPlaneOptions['findCluster'];
-  readonly #sessions: LoginSessions;
-  readonly #handlers: HsmSessionHandlers;
+  readonly #findCluster: LoginContext<C>['findCluster'];
+  protected readonly sessions: LoginSessions<C>;
+  readonly #handlers: HsmSessionHandlers<Action>;
 
-  /** @param handlers replacements for the default handlers, for tests */
-  constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
-    this.#events = options.events;
-    this.#findCluster = options.findCluster;
-    this.#sessions = options.sessions ?? new LoginSessions();
-    const shared = { ...options, sessions: this.#sessions };
-    this.#handlers = handlers ?? {
-      ...userActions(shared),
-      ...quorumActions(shared),
-      ...mtlsActions(shared),
-      ...keyActions(shared),
-    };
-  }
-
-  /** Returns the actions for the admin server, which validates their params. */
-  operator(): OperatorHandlers {
-    const actions = Object.keys(HSM_SESSION_ACTIONS) as HsmSessionAction[];
-    const handlers = actions.map((action) => {
-      const handler = (params: HsmSessionParams<typeof action>): Promise<unknown> => {
-        const deadline = deadlineIn(LIMITS.request_timeout_ms);
-        const call = { requestId: newRequestId(), deadline };
-        return this.#perform(
-          { action, params: withCloudHsmDefaults(action, params), call },
-          OPERATOR,
-        );
-      };
-      return [action, handler] as const;
-    });
-    return Object.fromEntries(handlers) as unknown as OperatorHandlers;
+  constructor(
+    context: LoginContext<C> & Pick<DataPlaneOptions, 'events'>,
+    handlers: HsmSessionHandlers<Action>,
+  ) {
+    this.#events = context.events;
+    this.#findCluster = context.findCluster;
+    this.sessions = context.sessions;
+    this.#handlers = handlers;
   }
 
   /**
    * Runs and audits an action that arrived at an ENI.
    * @throws KeyspanError ValidationException for invalid params, or any error from the action
    */
-  async perform<A extends HsmSessionAction>(
+  async perform<A extends Action>(
     action: A,
     params: Readonly<Record<string, unknown>>,
     caller: EniCaller,
@@ -132,7 +112,7 @@ export class DataPlane {
       const read = readParams(action, isUnnamed ? { ...params, cluster: own } : params);
       const { cluster = own } = read as { cluster?: string };
       const owner = toLoginOwner(caller, cluster);
-      const result = await this.#perform({ action, params: read, call }, owner);
+      const result = await this.run({ action, params: read, call }, owner);
       this.#audit({ action, params, caller, begin });
       return result;
     } catch (error) {
@@ -145,20 +125,11 @@ export class DataPlane {
 
   /** The HSM user of a login, as `cluster/user`; undefined for an unknown login. */
   getUser(login: unknown): string | undefined {
-    return typeof login === 'string' ? this.#sessions.getUser(login) : undefined;
-  }
-
-  /**
-   * The cluster and session behind one of the operator's logins.
-   * @throws KeyspanError HsmNotLoggedIn
-   */
-  useOperatorLogin(login: string): ReturnType<LoginSessions['use']> {
-    this.#sessions.check(login, OPERATOR);
-    return this.#sessions.use(login);
+    return typeof login === 'string' ? this.sessions.getUser(login) : undefined;
   }
 
   /** Not async, because this runs thousands of times per second for signing. */
-  #perform<A extends HsmSessionAction>(
+  protected run<A extends Action>(
     request: { readonly action: A; readonly params: HsmSessionParams<A>; readonly call: Call },
     owner: LoginOwner,
   ): Promise<HsmSessionResults[A]> {
@@ -166,21 +137,21 @@ export class DataPlane {
     const { session, destination, sessionKey } = params as LoginUse;
     for (const token of [session, destination]) {
       if (token === undefined) continue;
-      const resuming = this.#sessions.resume(token, owner, this.#findCluster);
-      if (resuming) return resuming.then(() => this.#perform(request, owner));
-      this.#sessions.check(token, owner);
+      const resuming = this.sessions.resume(token, owner, this.#findCluster);
+      if (resuming) return resuming.then(() => this.run(request, owner));
+      this.sessions.check(token, owner);
     }
     this.#requireAdmitted(action, params, owner);
     const work = (): Promise<HsmSessionResults[A]> =>
       this.#handlers[action](params, call, owner.chain);
     // session keys belong to this daemon's connection to an HSM
-    if (session && sessionKey) return this.#sessions.unshare(session).then(work);
+    if (session && sessionKey) return this.sessions.unshare(session).then(work);
     if (action !== 'UserLogin') return work();
     type Login = () => Promise<HsmSessionResults[A] & HsmSessionResults['UserLogin']>;
     const { password, mfa } = params as HsmSessionParams<'UserLogin'>;
-    return this.#sessions.admit(owner, work as Login).then(async (login) => {
+    return this.sessions.admit(owner, work as Login).then(async (login) => {
       // a second factor is valid only once
-      if (!mfa) await this.#sessions.share(login.session, password);
+      if (!mfa) await this.sessions.share(login.session, password);
       return login;
     });
   }
@@ -193,9 +164,9 @@ export class DataPlane {
   #requireAdmitted(action: HsmSessionAction, params: object, owner: LoginOwner): void {
     const { cluster, session, destination } = params as Record<string, string | undefined>;
     if (isClusterAction(action)) this.#findCluster(cluster).mtls.require(owner.chain);
-    else if (session && action !== 'UserLogout') this.#sessions.requireAdmitted(session, owner);
+    else if (session && action !== 'UserLogout') this.sessions.requireAdmitted(session, owner);
     // the client logged in to the destination on another connection
-    if (destination !== undefined) this.#sessions.requireAdmitted(destination);
+    if (destination !== undefined) this.sessions.requireAdmitted(destination);
   }
 
   #audit(
@@ -223,6 +194,45 @@ export class DataPlane {
       attempts,
       entry: caller.entry,
     });
+  }
+}
+
+/** All actions of HSM users, on the daemon that makes the changes. */
+export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
+  /** @param handlers replacements for the default handlers, for tests */
+  constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
+    const shared = { ...options, sessions: options.sessions ?? new LoginSessions() };
+    super(
+      shared,
+      handlers ?? {
+        ...userActions(shared),
+        ...quorumActions(shared),
+        ...mtlsActions(shared),
+        ...keyActions(shared),
+      },
+    );
+  }
+
+  /** Returns the actions for the admin server, which validates their params. */
+  operator(): OperatorHandlers {
+    const actions = Object.keys(HSM_SESSION_ACTIONS) as HsmSessionAction[];
+    const handlers = actions.map((action) => {
+      const handler = (params: HsmSessionParams<typeof action>): Promise<unknown> => {
+        const call = newCall();
+        return this.run({ action, params: withCloudHsmDefaults(action, params), call }, OPERATOR);
+      };
+      return [action, handler] as const;
+    });
+    return Object.fromEntries(handlers) as unknown as OperatorHandlers;
+  }
+
+  /**
+   * The cluster and session behind one of the operator's logins.
+   * @throws KeyspanError HsmNotLoggedIn
+   */
+  useOperatorLogin(login: string): ReturnType<LoginSessions['use']> {
+    this.sessions.check(login, OPERATOR);
+    return this.sessions.use(login);
   }
 }
 

@@ -9,7 +9,8 @@ import { LIMITS } from '../core/limits.js';
 import { replicateKey } from '../cluster/users/key-transfer.js';
 import type { KeyView } from '../cluster/keys/key-views.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
-import type { UnnamedKey } from '../cluster/users/key-creator.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
+import type { UnnamedKey } from '../cluster/users/object-plans.js';
 import type { HsmResults } from '../protocol/hsm/frames.js';
 import type { FlagTemplate, RecordChange } from '../protocol/hsm/key-frames.js';
 import type { GivenAttributes, KeyQuorum } from '../protocol/hsm/session.js';
@@ -20,7 +21,7 @@ import {
   withFlag,
 } from '../protocol/hsm/objects.js';
 import { audited, type Login } from './user-change.js';
-import type { HsmSessionHandlers, UserContext } from './user-context.js';
+import type { HsmSessionHandlers, LoginContext, UserContext } from './user-context.js';
 
 type KeyActions = Pick<
   HsmSessionHandlers,
@@ -224,7 +225,7 @@ function creation(context: UserContext): CreationActions {
         const asked = { spec, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
-          cluster.keyCreator.create(session, 'key-generate', what, own);
+          cluster.keys.create(session, 'key-generate', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
     KeyGeneratePair: (params, call) =>
@@ -236,7 +237,7 @@ function creation(context: UserContext): CreationActions {
         };
         const asked = { spec, ...creationOptions(params) };
         const made = await withKeyTimeout(call, (own) =>
-          cluster.keyCreator.generatePair(session, halves, asked, own),
+          cluster.keys.generatePair(session, halves, asked, own),
         );
         return { publicKey: made.publicKey.described, privateKey: made.privateKey.described };
       }),
@@ -246,7 +247,7 @@ function creation(context: UserContext): CreationActions {
         const asked = { der: derFromPem(pem), type, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
-          cluster.keyCreator.create(session, 'key-import', what, own);
+          cluster.keys.create(session, 'key-import', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
     KeyUnwrap: (params, call) =>
@@ -256,7 +257,7 @@ function creation(context: UserContext): CreationActions {
         const asked = { wrappingId, mechanism, data, kind, approval, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
-          cluster.keyCreator.create(session, 'key-unwrap', what, own);
+          cluster.keys.create(session, 'key-unwrap', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
   };
@@ -273,9 +274,12 @@ function derFromPem(pem: string): Uint8Array {
 
 /** Runs and audits an action on a key. */
 function auditedKeyAction<T>(
-  { events }: UserContext,
+  { events }: Pick<UserContext, 'events'>,
   action: string,
-  of: { readonly login: Login; readonly key: string },
+  of: {
+    readonly login: Pick<Login, 'session'> & { readonly cluster: ServedCluster };
+    readonly key: string;
+  },
   work: () => Promise<T>,
 ): Promise<T> {
   const { cluster, session } = of.login;
@@ -311,7 +315,7 @@ function attributeChanges(context: UserContext): ChangeActions {
       if (!flagValue(name, value)) {
         throw new KeyspanError('HsmAttributeRefused', cannotSetMessage(name, value));
       }
-      await withKeyTimeout(call, (own) => cluster.keyCreator.keepSessionKey(session, key, own));
+      await withKeyTimeout(call, (own) => cluster.keys.keepSessionKey(session, key, own));
       return {};
     },
     KeyShare: async (params, call) => {
@@ -354,7 +358,11 @@ function deletionAndReplication(
   };
 }
 
-function cryptography(context: UserContext): Pick<KeyActions, 'KeyWrap' | 'KeySign' | 'KeyVerify'> {
+export type Cryptography = 'KeyWrap' | 'KeySign' | 'KeyVerify';
+
+export function cryptography<C extends ServedCluster>(
+  context: LoginContext<C>,
+): HsmSessionHandlers<Cryptography> {
   const { sessions } = context;
   return {
     KeyWrap: async ({ session: token, payload, wrapping, ...rest }, call) => {

@@ -3,15 +3,11 @@ import type { ClusterSession } from '../cluster/sessions/cluster-session.js';
 import { isRefusedLogin } from '../cluster/sessions/logins.js';
 import type { SignedToken } from '../protocol/hsm/session.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { ClientChain } from '../cluster/trust/client-chain.js';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-
-type LoginCluster = Pick<
-  RunningCluster,
-  'id' | 'record' | 'login' | 'loginAgain' | 'logout' | 'keys' | 'keyCreator' | 'mtls'
->;
 
 /** The owner of a login session. */
 export interface LoginOwner {
@@ -36,8 +32,8 @@ export interface SharedLogins {
   withdrawUser(cluster: string, username: string): Promise<void>;
 }
 
-interface Login {
-  readonly cluster: LoginCluster;
+interface Login<C> {
+  readonly cluster: C;
   readonly session: ClusterSession;
   readonly idle: NodeJS.Timeout;
   /** undefined until the login is returned to its owner */
@@ -52,9 +48,9 @@ const TOKEN_BYTES = 24;
  * The logins of HSM users, which outlive requests and connections. Each is identified by a secret
  * token and expires when idle.
  */
-export class LoginSessions implements Disposable {
+export class LoginSessions<C extends ServedCluster = RunningCluster> implements Disposable {
   readonly #idleMs: number;
-  readonly #logins = new Map<string, Login>();
+  readonly #logins = new Map<string, Login<C>>();
   /** the number of pending logins in each quota group */
   readonly #pending = new Map<string, number>();
   readonly #shared: SharedLogins | undefined;
@@ -116,7 +112,7 @@ export class LoginSessions implements Disposable {
    * @throws KeyspanError the HSMs' error if none of them accepts the user
    */
   async open(
-    cluster: LoginCluster,
+    cluster: C,
     user: {
       readonly username: string;
       readonly password: string;
@@ -133,7 +129,7 @@ export class LoginSessions implements Disposable {
     return token;
   }
 
-  #add(token: string, login: Omit<Login, 'idle'>): void {
+  #add(token: string, login: Omit<Login<C>, 'idle'>): void {
     const idle = setTimeout(() => this.release(token), this.#idleMs).unref();
     this.#logins.set(token, { ...login, idle });
   }
@@ -160,7 +156,7 @@ export class LoginSessions implements Disposable {
   resume(
     token: string,
     owner: LoginOwner,
-    findCluster: (id: string) => LoginCluster,
+    findCluster: (id: string) => C,
   ): Promise<void> | undefined {
     if (!this.#shared || this.#logins.has(token)) return undefined;
     const login = this.#shared.reveal(token);
@@ -177,7 +173,7 @@ export class LoginSessions implements Disposable {
   async #repeat(
     token: string,
     { username, password }: SharedLogin,
-    { cluster, owner }: Pick<Login, 'cluster' | 'owner'>,
+    { cluster, owner }: Pick<Login<C>, 'cluster' | 'owner'>,
   ): Promise<void> {
     try {
       const session = await cluster.loginAgain(username, password);
@@ -203,7 +199,7 @@ export class LoginSessions implements Disposable {
    * Returns a login and restarts its idle timeout.
    * @throws KeyspanError HsmNotLoggedIn if the login has ended
    */
-  use(token: string): { readonly cluster: LoginCluster; readonly session: ClusterSession } {
+  use(token: string): { readonly cluster: C; readonly session: ClusterSession } {
     const login = this.#logins.get(token);
     if (!login) throw new KeyspanError('HsmNotLoggedIn');
     login.idle.refresh();

@@ -1,5 +1,5 @@
 import { USERS } from '../cluster/records/new-cluster.js';
-import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import type { ChangedUser, CliUser } from '../protocol/hsm/session-results.js';
 import type { LoginSessions } from './login-sessions.js';
@@ -46,7 +46,7 @@ const SHOWN: ReadonlySet<string> = new Set([USERS.admin, USERS.cryptoUser]);
 
 /** Stores a changed password if `keyspan credentials` shows it. */
 export async function storeShownPassword(
-  { cluster, secrets }: Pick<UserContext, 'secrets'> & Pick<Login, 'cluster'>,
+  { cluster, secrets }: Pick<UserContext, 'secrets'> & { readonly cluster: ServedCluster },
   username: string,
   password: string,
 ): Promise<void> {
@@ -59,7 +59,7 @@ export async function storeShownPassword(
  * Refuses changes to the user that KMS logs in as on the installation's cluster, because KMS would
  * lose access to its keys.
  */
-export function refuseKmsUser({ record }: Pick<RunningCluster, 'record'>, username: string): void {
+export function refuseKmsUser({ record }: Pick<ServedCluster, 'record'>, username: string): void {
   if (record.origin !== 'installation' || username.toLowerCase() !== USERS.kms) return;
   throw new KeyspanError('KeyspanRefused', `${USERS.kms} is reserved for KMS in this cluster`);
 }

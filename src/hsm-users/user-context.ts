@@ -1,6 +1,7 @@
 import type { Events } from '../audit/events.js';
 import type { ClusterUsersOptions } from '../cluster/users/cluster-users.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { ClientChain } from '../cluster/trust/client-chain.js';
 import type { Call } from '../core/call.js';
@@ -9,8 +10,8 @@ import type { HsmSessionResults } from '../protocol/hsm/session-results.js';
 import type { LoginSessions } from './login-sessions.js';
 
 /** The actions of HSM users, independent of the endpoint. */
-export type HsmSessionHandlers = {
-  readonly [A in HsmSessionAction]: (
+export type HsmSessionHandlers<Action extends HsmSessionAction = HsmSessionAction> = {
+  readonly [A in Action]: (
     params: HsmSessionParams<A>,
     /**
      * has no preferred HSM: HSM users' requests go to the least busy HSM, as they do with
@@ -22,14 +23,18 @@ export type HsmSessionHandlers = {
   ) => Promise<HsmSessionResults[A]>;
 };
 
-/** The dependencies of these actions. */
-export interface UserContext extends Pick<ClusterUsersOptions, 'activated'> {
-  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword' | 'issueReceipt' | 'isReceipt'>;
+/** The dependencies of all these actions, of which a follower runs the cryptography. */
+export interface LoginContext<C extends ServedCluster> {
   /**
-   * Finds the cluster with this id or, without an id, the installation's own.
+   * Finds the cluster with this id or, without an id, the default cluster.
    * @throws KeyspanError for an unknown cluster
    */
-  readonly findCluster: (id: string | undefined) => RunningCluster;
+  readonly findCluster: (id: string | undefined) => C;
   readonly events: Pick<Events, 'loginEvent' | 'operatorEvent'>;
-  readonly sessions: LoginSessions;
+  readonly sessions: LoginSessions<C>;
+}
+
+export interface UserContext
+  extends LoginContext<RunningCluster>, Pick<ClusterUsersOptions, 'activated'> {
+  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword' | 'issueReceipt' | 'isReceipt'>;
 }

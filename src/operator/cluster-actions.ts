@@ -1,6 +1,6 @@
 import type { Events } from '../audit/events.js';
-import type { Clusters } from '../cluster/clusters.js';
-import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { Clusters, ClusterSet } from '../cluster/clusters.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import { isWildcardAddress } from '../core/system/server.js';
 import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/admin.js';
@@ -10,7 +10,7 @@ import type { AdminHandlers } from './admin.js';
  * The cluster that backs KMS.
  * @throws KeyspanError KeyspanRefused if there is none
  */
-export function requireOwnCluster({ own }: Clusters): RunningCluster {
+export function requireOwnCluster<C extends ServedCluster>({ own }: ClusterSet<C>): C {
   if (own) return own;
   throw new KeyspanError('KeyspanRefused', 'This installation has no cluster of its own.');
 }
@@ -19,18 +19,21 @@ export function requireOwnCluster({ own }: Clusters): RunningCluster {
  * The cluster that `--cluster` names, or else the one that backs KMS.
  * @throws KeyspanError KeyspanUsage for an unknown id, KeyspanRefused if there is no own cluster
  */
-export function selectCluster(clusters: Clusters, id: string | undefined): RunningCluster {
+export function selectCluster<C extends ServedCluster>(
+  clusters: ClusterSet<C>,
+  id: string | undefined,
+): C {
   const found = id === undefined ? requireOwnCluster(clusters) : clusters.get(id);
   if (found) return found;
   throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
 }
 
 /** Finds the host of an HSM's ENI, if there are several machines. */
-type Locate = (member: RunningCluster['members'][number]) => { readonly host: string };
+type Locate = (member: ServedCluster['members'][number]) => { readonly host: string };
 
 /** @throws KeyspanError KeyspanRefused if the cluster accepts no clients yet */
 function describeEndpoints(
-  { id, record, members }: RunningCluster,
+  { id, record, members }: ServedCluster,
   locate: Locate | undefined,
 ): ClusterEndpoints {
   const { region, origin, trustAnchor } = record;

@@ -2,6 +2,7 @@ import type { Events } from '../audit/events.js';
 import type { Partition } from '../cluster/partitions/partition.js';
 import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF } from '../core/pkcs11.js';
@@ -9,8 +10,8 @@ import { TOKEN_LABEL_BYTES } from '../protocol/hsm/partition-frames.js';
 import type { TokenStatus } from '../protocol/keyspan/admin.js';
 import type { AdminHandlers } from './admin.js';
 
-interface TokenActionsOptions {
-  readonly clusters: () => readonly RunningCluster[];
+interface TokenActionsOptions<C extends ServedCluster = RunningCluster> {
+  readonly clusters: () => readonly C[];
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
@@ -19,23 +20,13 @@ type TokenAction = 'TokenCreate' | 'TokenList' | 'TokenDelete';
 /** The operator's actions on the tokens of the `softhsm` profile. */
 export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers, TokenAction> {
   const { clusters, events } = options;
-  const listTokens = (): Partition[] => findTokenCluster(clusters())?.partitions.list() ?? [];
   return {
-    TokenCreate: async ({ label, pin, soPin }) => {
-      const settings = {
-        label: checkLabel(label),
-        soPin: encodePin(soPin, 'SO PIN'),
-        pin: pin === undefined ? undefined : encodePin(pin, 'PIN'),
-      };
-      const cluster = findTokenCluster(clusters());
-      if (!cluster) throw new KeyspanError('KeyspanRefused', 'A token needs an active cluster.');
-      const partition = await cluster.partitions.create(settings);
-      events.operatorEvent({ action: 'token create', target: partition.serial });
-      return describeToken(partition);
-    },
-    TokenList: async () => ({ tokens: listTokens().map(describeToken) }),
+    TokenCreate: (params) => createToken(options, params),
+    TokenList: async () => ({ tokens: listTokens(clusters()) }),
     TokenDelete: async ({ serial }) => {
-      const partition = listTokens().find((one) => one.serial === serial);
+      const partition = findTokenCluster(clusters())
+        ?.partitions.list()
+        .find((one) => one.serial === serial);
       if (!partition) {
         throw new KeyspanError('KeyspanUsage', `No token has the serial number ${serial}.`);
       }
@@ -47,13 +38,26 @@ export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers,
   };
 }
 
-export const describeToken = ({
-  serial,
-  slot,
-  info,
-  objectCount,
-  host,
-}: Partition): TokenStatus => ({
+export async function createToken(
+  { clusters, events }: TokenActionsOptions<ServedCluster>,
+  { label, pin, soPin }: Parameters<AdminHandlers['TokenCreate']>[0],
+): Promise<TokenStatus> {
+  const settings = {
+    label: checkLabel(label),
+    soPin: encodePin(soPin, 'SO PIN'),
+    pin: pin === undefined ? undefined : encodePin(pin, 'PIN'),
+  };
+  const cluster = findTokenCluster(clusters());
+  if (!cluster) throw new KeyspanError('KeyspanRefused', 'A token needs an active cluster.');
+  const partition = await cluster.partitions.create(settings);
+  events.operatorEvent({ action: 'token create', target: partition.serial });
+  return describeToken(partition);
+}
+
+export const listTokens = (clusters: readonly ServedCluster[]): TokenStatus[] =>
+  findTokenCluster(clusters)?.partitions.list().map(describeToken) ?? [];
+
+const describeToken = ({ serial, slot, info, objectCount, host }: Partition): TokenStatus => ({
   label: info?.label ?? '',
   serial,
   slot,

@@ -1,6 +1,6 @@
 import type { Events } from '../audit/events.js';
 import { USERS } from '../cluster/records/new-cluster.js';
-import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { ServedCluster } from '../cluster/served-cluster.js';
 import { asBuffer, wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import type { XksTenant, XksTenants } from '../aws/xks/tenants/tenants.js';
@@ -12,7 +12,7 @@ interface XksActionsOptions {
   /** called after each change to a tenant */
   readonly changed: () => void;
   /** see `selectCluster` */
-  readonly cluster: (id?: string) => Pick<RunningCluster, 'login' | 'logout' | 'record'>;
+  readonly cluster: (id?: string) => Pick<ServedCluster, 'login' | 'logout' | 'record'>;
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;
   readonly events: Pick<Events, 'operatorEvent'>;
@@ -83,7 +83,7 @@ const toTenantStatus = ({
 
 /** @throws KeyspanError the HSMs' refusal, or KeyspanUsage if the user is an admin */
 async function checkLogin(
-  cluster: Pick<RunningCluster, 'login' | 'logout'>,
+  cluster: Pick<ServedCluster, 'login' | 'logout'>,
   username: string,
   password: string,
 ): Promise<void> {

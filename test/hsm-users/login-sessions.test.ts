@@ -12,7 +12,6 @@ const cluster = {
   id: newClusterId(),
   record: clusterRecord(),
   keys: undefined as unknown as RunningCluster['keys'],
-  keyCreator: undefined as unknown as RunningCluster['keyCreator'],
   present: new Set<ClusterSession>(),
   async login(username: string): Promise<ClusterSession> {
     if (username === 'nobody') throw new KeyspanError('HsmCredentialsRefused');

@@ -6,6 +6,7 @@ import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import type {
   KeyStoreConnector,
   KeyStoreConnectors,
+  KeyStoreOpener,
   KeyStoreSecrets,
   KeyStoreType,
 } from '../../core/key-stores/connector.js';
@@ -136,9 +137,15 @@ export class Connections implements AsyncDisposable {
 
   /** @throws UnsupportedOperationException */
   connector(type: KeyStoreType): KeyStoreConnector {
-    const connector = this.#options.connectors[type];
+    const opener = this.#opener(type);
+    if ('connect' in opener) return opener;
+    throw unsupported(`CustomKeyStoreType ${type}`);
+  }
+
+  #opener(type: KeyStoreType): KeyStoreOpener | KeyStoreConnector {
+    const opener = this.#options.connectors[type];
     // a connector only receives key stores of its own type
-    if (connector) return connector;
+    if (opener) return opener;
     throw unsupported(`CustomKeyStoreType ${type}`);
   }
 
@@ -183,7 +190,7 @@ export class Connections implements AsyncDisposable {
   end({ id, place }: Pick<StoredKeyStore, 'id' | 'place'>): void {
     const vault = this.#vaults.get(id);
     this.#vaults.delete(id);
-    if (vault) this.connector(place.type).disconnect(vault);
+    if (vault) this.#opener(place.type).disconnect(vault);
   }
 
   /** Applies changed settings to a connected key store. */
@@ -198,7 +205,7 @@ export class Connections implements AsyncDisposable {
     const secrets = this.decryptSecrets(store);
     try {
       const [secret = new Uint8Array()] = secrets;
-      this.#vaults.set(store.id, this.connector(store.place.type).resume(store, secret));
+      this.#vaults.set(store.id, this.#opener(store.place.type).resume(store, secret));
     } catch (error) {
       this.#options.log.warn({ err: error, store: store.id }, 'a key store cannot be used');
     } finally {

@@ -7,6 +7,7 @@ import type {
   KeyStore,
   KeyStoreCheck,
   KeyStoreConnector,
+  KeyStoreOpener,
   KeyStoreSecrets,
 } from '../../core/key-stores/connector.js';
 import type { Vault } from '../../core/vault.js';
@@ -16,7 +17,11 @@ import { getFamily } from '../records/cluster.js';
 import { shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { KeyStoreVault, tooFewHsms, ZONES_MIN } from './key-store-vault.js';
+import type { ServedCluster } from '../served-cluster.js';
+import { ClusterVault } from '../sessions/cluster-vault.js';
+import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.js';
+import type { ClusterSession } from '../sessions/cluster-session.js';
+import { tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 
 export interface CloudHsmConnectorOptions {
@@ -29,11 +34,54 @@ export interface CloudHsmConnectorOptions {
 
 type Store = KeyStore<CloudHsmLocation>;
 
+/** Opens the key stores that are connected already, which is all that a follower does. */
+export class CloudHsmOpener<C extends ServedCluster> implements KeyStoreOpener<CloudHsmLocation> {
+  readonly #clusters: () => readonly C[];
+  readonly #logouts = new WeakMap<Vault, () => void>();
+
+  constructor(clusters: () => readonly C[]) {
+    this.#clusters = clusters;
+  }
+
+  /** @throws KeyspanError VaultUnavailable when the cluster was deleted */
+  resume(store: Store, secret: Uint8Array): Vault {
+    const cluster = this.find(store);
+    if (!cluster) throw new KeyspanError('VaultUnavailable');
+    return this.open(store, cluster, resumeKmsUser(cluster, secret));
+  }
+
+  disconnect(vault: Vault): void {
+    this.#logouts.get(vault)?.();
+  }
+
+  protected open({ id }: Store, cluster: C, session: ClusterSession): Vault {
+    const vault = this.createVault(toVaultOptions(id, cluster, session), cluster);
+    this.#logouts.set(vault, () => cluster.logout(session));
+    return vault;
+  }
+
+  protected createVault(options: VaultReaderOptions, _cluster: C): Vault {
+    return new VaultReader(options);
+  }
+
+  /** Finds a key store's cluster within the key store's account and region. */
+  protected find({ place, account, region }: Store): C | undefined {
+    return this.#clusters().find(
+      ({ id, record }) =>
+        id === place.cluster && record.account === account && record.region === region,
+    );
+  }
+}
+
 /** Connects KMS to key stores that are backed by clusters created through the CloudHSM API. */
-export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
+export class CloudHsmConnector
+  extends CloudHsmOpener<RunningCluster>
+  implements KeyStoreConnector<CloudHsmLocation>
+{
   readonly #options: CloudHsmConnectorOptions;
 
   constructor(options: CloudHsmConnectorOptions) {
+    super(options.clusters);
     this.#options = options;
   }
 
@@ -44,7 +92,7 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
    */
   async check(store: KeyStoreCheck<CloudHsmLocation>): Promise<void> {
     const { place, step, former } = store;
-    const cluster = this.#find(store);
+    const cluster = this.find(store);
     // the connection attempt reports this later, as a ConnectionErrorCode
     if (!cluster && step === 'connect') return;
     if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
@@ -69,38 +117,21 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
 
   /** @throws ConnectionFailure */
   async connect(store: Store, secrets: KeyStoreSecrets): Promise<Vault> {
-    const cluster = this.#find(store);
+    const cluster = this.find(store);
     if (!cluster) {
       throw new ConnectionFailure('CLUSTER_NOT_FOUND', `there is no ${store.place.cluster}`);
     }
     await (await this.#options.placement()).requireRoomForKms(cluster.record);
     const session = await takeOverKmsUser(cluster, secrets);
-    return this.#vault(store, cluster, session);
+    return this.open(store, cluster, session);
   }
 
-  /** @throws KeyspanError VaultUnavailable when the cluster was deleted */
-  resume(store: Store, secret: Uint8Array): Vault {
-    const cluster = this.#find(store);
-    if (!cluster) throw new KeyspanError('VaultUnavailable');
-    return this.#vault(store, cluster, resumeKmsUser(cluster, secret));
-  }
-
-  disconnect(vault: Vault): void {
-    if (vault instanceof KeyStoreVault) vault.cluster.logout(vault.session);
-  }
-
-  #vault({ id }: Store, cluster: RunningCluster, session: KeyStoreVault['session']): Vault {
-    return new KeyStoreVault({ id, cluster, session, zones: () => this.#zones(cluster) });
-  }
-
-  /** Finds a key store's cluster within the key store's account and region. */
-  #find({ place, account, region }: Store): RunningCluster | undefined {
-    return this.#options
-      .clusters()
-      .find(
-        ({ id, record }) =>
-          id === place.cluster && record.account === account && record.region === region,
-      );
+  protected override createVault(options: VaultReaderOptions, cluster: RunningCluster): Vault {
+    const { id, replicator, watermarkAt } = cluster;
+    const checkCreate = (): void => {
+      if (this.#zones(cluster) < ZONES_MIN) throw tooFewHsms(id, ZONES_MIN);
+    };
+    return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate });
   }
 
   /** Counts the zones that have an active HSM according to DescribeClusters. */

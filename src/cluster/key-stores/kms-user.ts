@@ -11,7 +11,8 @@ import type { Channel } from '../../hsm/supervision/channel.js';
 import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
 import { newPassword } from '../records/secrets.js';
-import type { RunningCluster } from '../running-cluster.js';
+import { RunningCluster } from '../running-cluster.js';
+import type { ServedCluster } from '../served-cluster.js';
 import { queryAllHsms } from '../sessions/hsm-queries.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mostDecisive } from '../sessions/failures.js';
@@ -214,10 +215,10 @@ function keepPassword(cluster: RunningCluster, session: ClusterSession, password
 }
 
 /** Logs in `kmsuser` on every active or starting HSM, with the password that KMS gave it. */
-export function resumeKmsUser(cluster: RunningCluster, secret: Uint8Array): ClusterSession {
+export function resumeKmsUser(cluster: ServedCluster, secret: Uint8Array): ClusterSession {
   const password = decodeSecret(secret);
   const session = cluster.logins.openAgain(USERNAME, password);
-  keepPassword(cluster, session, password);
+  if (cluster instanceof RunningCluster) keepPassword(cluster, session, password);
   void cluster.logins.complete(session);
   return session;
 }

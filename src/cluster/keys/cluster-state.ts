@@ -11,26 +11,32 @@ import type { KeyLedger } from './key-ledger.js';
 import type { MissingCopies } from './missing-copies.js';
 import type { StoreAge } from './store-age.js';
 
-/** What a running cluster shares with the parts that create, replicate and repair its keys. */
-export interface ClusterState {
+/** What a cluster shares with its parts, on any daemon. */
+export interface ServedState {
   readonly id: ClusterId;
   readonly store: Store;
   readonly secrets: Secrets;
-  readonly clusterRecords: ClusterRecords;
   readonly ledger: KeyLedger;
   readonly missingCopies: MissingCopies;
-  readonly discarder: CopyDiscarder;
-  readonly age: StoreAge;
   readonly members: () => readonly Member[];
   readonly record: () => ClusterRecord;
   /** how many HSMs must have a key, or a change to one, before it is acknowledged */
   readonly needed: () => number;
-  readonly epoch: () => number;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
+  readonly log: Logger;
+}
+
+/** What a running cluster shares with the parts that create, replicate and repair its keys. */
+export interface ClusterState extends ServedState {
+  readonly clusterRecords: ClusterRecords;
+  readonly discarder: CopyDiscarder;
+  readonly age: StoreAge;
+  readonly epoch: () => number;
   /** requests a repair of an HSM that is missing a copy or has an old record */
   readonly repair: (member: Member, reason: string) => void;
-  readonly log: Logger;
+  /** kills an HSM's process, which is then restarted */
+  readonly crash: (member: Member) => void;
   /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }

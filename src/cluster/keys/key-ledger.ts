@@ -103,10 +103,9 @@ export class KeyLedger implements AsyncDisposable {
     this.#listeners = listeners;
   }
 
-  /** @param changed an initial change listener */
-  static async open(store: Store, cluster: ClusterId, changed?: Listener): Promise<KeyLedger> {
+  static async open(store: Store, cluster: ClusterId): Promise<KeyLedger> {
     const prefix = KEYSPACE.ledger(cluster);
-    const listeners = new Set(changed ? [changed] : []);
+    const listeners = new Set<Listener>();
     const onChange = (keys: readonly string[]): void => {
       const ids = keys.map((key) => key.slice(prefix.length)).filter(isHsmKeyId);
       for (const listener of listeners) listener(ids);

@@ -13,6 +13,12 @@ import type { HsmLogin, Member } from '../records/member.js';
 /** Higher than any revision, so that watermarks are ordered by the number of adoptions first. */
 const ADOPTION_WEIGHT = 2 ** 40;
 
+/** Converts a store revision to a watermark, which is comparable across adoptions. */
+export function toWatermark(store: Store, { adoption }: ClusterRecord, revision: number): number {
+  const next = (store.lastCommit?.() ?? Infinity) + 1;
+  return adoption * ADOPTION_WEIGHT + Math.min(revision, next);
+}
+
 /**
  * Detects that the store is an old copy, by comparing its watermark with the watermarks on the
  * tokens. An old copy would revive destroyed keys and abandon acknowledged ones, so nothing is
@@ -49,10 +55,8 @@ export class StoreAge {
     throw new KeyspanError('KeyspanRefused', 'The store is an old copy. Run: keyspan store adopt');
   }
 
-  /** Converts a store revision to a watermark, which is comparable across adoptions. */
   watermarkAt(revision: number): number {
-    const next = (this.#store.lastCommit?.() ?? Infinity) + 1;
-    return this.#record().adoption * ADOPTION_WEIGHT + Math.min(revision, next);
+    return toWatermark(this.#store, this.#record(), revision);
   }
 
   /** The current watermark. */

@@ -1,6 +1,6 @@
+import { newCall } from '../../core/call.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
-import { deadlineIn } from '../../core/deadline.js';
-import { newRequestId, type HsmKeyId } from '../../core/ids.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { inBatches } from '../../core/tasks/batch.js';
 import type { PreparedKey } from '../../core/vault.js';
@@ -113,7 +113,7 @@ async function prepareFiles(
   { serial, files, info }: WrittenFiles,
   seal: SealFile,
 ): Promise<PreparedKey[]> {
-  const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
+  const call = newCall();
   const stamp = watermarkAt(ledger.revision);
   const prepare = (file: string): Promise<PreparedKey> =>
     replicator.create(

@@ -14,8 +14,8 @@ export interface HostsOptions {
   readonly missingCopies: MissingCopies;
   /** the number of HSMs that must have a file before it is committed */
   readonly needed: () => number;
-  /** requests the repair of an HSM */
-  readonly repair: (member: Member, reason: string) => void;
+  /** requests the repair of an HSM, on the daemon that repairs */
+  readonly repair?: (member: Member, reason: string) => void;
 }
 
 /** Why no HSM mounted a partition. */
@@ -74,7 +74,7 @@ export class Hosts {
           return opened;
         }
         lacking.set(member, opened);
-        repair(member, 'lacks a file of a token');
+        repair?.(member, 'lacks a file of a token');
       } catch (error) {
         cause = error;
       }

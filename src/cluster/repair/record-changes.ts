@@ -5,10 +5,10 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { ClusterState } from '../keys/cluster-state.js';
-import type { ClusterSession } from '../sessions/cluster-session.js';
 import { requestFromAnyHsm, countCopies, type Member } from '../records/member.js';
 import { sendRecord } from './record-repair.js';
 import type { Replicator } from '../keys/replicator.js';
@@ -18,6 +18,14 @@ import type { Approval } from '../../protocol/hsm/user-schemas.js';
 export interface RecordChangesOptions extends ClusterState {
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
+  /** called after each change by this daemon, even one that failed. It must not throw */
+  readonly settled: (id: HsmKeyId) => void;
+}
+
+type Op = 'record-prepare';
+/** As much of a user's session as a change needs. */
+interface PreparingSession {
+  run(operation: Op, fields: HsmFields<Op>, call: Call, key: HsmKeyId): Promise<HsmResults[Op]>;
 }
 
 /**
@@ -33,20 +41,9 @@ export class RecordChanges {
     waiting: LIMITS.create_concurrent_max,
     refusal: 'VaultBusy',
   });
-  readonly #listeners = new Set<(id: HsmKeyId) => void>();
 
   constructor(options: RecordChangesOptions) {
     this.#options = options;
-  }
-
-  /**
-   * @param listener called after each change by this daemon, even one that failed. It must not
-   * throw
-   * @returns a function that removes the listener
-   */
-  onSettled(listener: (id: HsmKeyId) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
   }
 
   /** Whether this daemon is changing the key, and so will update the HSMs itself. */
@@ -64,7 +61,7 @@ export class RecordChanges {
    * is an old copy; VaultTimeout
    */
   async change(
-    session: ClusterSession,
+    session: PreparingSession,
     id: HsmKeyId,
     change: RecordChange,
     call: Call,
@@ -103,7 +100,7 @@ export class RecordChanges {
     try {
       await this.#turns.run(id, work);
     } finally {
-      for (const listener of this.#listeners) listener(id);
+      this.#options.settled(id);
     }
   }
 
@@ -112,7 +109,7 @@ export class RecordChanges {
    * had an old record.
    */
   async #decide(
-    session: ClusterSession,
+    session: PreparingSession,
     id: HsmKeyId,
     request: { readonly change: RecordChange; readonly approval: Approval | undefined },
     call: Call,

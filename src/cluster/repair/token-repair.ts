@@ -78,7 +78,7 @@ export class TokenRepair {
   async #restart(member: Member): Promise<void> {
     const { boot, supervisor } = member;
     const deadline = deadlineIn(LIMITS.hsm_start_timeout_ms);
-    supervisor.crash();
+    this.#options.crash(member);
     while (supervisor.isExpected && !hasPassed(deadline)) {
       if (member.channel && member.boot !== boot) return;
       await this.#options.progress.wait(LIMITS.hsm_recheck_ms);

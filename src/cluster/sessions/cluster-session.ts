@@ -12,7 +12,7 @@ import { Member } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
 import type { AffectedUser } from './stored-users.js';
-import type { ChangeOutcome } from './user-table.js';
+import type { ChangeOutcome, UserTable } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
@@ -26,18 +26,21 @@ export interface ClusterSessionOptions extends SessionLoginsOptions {
   /** HSMs that may lack any key, which a search avoids */
   readonly hsmsBehind?: (() => ReadonlySet<HsmId>) | undefined;
   /** reports an HSM that lacks a live key or fails when using it */
-  readonly report: (member: Member, reason: string, requestId: string) => void;
+  readonly report?: ((member: Member, reason: string, requestId: string) => void) | undefined;
   /**
    * whether the user owns every key it uses, so that HsmKeyNotFound can only mean that an HSM lacks
    * the key
    */
   readonly ownsKeys?: boolean | undefined;
-  /** makes changes to users, if another daemon must make them */
-  readonly changeUser?:
-    | ((request: UserChangeRequest) => Promise<PromiseSettledResult<unknown>[]>)
-    | undefined;
+  /** distributes user changes to offline HSMs, which would otherwise miss them */
+  readonly users?: Pick<UserTable, 'change' | 'missedBy' | 'lacksPolicies'> | ForwardedUsers;
   /** all sessions of the cluster */
   readonly sessions?: (() => readonly ClusterSession[]) | undefined;
+}
+
+/** The users as a follower has them. The leader makes the changes. */
+export interface ForwardedUsers extends Pick<UserTable, 'missedBy' | 'syncLock'> {
+  forward(request: UserChangeRequest): Promise<PromiseSettledResult<unknown>[]>;
 }
 
 /** A change to a user, with the login of the user who makes it. */
@@ -139,7 +142,7 @@ export class ClusterSession extends SessionLogins {
         call.servedBy = login.id;
         if (failed) noteAttempt(call, login.id, begin);
         // this HSM had the key, so the one that could not find it needs repair
-        if (without) this.#options.report(without.member, 'HsmKeyNotFound', call.requestId);
+        if (without) this.#options.report?.(without.member, 'HsmKeyNotFound', call.requestId);
         // check before awaiting, because an extra promise would slow down every request
         if (isApproved(fields)) await this.#deleteTokens(fields);
         return result;
@@ -275,8 +278,8 @@ export class ClusterSession extends SessionLogins {
     operation: Op,
     fieldsOrFactory: FieldsOrFactory<Op>,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
-    const { changeUser } = this.#options;
-    if (changeUser && USER_CHANGES.has(operation) && typeof fieldsOrFactory !== 'function') {
+    const users = USER_CHANGES.has(operation) ? this.#options.users : undefined;
+    if (users && 'forward' in users && typeof fieldsOrFactory !== 'function') {
       const change = {
         ...this.credentials,
         logins: this.references,
@@ -284,14 +287,14 @@ export class ClusterSession extends SessionLogins {
         fields: fieldsOrFactory,
       };
       this.#changesSent += 1;
-      const outcomes = await changeUser(change).finally(() => (this.#changesSent -= 1));
+      const outcomes = await users.forward(change).finally(() => (this.#changesSent -= 1));
       return outcomes as PromiseSettledResult<HsmResults[Op]>[];
     }
     const affected: AffectedUser = { isPolicy: POLICY_CHANGES.has(operation) };
+    const table = users && 'change' in users ? users : undefined;
     const push = (): Promise<ChangeOutcome<Op>[]> =>
-      this.#runOnActive(operation, fieldsOrFactory, affected);
-    const { users } = this.#options;
-    if (users && USER_CHANGES.has(operation)) return await users.change(push, affected);
+      this.#runOnActive(operation, fieldsOrFactory, affected, table);
+    if (table) return await table.change(push, affected);
     return (await push()).map(({ outcome }) => outcome);
   }
 
@@ -299,6 +302,7 @@ export class ClusterSession extends SessionLogins {
     operation: Op,
     fieldsOrFactory: FieldsOrFactory<Op>,
     affected: AffectedUser,
+    table: Pick<UserTable, 'lacksPolicies'> | undefined,
   ): Promise<ChangeOutcome<Op>[]> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const isReady = (): boolean => this.size > 0 || this.isLoggedOut;
@@ -319,8 +323,7 @@ export class ClusterSession extends SessionLogins {
         return await renewed.request(operation, fields, { deadline });
       });
     };
-    const isOutdated = ({ id }: MemberLogin): boolean =>
-      USER_CHANGES.has(operation) && this.#options.users?.lacksPolicies(id) === true;
+    const isOutdated = ({ id }: MemberLogin): boolean => table?.lacksPolicies(id) === true;
     const outcomes = await sendToCurrentFirst(logins, isOutdated, send);
     const done = outcomes.find((outcome) => outcome.status === 'fulfilled');
     // the request names the user only in encrypted form
@@ -345,7 +348,7 @@ export class ClusterSession extends SessionLogins {
   #canRetryElsewhere(error: unknown, login: MemberLogin, call: Call): boolean {
     if (!isKeyspanError(error) || !RETRYABLE.has(error.code)) return false;
     if (REPORTED.has(error.code)) {
-      this.#options.report(login.member, error.code, call.requestId);
+      this.#options.report?.(login.member, error.code, call.requestId);
     }
     return !hasPassed(call.deadline);
   }

@@ -1,45 +1,23 @@
 import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
-import { ERRORS, KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.js';
-import { digestInfo, HASHES } from '../../core/cryptography/hashes.js';
+import { detectPairSpec } from '../../core/cryptography/spki.js';
+import { ERRORS, KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type {
-  AnyOpenStep,
-  AnySealStep,
   CopyingVault,
-  DataKey,
-  DataKeyInput,
-  DataKeyPair,
-  DataKeyPairInput,
-  DecryptInput,
-  Encapsulated,
-  EncryptInput,
+  CreatingVault,
   ImportingVault,
-  KemVault,
-  MacInput,
-  MacVault,
-  OpenStep,
-  PairVault,
   PreparedKey,
-  RsaInput,
-  SealStep,
-  Sealed,
-  SignInput,
   UnwrappedKey,
   UnwrappingVault,
   Vault,
   VaultKeyKind,
   VaultKeySpec,
-  VerifyInput,
   WrappedKey,
 } from '../../core/vault.js';
-import { CKM } from '../../core/pkcs11.js';
-import { detectPairSpec } from '../../core/cryptography/spki.js';
-import type { HsmFields, HsmOperation, HsmResults, SealedData } from '../../protocol/hsm/frames.js';
+import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
-import type { Member } from '../records/member.js';
-import type { ClusterSession } from './cluster-session.js';
-import { KMS_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
+import { KMS_PURPOSE } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
 import {
   buildKeyAttributes,
@@ -52,47 +30,7 @@ import {
   SECRETS,
   unwrapTarget,
 } from './vault-key-specs.js';
-
-const TAG_BYTES = 16;
-
-/** Maps HSM errors to vault errors. Any other error means that the vault is unavailable. */
-const VAULT_CODES: { readonly [code in ErrorCode]?: ErrorCode } = {
-  HsmBusy: 'VaultBusy',
-  HsmDataInvalid: 'VaultDataInvalid',
-  HsmDeadlineExceeded: 'VaultTimeout',
-  HsmKeyNotFound: 'VaultKeyMissing',
-  HsmKeyUnproven: 'VaultKeyMissing',
-  HsmMechanismParamInvalid: 'VaultDataInvalid',
-  HsmUsageRefused: 'VaultUnsupported',
-  KeyspanDeadlineExceeded: 'VaultTimeout',
-};
-
-function asVaultError(error: unknown): unknown {
-  if (!isKeyspanError(error) || error.code.startsWith('Vault')) return error;
-  // the HSMs are fine, and the operator must learn what is not
-  if (error.code === 'StoreFull') return error;
-  const code = VAULT_CODES[error.code] ?? 'VaultUnavailable';
-  return new KeyspanError(code, undefined, { cause: error });
-}
-
-function sealed({ iv, data }: SealedData): Sealed {
-  const end = data.length - TAG_BYTES;
-  return { iv, ciphertext: data.subarray(0, end), tag: data.subarray(end) };
-}
-
-/** RSAES-OAEP with the same hash for the padding and the mask. */
-const oaep = (hash: RsaInput['hash']): HsmFields<'p11-cipher'>['mechanism'] => ({
-  type: CKM.RSA_PKCS_OAEP,
-  hash: HASHES[hash].digest,
-  mgf: HASHES[hash].mgf,
-});
-
-/** Builds the fields for `key-sign`. Given a digest, PKCS #1 v1.5 signs its DigestInfo. */
-function signed({ scheme, data, digested }: SignInput): Omit<HsmFields<'key-sign'>, 'keyId'> {
-  const { name, hash } = scheme;
-  const isInfo = digested && name === 'rsa-pkcs' && hash;
-  return { mechanism: { name, hash }, data: isInfo ? digestInfo(hash, data) : data, digested };
-}
+import { VaultReader, type VaultReaderOptions } from './vault-reader.js';
 
 function wrongMaterial(spec: VaultKeySpec, cause?: KeyspanError): KeyspanError {
   const needed = `the material must be ${describeMaterial(spec)}`;
@@ -109,42 +47,22 @@ interface NamedKey {
   readonly stamp: number;
 }
 
-export interface ClusterVaultOptions {
-  readonly id: string;
-  readonly session: Pick<ClusterSession, 'run'>;
+interface ClusterVaultOptions extends VaultReaderOptions {
   readonly replicator: Replicator;
-  readonly ledger: KeyLedger;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
-  readonly cluster: { readonly members: readonly Pick<Member, 'id' | 'channel'>[] };
-  /** builds the error for when no HSM is reachable; VaultUnavailable by default */
-  readonly unavailable?: ((cause: unknown) => KeyspanError) | undefined;
+  /** throws if no key may be created at the moment */
+  readonly checkCreate?: () => void;
 }
 
-/** A cluster as a vault for KMS, with the keys of one crypto-user. */
+/** The leader's vault, which also creates and destroys keys. */
 export class ClusterVault
-  implements Vault, ImportingVault, UnwrappingVault, CopyingVault, PairVault, KemVault, MacVault
+  extends VaultReader<ClusterVaultOptions>
+  implements CreatingVault, ImportingVault, UnwrappingVault, CopyingVault
 {
-  readonly id: string;
-  readonly #unavailable: ClusterVaultOptions['unavailable'];
-  readonly #cluster: ClusterVaultOptions['cluster'];
-  readonly #session: ClusterVaultOptions['session'];
-  readonly #replicator: Replicator;
-  readonly #ledger: KeyLedger;
-  readonly #watermarkAt: (revision: number) => number;
-
-  constructor(options: ClusterVaultOptions) {
-    this.id = options.id;
-    this.#session = options.session;
-    this.#replicator = options.replicator;
-    this.#ledger = options.ledger;
-    this.#watermarkAt = options.watermarkAt;
-    this.#unavailable = options.unavailable;
-    this.#cluster = options.cluster;
-  }
-
-  createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey> {
-    return this.#prepare((named) => this.#generate(kind, named, call), call);
+  async createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey> {
+    this.options.checkCreate?.();
+    return await this.#prepare((named) => this.#generate(kind, named, call), call);
   }
 
   async #generate(
@@ -155,14 +73,18 @@ export class ClusterVault
     if (spec === 'AES_256') {
       const label = inKeyStore?.label ?? KMS_LABEL;
       const fields = { keyId, stamp, label, kind: 'aes-256' } as const;
-      return await this.#session.run('generate', fields, call);
+      return await this.options.session.run('generate', fields, call);
     }
     const key = buildKeyAttributes(keyId, purpose);
     if (isHmac(spec)) {
-      return await this.#session.run('key-generate', { key, spec: SECRETS[spec], stamp }, call);
+      return await this.options.session.run(
+        'key-generate',
+        { key, spec: SECRETS[spec], stamp },
+        call,
+      );
     }
     const fields = { privateKey: key, spec: PAIRS[spec], stamp };
-    return (await this.#session.run('key-pair-generate', fields, call)).privateKey;
+    return (await this.options.session.run('key-pair-generate', fields, call)).privateKey;
   }
 
   importKey(kind: VaultKeyKind, material: Uint8Array, call: Call): Promise<PreparedKey> {
@@ -176,7 +98,11 @@ export class ClusterVault
     call: Call,
   ): Promise<CreatedKey> {
     if (spec === 'AES_256') {
-      return await this.#session.run('import', { keyId, stamp, label: KMS_LABEL, material }, call);
+      return await this.options.session.run(
+        'import',
+        { keyId, stamp, label: KMS_LABEL, material },
+        call,
+      );
     }
     const content = isHmac(spec)
       ? ({ kind: 'secret-key', type: 'generic-secret', value: material } as const)
@@ -186,7 +112,7 @@ export class ClusterVault
       if (material.length < min || material.length > max) throw wrongMaterial(spec);
     }
     const fields = { key: buildKeyAttributes(keyId, purpose), content, stamp };
-    const made = await this.#session.run('object-create', fields, call);
+    const made = await this.options.session.run('object-create', fields, call);
     if (made.public && detectPairSpec(made.public) !== spec) throw wrongMaterial(spec);
     return made;
   }
@@ -210,11 +136,16 @@ export class ClusterVault
     const key = buildKeyAttributes(keyId, purpose);
     const how = { wrappingId: wrappingKey, mechanism, data, ...unwrapTarget(spec), macOf: label };
     try {
-      const made = await this.#session.run('key-unwrap', { key, stamp, ...how }, call, wrappingKey);
+      const made = await this.options.session.run(
+        'key-unwrap',
+        { key, stamp, ...how },
+        call,
+        wrappingKey,
+      );
       if (made.public && detectPairSpec(made.public) !== spec) throw wrongMaterial(spec);
       return made;
     } catch (error) {
-      if (this.#isDeleted(error, wrappingKey)) throw new KeyspanError('VaultKeyMissing');
+      if (this.isDeleted(error, wrappingKey)) throw new KeyspanError('VaultKeyMissing');
       if (isKeyspanError(error, 'HsmAttributeRefused')) throw wrongMaterial(spec, error);
       if (!isKeyspanError(error, 'HsmDataInvalid')) throw error;
       // an HSM says what is wrong with a key, but not why data does not decrypt
@@ -227,7 +158,7 @@ export class ClusterVault
     if (!(from instanceof ClusterVault)) throw new KeyspanError('VaultUnsupported');
     const exported = ({ keyId, stamp }: NamedKey): Promise<CreatedKey> => {
       const as = { keyId, reference: deriveReference(keyId), stamp };
-      return from.#session.run('key-export', { keyId: key, as }, call, key);
+      return from.options.session.run('key-export', { keyId: key, as }, call, key);
     };
     return this.#prepare(exported, call);
   }
@@ -236,180 +167,22 @@ export class ClusterVault
     let publicKey: Uint8Array | undefined;
     const generate = async (keyId: HsmKeyId): Promise<HsmResults['generate']> => {
       // the intent will have a higher revision than the current one
-      const stamp = this.#watermarkAt(this.#ledger.revision + 1);
+      const stamp = this.options.watermarkAt(this.options.ledger.revision + 1);
       const { masked, proof, public: spki } = await make({ keyId, stamp });
       if (!masked) throw new KeyspanError('HsmDeviceError');
       publicKey = spki;
       return { masked, proof };
     };
     try {
-      const prepared = await this.#replicator.create(KMS_PURPOSE, generate, call);
+      const prepared = await this.options.replicator.create(KMS_PURPOSE, generate, call);
       return publicKey ? { ...prepared, publicKey } : prepared;
     } catch (error) {
-      throw this.#toVaultError(error, call);
+      throw this.toVaultError(error, call);
     }
   }
 
   async destroyKey(key: HsmKeyId): Promise<CommitPart> {
-    await this.#ledger.refresh();
-    return this.#ledger.tombstone(key);
-  }
-
-  async encrypt(key: HsmKeyId, input: EncryptInput, call: Call): Promise<Sealed> {
-    const fields = { keyId: key, aad: input.aad, data: input.plaintext };
-    try {
-      return sealed(await this.#session.run('encrypt', fields, call, key));
-    } catch (error) {
-      throw this.#toVaultError(error, call, key);
-    }
-  }
-
-  async decrypt(key: HsmKeyId, input: DecryptInput, call: Call): Promise<Uint8Array> {
-    const fields = { keyId: key, iv: input.iv, aad: input.aad, data: joined(input) };
-    try {
-      return (await this.#session.run('decrypt', fields, call, key)).data;
-    } catch (error) {
-      throw this.#toVaultError(error, call, key);
-    }
-  }
-
-  async reencrypt(from: OpenStep, to: SealStep, call: Call): Promise<Sealed> {
-    const { iv, aad } = from.input;
-    const source = { keyId: from.key, iv, aad, data: joined(from.input) };
-    const fields = { ...source, toKeyId: to.key, toAad: to.aad };
-    return sealed(await this.#run('reencrypt', fields, call, to.key, from.key));
-  }
-
-  async dataKey(key: HsmKeyId, input: DataKeyInput, call: Call): Promise<DataKey> {
-    const { aad, length, withPlaintext } = input;
-    const fields = { keyId: key, aad, length, withPlaintext };
-    const { plaintext, ...data } = await this.#run('data-key', fields, call, key);
-    return plaintext ? { ...sealed(data), plaintext } : sealed(data);
-  }
-
-  async sign(key: HsmKeyId, input: SignInput, call: Call): Promise<Uint8Array> {
-    const fields = { keyId: key, ...signed(input) };
-    return (await this.#run('key-sign', fields, call, key)).signature;
-  }
-
-  async verify(key: HsmKeyId, input: VerifyInput, call: Call): Promise<boolean> {
-    const { signature } = input;
-    const fields = { keyId: key, half: 'public', ...signed(input), signature } as const;
-    return (await this.#run('key-verify', fields, call, key)).valid;
-  }
-
-  async rsaEncrypt(key: HsmKeyId, { hash, data }: RsaInput, call: Call): Promise<Uint8Array> {
-    const work = { keyId: key, direction: 'encrypt', half: 'public' } as const;
-    const fields = { ...work, mechanism: oaep(hash), data };
-    return (await this.#run('p11-cipher', fields, call, key)).data;
-  }
-
-  async rsaDecrypt(key: HsmKeyId, { hash, data }: RsaInput, call: Call): Promise<Uint8Array> {
-    const fields = { keyId: key, direction: 'decrypt', mechanism: oaep(hash), data } as const;
-    return (await this.#run('p11-cipher', fields, call, key)).data;
-  }
-
-  async reencryptAny(from: AnyOpenStep, to: AnySealStep, call: Call): Promise<Sealed | Uint8Array> {
-    const source = 'rsa' in from ? rsaSource(from) : gcmSource(from);
-    const target = 'rsa' in to ? { mechanism: oaep(to.rsa) } : { aad: to.aad };
-    const fields = { from: source, to: { keyId: to.key, ...target } };
-    const { iv, data } = await this.#run('reencrypt-any', fields, call, to.key, from.key);
-    return iv ? sealed({ iv, data }) : data;
-  }
-
-  async agree(key: HsmKeyId, point: Uint8Array, call: Call): Promise<Uint8Array> {
-    return (await this.#run('key-agree', { keyId: key, point }, call, key)).secret;
-  }
-
-  async dataKeyPair(key: HsmKeyId, input: DataKeyPairInput, call: Call): Promise<DataKeyPair> {
-    const { aad, spec, withPlaintext } = input;
-    const fields = { keyId: key, aad, spec: PAIRS[spec], withPlaintext };
-    const { publicKey, plaintext, ...data } = await this.#run('data-key-pair', fields, call, key);
-    return { ...sealed(data), publicKey, ...(plaintext && { plaintext }) };
-  }
-
-  async encapsulate(key: HsmKeyId, call: Call): Promise<Encapsulated> {
-    const { secret, data } = await this.#run('key-encapsulate', { keyId: key }, call, key);
-    return { secret, ciphertext: data };
-  }
-
-  async decapsulate(key: HsmKeyId, ciphertext: Uint8Array, call: Call): Promise<Uint8Array> {
-    const fields = { keyId: key, data: ciphertext };
-    return (await this.#run('key-decapsulate', fields, call, key)).secret;
-  }
-
-  async mac(key: HsmKeyId, { hash, data }: MacInput, call: Call): Promise<Uint8Array> {
-    const fields = { keyId: key, mechanism: { type: HASHES[hash].hmac }, data };
-    return (await this.#run('p11-sign', fields, call, key)).signature;
-  }
-
-  async verifyMac(
-    key: HsmKeyId,
-    { hash, data, mac }: MacInput & { readonly mac: Uint8Array },
-    call: Call,
-  ): Promise<boolean> {
-    const fields = { keyId: key, mechanism: { type: HASHES[hash].hmac }, data, signature: mac };
-    return (await this.#run('p11-verify', fields, call, key)).valid;
-  }
-
-  async random(length: number, call: Call): Promise<Uint8Array> {
-    return (await this.#run('random', { length }, call)).data;
-  }
-
-  #toVaultError(error: unknown, call: Call, key?: HsmKeyId): unknown {
-    if (this.#isDeleted(error, key)) return new KeyspanError('VaultKeyMissing');
-    const failure = this.#mayBeElsewhere(error, call, key)
-      ? new KeyspanError('VaultUnavailable', undefined, { cause: error })
-      : asVaultError(error);
-    const isAway = this.#unavailable && isKeyspanError(failure, 'VaultUnavailable');
-    return isAway ? this.#unavailable?.(failure) : failure;
-  }
-
-  /** No HSM is used for a deleted key while a snapshot is bringing it back. */
-  #isDeleted(error: unknown, key: HsmKeyId | undefined): boolean {
-    if (key === undefined || !isKeyspanError(error, 'VaultUnavailable')) return false;
-    const isServing = this.#cluster.members.some(({ channel }) => channel);
-    return isServing && this.#ledger.get(key)?.state !== 'live';
-  }
-
-  /** A live key counts as lost only if every HSM was asked for it, and none has it. */
-  #mayBeElsewhere(error: unknown, { attempts = [] }: Call, key: HsmKeyId | undefined): boolean {
-    if (key === undefined || !isKeyspanError(error, 'HsmKeyNotFound')) return false;
-    const lacksKey = ({ id }: Pick<Member, 'id'>): boolean =>
-      attempts.some(({ hsm, code }) => hsm === id && code === 'HsmKeyNotFound');
-    return !this.#cluster.members.every(lacksKey) && this.#ledger.get(key)?.state === 'live';
-  }
-
-  async #run<Op extends HsmOperation>(
-    operation: Op,
-    fields: HsmFields<Op>,
-    call: Call,
-    key?: HsmKeyId,
-    second?: HsmKeyId,
-  ): Promise<HsmResults[Op]> {
-    try {
-      return await this.#session.run(operation, fields, call, key, second);
-    } catch (error) {
-      throw this.#toVaultError(error, call, key);
-    }
+    await this.options.ledger.refresh();
+    return this.options.ledger.tombstone(key);
   }
 }
-
-function joined({ ciphertext, tag }: Sealed): Uint8Array {
-  return Buffer.concat([ciphertext, tag]);
-}
-
-type Source = HsmFields<'reencrypt-any'>['from'];
-
-const rsaSource = ({ key, rsa }: Extract<AnyOpenStep, { rsa: unknown }>): Source => ({
-  keyId: key,
-  mechanism: oaep(rsa.hash),
-  data: rsa.data,
-});
-
-const gcmSource = ({ key, input }: OpenStep): Source => ({
-  keyId: key,
-  iv: input.iv,
-  aad: input.aad,
-  data: joined(input),
-});

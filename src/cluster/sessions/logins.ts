@@ -2,11 +2,11 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
-import { ClusterSession, type ClusterSessionOptions } from './cluster-session.js';
+import { ClusterSession, type ForwardedUsers } from './cluster-session.js';
 import type { SessionLoginsOptions, UserLogin } from './session-logins.js';
 import { mostDecisive } from './failures.js';
 import type { UserTable } from './user-table.js';
@@ -24,14 +24,10 @@ const REFUSALS: ReadonlySet<string> = new Set([
 export const isRefusedLogin = (error: unknown): boolean =>
   isKeyspanError(error) && REFUSALS.has(error.code);
 
-export interface LoginsOptions extends Pick<
-  ClusterSessionOptions,
-  'members' | 'hsmsWithout' | 'hsmsBehind' | 'report' | 'changeUser'
-> {
-  readonly users: UserTable;
-  /** takes the place of `users.syncLock`, if another daemon stores the users */
-  readonly syncLock?: UserTable['syncLock'];
-  readonly log: Logger;
+interface LoginsOptions extends Pick<ClusterState, 'members' | 'missingCopies' | 'log'> {
+  /** absent on a follower, which repairs nothing */
+  readonly repair?: ClusterState['repair'];
+  readonly users: UserTable | ForwardedUsers;
 }
 
 /** The sessions of a cluster's HSM users. */
@@ -67,9 +63,14 @@ export class Logins {
   }
 
   #open(user: SessionLoginsOptions): ClusterSession {
+    const { members, users, missingCopies, repair } = this.#options;
     const session = new ClusterSession({
-      ...this.#options,
       ...user,
+      members,
+      users,
+      report: repair,
+      hsmsWithout: (key) => missingCopies.hsmsWithout(key),
+      hsmsBehind: () => new Set(missingCopies.missingKeys().keys()),
       fillTo: LIMITS.vault_inflight_per_hsm_max,
       ownsKeys: user.username === USERS.kms,
       sessions: () => this.#sessions,
@@ -92,7 +93,7 @@ export class Logins {
   }
 
   async #login(user: SessionLoginsOptions): Promise<ClusterSession> {
-    const { members, users, syncLock = (name) => users.syncLock(name) } = this.#options;
+    const { members, users } = this.#options;
     await waitForAnyHsm(members, deadlineIn(LIMITS.request_timeout_ms));
     const session = this.#open(user);
     const outcomes = await this.complete(session);
@@ -102,7 +103,7 @@ export class Logins {
     this.logout(session);
     const refusal = mostDecisive(outcomes) ?? new KeyspanError(otherwise);
     const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
-    if (isCounted) await syncLock(user.username);
+    if (isCounted) await users.syncLock(user.username);
     throw refusal;
   }
 
@@ -124,8 +125,7 @@ export class Logins {
    * else can repeat that change.
    */
   repeatMissed(session: ClusterSession, repeat: () => Promise<void>): void {
-    // the leader repeats it for its own session
-    if (!this.#options.changeUser) this.#repetitions.set(session, repeat);
+    this.#repetitions.set(session, repeat);
   }
 
   /**

@@ -8,7 +8,7 @@ import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import { Member, type HsmLogin } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
-import type { UserTable } from './user-table.js';
+import type { UserReader } from './user-reader.js';
 import { SessionKeys } from './session-keys.js';
 
 export interface SessionLoginsOptions {
@@ -20,8 +20,7 @@ export interface SessionLoginsOptions {
    * HSMs that restart later
    */
   readonly mfa?: readonly SignedToken[] | undefined;
-  /** distributes user changes to offline HSMs, which would otherwise miss them */
-  readonly users?: Pick<UserTable, 'change' | 'missedBy' | 'lacksPolicies'> | undefined;
+  readonly users?: Pick<UserReader, 'missedBy'> | undefined;
   /** whether an earlier login has shown that the password was once correct */
   readonly isRepeated?: boolean | undefined;
 }

@@ -13,7 +13,6 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
 import {
-  decodeTable,
   encodeTable,
   expectedState,
   stateAfter,
@@ -23,6 +22,7 @@ import {
   type MemberState,
   type Table,
 } from './stored-users.js';
+import { UserReader } from './user-reader.js';
 import { isSameMtls, type Mtls } from '../trust/mtls.js';
 import type { Member } from '../records/member.js';
 
@@ -39,8 +39,6 @@ export interface UserTableOptions extends ClusterState {
   readonly mtls: Pick<Mtls, 'isOutdatedOn' | 'refresh'>;
 }
 
-type UserListener = (username: string | undefined, endsLogins?: boolean) => void;
-
 type Extracted = HsmResults['users-extract'];
 
 /** The lowest watermark, for a copy of the users that is not going to be the stored one. */
@@ -55,59 +53,27 @@ type Commit = (part: CommitPart) => Promise<void>;
  * stopped, or that failed the change, keeps its old users: it is reported, and the affected user
  * cannot log in there until the change is repeated.
  */
-export class UserTable {
-  readonly #options: UserTableOptions;
+export class UserTable extends UserReader<UserTableOptions> {
   /** serialized, so that all HSMs apply changes in the same order */
   readonly #turns = new TaskQueue({
     concurrent: 1,
     waiting: LIMITS.user_changes_waiting_max,
     refusal: 'HsmBusy',
   });
-  /** the table as last read or written; it is reread before each HSM becomes active */
-  #table: Table | undefined;
-  readonly #listeners = new Set<UserListener>();
-
-  constructor(options: UserTableOptions) {
-    this.#options = options;
-  }
-
-  /**
-   * @param listener called before a change of a user is acknowledged, or with undefined when all
-   * users are restored. It must not throw
-   * @returns a function that removes the listener
-   */
-  onChange(listener: UserListener): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
-  }
-
-  /** Reads the table again after another daemon has changed these users. */
-  async reload(usernames: readonly (string | undefined)[]): Promise<void> {
-    await this.#read();
-    for (const name of usernames) for (const listener of this.#listeners) listener(name);
-  }
-
-  /** Lists the HSMs that missed changes to this user. */
-  missedBy(username: string): HsmId[] {
-    const user = username.toLowerCase();
-    return this.#options
-      .members()
-      .flatMap(({ id }) => (this.#table?.hsms[id]?.missed.includes(user) ? [id] : []));
-  }
 
   /** The users whose changes an HSM has missed. */
   missedOn(hsm: HsmId): readonly string[] {
-    return this.#table?.hsms[hsm]?.missed ?? [];
+    return this.table?.hsms[hsm]?.missed ?? [];
   }
 
   /** Whether the store lists an HSM as having missed a change to quorum values or mutual TLS. */
   hasMissedPolicies(hsm: HsmId): boolean {
-    return this.#table?.hsms[hsm]?.missedPolicies ?? false;
+    return this.table?.hsms[hsm]?.missedPolicies ?? false;
   }
 
   /** Like `hasMissedPolicies`, but also for tables of version 1, which list no such HSM. */
   lacksPolicies(hsm: HsmId): boolean {
-    return this.hasMissedPolicies(hsm) || this.#options.mtls.isOutdatedOn(hsm);
+    return this.hasMissedPolicies(hsm) || this.options.mtls.isOutdatedOn(hsm);
   }
 
   /** @throws KeyspanError KeyspanRefused if only the leaving HSM has the current policies */
@@ -125,8 +91,8 @@ export class UserTable {
    * @param reader decrypts a table of version 1
    */
   async readMtls(reader?: HsmId): Promise<MtlsPolicy | undefined> {
-    const { table } = await this.#read();
-    if (!table || this.#options.age.isBehind) return undefined;
+    const { table } = await this.read();
+    if (!table || this.options.age.isBehind) return undefined;
     if (table.mtls || reader === undefined) return table.mtls;
     return (await this.#open(table, reader)).mtls;
   }
@@ -138,9 +104,9 @@ export class UserTable {
 
   /** Exports an HSM's users with the changes that it has missed. Undefined if it missed none. */
   async completeUsers(hsm: HsmId): Promise<Uint8Array | undefined> {
-    const { table } = await this.#read();
+    const { table } = await this.read();
     const fields = this.#fillGaps(table, hsm);
-    if (!fields || this.#options.age.isBehind) return undefined;
+    if (!fields || this.options.age.isBehind) return undefined;
     return (await this.#seal([hsm], () => ({ stamp: ANY_STAMP, ...fields }))).sealed;
   }
 
@@ -163,7 +129,7 @@ export class UserTable {
   async expectedOn(
     hsm: HsmId,
   ): Promise<(Omit<MemberState, 'missedPolicies'> & Pick<Table, 'sealed'>) | undefined> {
-    const { table } = await this.#read();
+    const { table } = await this.read();
     if (!table) return undefined;
     const { stamp, missed } = expectedState(table, hsm);
     return { sealed: table.sealed, stamp, missed };
@@ -188,7 +154,7 @@ export class UserTable {
     return this.#turns.run(async () => {
       this.#requireCurrentPolicies();
       const outcomes = await run();
-      await this.#options.step?.('users.changed');
+      await this.options.step?.('users.changed');
       const isDone = outcomes.some(({ outcome }) => outcome.status === 'fulfilled');
       // a hung HSM counts as offline, but one that died counts as failed, because the change may
       // have killed it
@@ -230,8 +196,8 @@ export class UserTable {
   /** Exports all users from one HSM in encrypted form. */
   save(): Promise<Uint8Array> {
     return this.#turns.run(async () => {
-      const { table } = await this.#read();
-      const stamp = await this.#options.age.now();
+      const { table } = await this.read();
+      const stamp = await this.options.age.now();
       const how = (source: HsmId): HsmFields<'users-extract'> => ({
         stamp,
         ...this.#fillGaps(table, source),
@@ -251,9 +217,9 @@ export class UserTable {
     return this.#turns.run(async () => {
       const change = { having: [], taken: { earlier, unchanged } };
       const table = await this.#store(change, commit);
-      await this.#options.step?.('users.kept');
+      await this.options.step?.('users.kept');
       await this.#distribute(table, change);
-      await this.#options.mtls.refresh();
+      await this.options.mtls.refresh();
     });
   }
 
@@ -265,7 +231,7 @@ export class UserTable {
   }
 
   #serving(): HsmId[] {
-    return this.#options.members().flatMap(({ id, channel }) => (channel ? [id] : []));
+    return this.options.members().flatMap(({ id, channel }) => (channel ? [id] : []));
   }
 
   /**
@@ -274,7 +240,7 @@ export class UserTable {
    */
   async syncLock(name: string): Promise<void> {
     const username = name.toLowerCase();
-    const { members, log } = this.#options;
+    const { members, log } = this.options;
     const serving = members().filter(({ channel }) => channel);
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);
@@ -292,8 +258,8 @@ export class UserTable {
   /** Sends an HSM the users that it missed, before it becomes active. */
   async bringUpToDate(member: Member): Promise<void> {
     // do not update HSMs from an old copy of the store
-    if (this.#options.age.isBehind) return;
-    const table = (await this.#read()).table;
+    if (this.options.age.isBehind) return;
+    const table = (await this.read()).table;
     if (!table) return;
     const { stamp, missed, missedPolicies } = expectedState(table, member.id);
     const isTaken = await this.#apply(member, table, stamp);
@@ -301,26 +267,19 @@ export class UserTable {
     await this.#turns.run(() => this.#clearMissed(member, { hasUsers: isTaken }));
   }
 
-  async #read(): Promise<{ table: Table | undefined; modRevision: number | null }> {
-    const { store, record } = this.#options;
-    const entry = await store.get(KEYSPACE.userTable(record().id));
-    this.#table = entry && decodeTable(entry.value);
-    return { table: this.#table, modRevision: entry?.modRevision ?? null };
-  }
-
   async #write(table: Table, modRevision: number | null, commit?: Commit): Promise<void> {
-    const { store, record } = this.#options;
+    const { store, record } = this.options;
     const key = KEYSPACE.userTable(record().id);
     const value = encodeTable(table);
     const compares = [{ key, modRevision }];
     const part: CommitPart = { compares, writes: [{ op: 'put', key, value }] };
     await (commit ? commit(part) : store.commit(part));
-    this.#table = table;
+    this.table = table;
   }
 
   /** Takes an HSM off the lists of what it missed, as far as it has caught up. */
   async #clearMissed(member: Member, { hasUsers }: { hasUsers: boolean }): Promise<void> {
-    const { table, modRevision } = await this.#read();
+    const { table, modRevision } = await this.read();
     const known = table?.hsms[member.id];
     if (!known) return;
     if (!hasUsers && !(await hasPolicies(member, await this.#open(table, member.id)))) return;
@@ -329,7 +288,7 @@ export class UserTable {
   }
 
   async #storeAndDistribute(change: Change): Promise<void> {
-    const { members, log, step } = this.#options;
+    const { members, log, step } = this.options;
     try {
       const table = await this.#store(change);
       await step?.('users.kept');
@@ -338,7 +297,7 @@ export class UserTable {
     } catch (error) {
       log.warn({ err: error }, 'changed users could not be stored');
       // some HSMs have the change all the same
-      this.#announce(change);
+      this.announce(change);
       const without = members().filter(({ id }) => !change.having.includes(id));
       if (without.length === 0) return;
       const names = without.map(({ id }) => id).join(', ');
@@ -349,7 +308,7 @@ export class UserTable {
   }
 
   async #store(change: Change, commit?: Commit): Promise<Table> {
-    const { age, members } = this.#options;
+    const { age, members } = this.options;
     return await retryOnConflict(async () => {
       if (age.isBehind) {
         throw new KeyspanError(
@@ -357,7 +316,7 @@ export class UserTable {
           'the store is an old copy; run keyspan store adopt',
         );
       }
-      const { table: before, modRevision } = await this.#read();
+      const { table: before, modRevision } = await this.read();
       // the commit will have a higher revision than the current one
       const stamp = (await age.now()) + 1;
       const { having, lock, taken } = change;
@@ -395,7 +354,7 @@ export class UserTable {
   ): Promise<Extracted> {
     let failure: unknown = new KeyspanError('VaultUnavailable');
     for (const id of sources) {
-      const member = this.#options.members().find((one) => one.id === id);
+      const member = this.options.members().find((one) => one.id === id);
       if (!member) continue;
       try {
         const deadline = deadlineIn(LIMITS.request_timeout_ms);
@@ -412,7 +371,7 @@ export class UserTable {
    * (`bringUpToDate`).
    */
   async #distribute(table: Table, change: Change): Promise<void> {
-    const { members, log } = this.#options;
+    const { members, log } = this.options;
     const { stamp } = table;
     const give = async (member: Member): Promise<void> => {
       const isMade = change.having.includes(member.id);
@@ -423,18 +382,14 @@ export class UserTable {
         log.warn({ err: error, hsm: member.id }, 'an HSM did not apply changed users');
         // it must not handle requests with outdated users, so restart it, which brings it up to
         // date
-        if (!isMade && member.isReachable) member.supervisor.crash();
+        if (!isMade && member.isReachable) this.options.crash(member);
       }
     };
     const targets = members().filter(
       ({ id, isReachable }) => isReachable && table.hsms[id]?.stamp === stamp,
     );
     await Promise.all(targets.map(give));
-    this.#announce(change);
-  }
-
-  #announce({ username, endsLogins }: Change): void {
-    for (const listener of this.#listeners) listener(username, endsLogins);
+    this.announce(change);
   }
 
   /** @param below the users are applied only if the token's watermark is lower than this */
@@ -446,7 +401,7 @@ export class UserTable {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const fields = { stamp, below, ...(sealed && { sealed }) };
     const { isTaken, changes } = await member.ask('users-apply', fields, deadline);
-    const { log } = this.#options;
+    const { log } = this.options;
     if (isTaken) log.info({ hsm: member.id, changes }, 'an HSM received the current users');
     return isTaken;
   }

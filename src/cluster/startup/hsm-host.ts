@@ -13,17 +13,21 @@ import {
 import type { Member } from '../records/member.js';
 import { getHsmSocket } from './launch.js';
 
-/** An HSM that a cluster wants to have running. */
-export interface HostedHsm extends SupervisorOptions {
+/** An HSM that a cluster wants to be connected to. */
+export interface WatchedHsm extends Omit<SupervisorOptions, 'launch' | 'tokenCreated'> {
   readonly member: Pick<Member, 'record'>;
   readonly cluster: ClusterId;
   readonly family: ClusterId;
 }
 
+/** An HSM that a cluster wants to have running. */
+export type HostedHsm = WatchedHsm & SupervisorOptions;
+export type HostedSupervisor = HsmSupervisor & Pick<Supervisor, 'crash'>;
+
 /** Where the HSMs' processes and tokens are: in this home, or on several machines. */
 export interface HsmHost {
   readonly hasOtherMachines?: boolean;
-  supervise(hsm: HostedHsm): HsmSupervisor;
+  supervise(hsm: HostedHsm): HostedSupervisor;
   /** Kills the process that an earlier daemon left behind for an HSM that should not run. */
   killLeftover(hsm: HsmId): Promise<void>;
   /**
@@ -41,7 +45,7 @@ export class LocalHost implements HsmHost {
     this.#home = home;
   }
 
-  supervise(hsm: HostedHsm): HsmSupervisor {
+  supervise(hsm: HostedHsm): HostedSupervisor {
     return new Supervisor(hsm);
   }
 

@@ -3,7 +3,7 @@ import { KeyspanError, isErrorCode, isKeyspanError } from '../../core/errors.js'
 import { type ClusterRecord, getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyView } from '../keys/key-views.js';
-import type { KeyCreator } from './key-creator.js';
+import type { LeaderObjects } from './leader-objects.js';
 import type { UserKeys } from './user-keys.js';
 
 /** A cluster and a user's session on it. */
@@ -11,7 +11,7 @@ export interface ClusterLogin {
   readonly cluster: {
     readonly record: ClusterRecord;
     readonly keys: UserKeys;
-    readonly keyCreator: KeyCreator;
+    readonly objects: LeaderObjects;
   };
   readonly session: ClusterSession;
 }
@@ -45,7 +45,7 @@ export async function replicateKey(
   if (answers.length === 0) throw new KeyspanError('VaultUnavailable');
   if (refusals.length > 0) throw combineRefusals(refusals, answers.length);
   const isHere = answers.every((one) => one.status === 'fulfilled' && one.value.isHere);
-  if (!isHere) await to.cluster.keyCreator.importKey(known.id, made, call);
+  if (!isHere) await to.cluster.objects.importKey(known.id, made, call);
   return await to.cluster.keys.describe(to.session, reference);
 }
 

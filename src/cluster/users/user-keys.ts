@@ -1,32 +1,25 @@
 import type { Call } from '../../core/call.js';
-import { joinParts } from '../../core/commit.js';
-import { completionPart } from '../../core/completion.js';
-import { within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import type { KeyInfo, RecordChange } from '../../protocol/hsm/key-frames.js';
-import type { Approval } from '../../protocol/hsm/session.js';
-import { retryOnConflict } from '../../store/change.js';
-import type { ClusterState } from '../keys/cluster-state.js';
+import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
+import type { ServedState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
-import type { RecordChanges } from '../repair/record-changes.js';
 import type { Replicator } from '../keys/replicator.js';
 import { mostDecisive } from '../sessions/failures.js';
-
-export interface UserKeysOptions extends ClusterState {
-  readonly replicator: Replicator;
-  readonly records: RecordChanges;
-}
+import type { LeaderObjects } from './leader-objects.js';
+import {
+  planObject,
+  planPair,
+  type CreateFields,
+  type ObjectPlan,
+  type ObjectRequest,
+  type UnnamedPair,
+} from './object-plans.js';
+import type { KeyChange } from './user-objects.js';
 
 type Filter = HsmFields<'key-find'>['filter'];
-
-/** A change to an existing key. */
-export interface KeyChange {
-  readonly change: RecordChange;
-  readonly approval?: Approval | undefined;
-}
 
 /** A page of keys. */
 export interface FoundKeys {
@@ -35,23 +28,12 @@ export interface FoundKeys {
   readonly more: boolean;
 }
 
-/**
- * Finds, uses, changes and deletes the keys of a cluster's HSM users. The HSMs check permissions.
- * `KeyCreator` creates the keys.
- */
-export class UserKeys {
-  readonly #options: UserKeysOptions;
+/** Finds and uses the keys of a cluster's HSM users, by reference. The HSMs check permissions. */
+export class KeyFinder<O extends ServedState = ServedState> {
+  protected readonly options: O;
 
-  constructor(options: UserKeysOptions) {
-    this.#options = options;
-  }
-
-  /**
-   * @throws KeyspanError VaultNotDurable if fewer HSMs are active than the key-availability rule
-   * requires
-   */
-  async requireAvailability(call: Call): Promise<void> {
-    await this.#options.replicator.waitForEnough(call);
+  constructor(options: O) {
+    this.options = options;
   }
 
   /** Finds keys that the user may see. */
@@ -61,7 +43,7 @@ export class UserKeys {
     call: Call,
   ): Promise<HsmResults['key-find']> {
     const home = session.sessionKeys.hsm;
-    if (!home || !this.#options.missingCopies.missingKeys().has(home)) {
+    if (!home || !this.options.missingCopies.missingKeys().has(home)) {
       return await session.run('key-find', { ...page, verbose: false }, call);
     }
     // only one HSM has the session keys, and it lacks keys that the others have
@@ -99,58 +81,6 @@ export class UserKeys {
     const [key] = (await this.compare(session, { filter, limit: 1 })).keys;
     if (!key) throw new KeyspanError('HsmKeyNotFound');
     return key;
-  }
-
-  /** Deletes a key on all HSMs. */
-  async delete(session: ClusterSession, reference: string, call: Call): Promise<void> {
-    if (call.completion?.result) return;
-    const id = await this.resolve(session, reference, call);
-    session.cachedIds.delete(reference);
-    await this.deleteById(session, id, call);
-  }
-
-  async deleteById(session: ClusterSession, id: HsmKeyId, call: Call): Promise<void> {
-    const { ledger, records, discarder, store } = this.#options;
-    if (session.sessionKeys.has(id)) {
-      await session.run('key-drop', { keyId: id }, call, id);
-      session.sessionKeys.delete(id);
-      return;
-    }
-    let revision = 0;
-    const commit = async (): Promise<void> => {
-      await session.run('key-destroyable', { keyId: id }, call, id);
-      await ledger.refresh();
-      revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
-    };
-    // the commit conflicts if a restore has changed the key's entry
-    await records.inTurn(id, () => retryOnConflict(commit)).catch(asKeyNotFound);
-    const discarded = ledger.reached(revision).then(() => discarder.discard(id));
-    await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
-  }
-
-  /** Changes a key's record. */
-  async change(
-    session: ClusterSession,
-    reference: string,
-    change: KeyChange,
-    call: Call,
-  ): Promise<void> {
-    if (call.completion?.result) return;
-    await this.changeById(session, await this.resolve(session, reference, call), change, call);
-  }
-
-  async changeById(
-    session: ClusterSession,
-    id: HsmKeyId,
-    { change, approval }: KeyChange,
-    call: Call,
-  ): Promise<void> {
-    if (!session.sessionKeys.has(id)) {
-      return await this.#options.records
-        .change(session, id, change, call, approval)
-        .catch(asKeyNotFound);
-    }
-    await session.run('record-prepare', { keyId: id, change, approval }, call, id);
   }
 
   /**
@@ -204,10 +134,72 @@ export class UserKeys {
   }
 }
 
-/** Reports a key that another request has just deleted as if it had never existed. */
-function asKeyNotFound(error: unknown): never {
-  if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
-  throw new KeyspanError('HsmKeyNotFound', undefined, { cause: error });
+interface UserKeysOptions extends ServedState {
+  readonly replicator: Replicator;
+  readonly objects: LeaderObjects;
+}
+
+/** Also creates, changes and deletes the keys, which only the leader may do. */
+export class UserKeys extends KeyFinder<UserKeysOptions> {
+  /**
+   * @throws KeyspanError VaultNotDurable if fewer HSMs are active than the key-availability rule
+   * requires
+   */
+  async requireAvailability(call: Call): Promise<void> {
+    await this.options.replicator.waitForEnough(call);
+  }
+
+  async create<Op extends 'key-generate' | 'key-import' | 'key-unwrap'>(
+    session: ClusterSession,
+    operation: Op,
+    what: ObjectRequest<Op>,
+    call: Call,
+  ): Promise<KeyView> {
+    const [key] = await this.#createAll(session, planObject(session, operation, what), call);
+    return key as KeyView;
+  }
+
+  async generatePair(
+    session: ClusterSession,
+    halves: UnnamedPair,
+    fields: CreateFields<'key-pair-generate'>,
+    call: Call,
+  ): Promise<{ readonly publicKey: KeyView; readonly privateKey: KeyView }> {
+    const [first, second] = await this.#createAll(session, planPair(session, halves, fields), call);
+    return { publicKey: first as KeyView, privateKey: second as KeyView };
+  }
+
+  async #createAll(session: ClusterSession, plan: ObjectPlan, call: Call): Promise<KeyView[]> {
+    const made = await this.options.objects.createAll(session, plan, call);
+    return await Promise.all(made.map(({ reference }) => this.describe(session, reference)));
+  }
+
+  /** Turns a session key into a persistent key of the cluster. */
+  async keepSessionKey(session: ClusterSession, reference: string, call: Call): Promise<void> {
+    if (call.completion?.result) return;
+    await this.options.objects.keep(session, await this.resolve(session, reference, call), call);
+    session.cachedIds.delete(reference);
+  }
+
+  /** Deletes a key on all HSMs. */
+  async delete(session: ClusterSession, reference: string, call: Call): Promise<void> {
+    if (call.completion?.result) return;
+    const id = await this.resolve(session, reference, call);
+    session.cachedIds.delete(reference);
+    await this.options.objects.delete(session, id, call);
+  }
+
+  /** Changes a key's record. */
+  async change(
+    session: ClusterSession,
+    reference: string,
+    change: KeyChange,
+    call: Call,
+  ): Promise<void> {
+    if (call.completion?.result) return;
+    const id = await this.resolve(session, reference, call);
+    await this.options.objects.change(session, id, change, call);
+  }
 }
 
 /** Whether the HSM returned all attributes. Admins get only references and labels. */

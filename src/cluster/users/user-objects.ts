@@ -1,30 +1,39 @@
-import { copyOutcome, type Call } from '../../core/call.js';
+import { copyOutcome, type Call, type CallStep } from '../../core/call.js';
 import { isKeyspanError } from '../../core/errors.js';
-import type { HsmKeyId } from '../../core/ids.js';
+import { newHsmKeyId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { HsmResults } from '../../protocol/hsm/frames.js';
-import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
-import type { ClusterState } from '../keys/cluster-state.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { KeyInfo, RecordChange } from '../../protocol/hsm/key-frames.js';
+import type { Approval } from '../../protocol/hsm/session.js';
+import type { ServedState } from '../keys/cluster-state.js';
 import { ClusterSession } from '../sessions/cluster-session.js';
 import type { OperationRunner } from '../sessions/public-session.js';
 import { OBJECT_PURPOSE } from '../keys/key-ledger.js';
-import type { RecordChanges } from '../repair/record-changes.js';
-import type { KeyChange, UserKeys } from './user-keys.js';
-import type {
-  KeyCreator,
-  CreateFields,
-  CreateOperation,
-  UnnamedKey,
-  UnnamedPair,
-  ObjectRequest,
-} from './key-creator.js';
+import { KeyReferences } from '../keys/key-references.js';
+import {
+  planObject,
+  planPair,
+  type CreateFields,
+  type CreateOperation,
+  type ObjectIds,
+  type ObjectPlan,
+  type ObjectRequest,
+  type UnnamedKey,
+  type UnnamedPair,
+} from './object-plans.js';
 import type { SessionKeys } from '../sessions/session-keys.js';
 
-export interface UserObjectsOptions extends ClusterState {
-  readonly records: RecordChanges;
-  readonly keys: UserKeys;
-  readonly keyCreator: KeyCreator;
+/** A change to an existing key. */
+export interface KeyChange {
+  readonly change: RecordChange;
+  readonly approval?: Approval | undefined;
 }
+
+export type ObjectChange = KeyChange & { readonly keyId: HsmKeyId };
+
+/** The steps in which an HSM checks the user's rights. They run in the user's session. */
+export type Prepare = CallStep<HsmFields<'record-prepare'>, HsmResults['record-prepare']>;
+export type MayDestroy = CallStep<HsmFields<'key-destroyable'>, unknown>;
 
 /** A page of objects, sorted by reference. */
 export type ObjectPage = HsmResults['object-find'];
@@ -44,13 +53,23 @@ const sessionKeys = (session: OperationRunner): SessionKeys | undefined =>
 
 const NONE: ObjectPage = { objects: [], more: false };
 
-/** The PKCS #11 objects (keys, certificates and data) of a cluster's HSM users, addressed by id. */
-export class UserObjects {
-  readonly #options: UserObjectsOptions;
+/**
+ * The PKCS #11 objects (keys, certificates and data) of a cluster's HSM users, addressed by id.
+ * Session objects live on one HSM, so any daemon changes them. The leader changes token objects.
+ */
+export abstract class UserObjects<O extends ServedState = ServedState> {
+  protected readonly options: O;
+  readonly #references: KeyReferences;
+  readonly #listeners = new Set<(id: HsmKeyId) => void>();
 
-  constructor(options: UserObjectsOptions) {
-    this.#options = options;
+  constructor(options: O) {
+    this.options = options;
+    this.#references = new KeyReferences(options.store, options.id, options.record);
   }
+
+  protected abstract createOnTokens(plan: ObjectPlan, call: Call): Promise<ObjectIds[]>;
+  protected abstract changeOnTokens(change: ObjectChange, run: Prepare, call: Call): Promise<void>;
+  protected abstract deleteOnTokens(id: HsmKeyId, run: MayDestroy, call: Call): Promise<void>;
 
   /**
    * @param listener called when a key becomes live, is deleted or gets a new record, once the HSMs
@@ -58,27 +77,25 @@ export class UserObjects {
    * @returns a function that removes the listener
    */
   onChange(listener: (id: HsmKeyId) => void): () => void {
-    const { ledger, records } = this.#options;
-    const ends = [
-      ledger.onChange((ids) => {
-        for (const id of ids) if (this.#isSettled(id)) listener(id);
-      }),
-      records.onSettled(listener),
-    ];
+    const stop = this.options.ledger.onChange((ids) => {
+      for (const id of ids) if (this.isSettled(id)) listener(id);
+    });
+    this.#listeners.add(listener);
     return () => {
-      for (const end of ends) end();
+      this.#listeners.delete(listener);
+      stop();
     };
   }
 
-  /**
-   * Whether a key's state is settled: it is not an uncommitted create, and no change is in
-   * progress.
-   */
-  #isSettled(id: HsmKeyId): boolean {
-    const { ledger, records } = this.#options;
-    const state = ledger.get(id)?.state;
-    if (state === 'intent' || state === 'abandoned') return false;
-    return state !== 'live' || !records.isChanging(id);
+  /** Reports objects whose changes the HSMs now have. */
+  settled(ids: Iterable<HsmKeyId>): void {
+    for (const id of ids) for (const listener of this.#listeners) listener(id);
+  }
+
+  /** False for an uncommitted create, and while this daemon is changing the object. */
+  protected isSettled(id: HsmKeyId): boolean {
+    const state = this.options.ledger.get(id)?.state;
+    return state !== 'intent' && state !== 'abandoned';
   }
 
   /**
@@ -105,14 +122,14 @@ export class UserObjects {
 
   #isLive(session: OperationRunner, id: HsmKeyId): boolean {
     if (sessionKeys(session)?.has(id)) return true;
-    return this.#options.ledger.get(id)?.state === 'live';
+    return this.options.ledger.get(id)?.state === 'live';
   }
 
   async #findAll(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage[]> {
     const entry = call.entry ?? sessionKeys(session)?.hsm;
     const own: Call = entry ? { ...call, entry } : { ...call };
     // read first, because a copy may arrive just after the HSM has answered without it
-    const missing = this.#options.missingCopies.missingKeys();
+    const missing = this.options.missingCopies.missingKeys();
     const first = await session.run('object-find', page, own);
     copyOutcome(call, own);
     const { servedBy } = own;
@@ -146,7 +163,7 @@ export class UserObjects {
 
   /** Returns a string that identifies the set of HSMs that have a key. */
   #getLocationKey(session: OperationRunner, id: HsmKeyId): string {
-    const lacking = this.#options.missingCopies.hsmsWithout(id);
+    const lacking = this.options.missingCopies.hsmsWithout(id);
     return sessionKeys(session)?.get(id) ?? [...(lacking ?? [])].sort().join(' ');
   }
 
@@ -167,6 +184,34 @@ export class UserObjects {
     }
   }
 
+  async createAll(session: ClusterSession, plan: ObjectPlan, call: Call): Promise<ObjectIds[]> {
+    if (!plan.isSession) return await this.createOnTokens(plan, call);
+    const name = await this.allocateNames(plan.count);
+    const names = name(Array.from({ length: plan.count }, newHsmKeyId));
+    // keep all session keys of a login on the same HSM
+    const entry = session.sessionKeys.hsm;
+    const own: Call = entry ? { ...call, entry } : call;
+    try {
+      await plan.make({ names, stamp: this.nextWatermark() }, own);
+    } finally {
+      if (own !== call) copyOutcome(call, own);
+    }
+    if (own.servedBy) for (const { keyId } of names) session.sessionKeys.set(keyId, own.servedBy);
+    return names;
+  }
+
+  /** @returns a function that pairs ids with the new references */
+  protected async allocateNames(count: number): Promise<(ids: readonly HsmKeyId[]) => ObjectIds[]> {
+    const references = await this.#references.allocate(count);
+    return (ids) => ids.map((keyId, at) => ({ keyId, reference: references[at] ?? '' }));
+  }
+
+  /** The watermark for a new key. Its intent will have a higher revision than the current one. */
+  protected nextWatermark(): number {
+    const { watermarkAt, ledger } = this.options;
+    return watermarkAt(ledger.revision + 1);
+  }
+
   /** Creates one object. */
   async create<Op extends CreateOperation>(
     session: ClusterSession,
@@ -174,7 +219,8 @@ export class UserObjects {
     what: ObjectRequest<Op>,
     call: Call,
   ): Promise<HsmKeyId> {
-    return (await this.#options.keyCreator.createOne(session, operation, what, call)).keyId;
+    const [made] = await this.createAll(session, planObject(session, operation, what), call);
+    return (made as ObjectIds).keyId;
   }
 
   /** Generates a key pair. Both keys become live together. */
@@ -184,8 +230,8 @@ export class UserObjects {
     fields: CreateFields<'key-pair-generate'>,
     call: Call,
   ): Promise<{ readonly publicKey: HsmKeyId; readonly privateKey: HsmKeyId }> {
-    const made = await this.#options.keyCreator.createPair(session, halves, fields, call);
-    return { publicKey: made.publicKey.keyId, privateKey: made.privateKey.keyId };
+    const [first, second] = await this.createAll(session, planPair(session, halves, fields), call);
+    return { publicKey: (first as ObjectIds).keyId, privateKey: (second as ObjectIds).keyId };
   }
 
   /** Creates an object from bytes that the caller supplies. */
@@ -229,12 +275,19 @@ export class UserObjects {
     change: KeyChange,
     call: Call,
   ): Promise<void> {
-    await this.#options.keys.changeById(session, id, change, call);
+    const run: Prepare = (fields) => session.run('record-prepare', fields, call, id);
+    const request = { keyId: id, ...change };
+    await (session.sessionKeys.has(id)
+      ? run(request, call)
+      : this.changeOnTokens(request, run, call));
   }
 
   /** Deletes an object on all HSMs. */
   async delete(session: ClusterSession, id: HsmKeyId, call: Call): Promise<void> {
-    await this.#options.keys.deleteById(session, id, call);
+    const run: MayDestroy = (fields) => session.run('key-destroyable', fields, call, id);
+    if (!session.sessionKeys.has(id)) return await this.deleteOnTokens(id, run, call);
+    await session.run('key-drop', { keyId: id }, call, id);
+    session.sessionKeys.delete(id);
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Clusters } from '../../cluster/clusters.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/admin.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import type {
@@ -11,7 +11,7 @@ import { withNewest } from './request-sampler.js';
 import type { TrafficReading } from './traffic-meter.js';
 
 export interface LiveSources {
-  readonly clusters: Pick<Clusters, 'get'>;
+  readonly clusters: Pick<ClusterSet, 'get'>;
   readonly readTraffic: () => TrafficReading;
   readonly status: () => Promise<InstallationStatus>;
   readonly load: () => LoadStatus | undefined;

@@ -1,5 +1,5 @@
 import type { Events } from '../../audit/events.js';
-import type { Clusters } from '../../cluster/clusters.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
 import type { Member } from '../../cluster/records/member.js';
 import { monotonic } from '../../core/clock.js';
 import { LIMITS } from '../../core/limits.js';
@@ -42,10 +42,10 @@ interface Watch {
 /** Observes this daemon's requests from the first reading on, for as long as readings follow. */
 export class TrafficMeter {
   readonly #events: Pick<Events, 'watchRequests'>;
-  readonly #clusters: Pick<Clusters, 'all'>;
+  readonly #clusters: Pick<ClusterSet, 'all'>;
   #watch: Watch | undefined;
 
-  constructor(events: Pick<Events, 'watchRequests'>, clusters: Pick<Clusters, 'all'>) {
+  constructor(events: Pick<Events, 'watchRequests'>, clusters: Pick<ClusterSet, 'all'>) {
     this.#events = events;
     this.#clusters = clusters;
   }

@@ -56,11 +56,24 @@ export interface KeyStoreCheck<P extends KeyStoreLocation = KeyStoreLocation> ex
   readonly others: readonly KeyStore<P>[];
 }
 
+/** Opens the key stores of one type that are connected already. */
+export interface KeyStoreOpener<P extends KeyStoreLocation = KeyStoreLocation> {
+  /**
+   * Returns the vault of a key store that was connected when the daemon stopped. It reconnects in
+   * the background, and its operations fail until it has.
+   */
+  resume(store: KeyStore<P>, secret: Uint8Array): Vault;
+  /** Disconnects a vault returned by `connect` or `resume`. Operations in progress fail. */
+  disconnect(vault: Vault): void;
+}
+
 /**
  * Connects KMS to key stores of one type. Each call applies its own deadlines and finishes within
  * seconds.
  */
-export interface KeyStoreConnector<P extends KeyStoreLocation = KeyStoreLocation> {
+export interface KeyStoreConnector<
+  P extends KeyStoreLocation = KeyStoreLocation,
+> extends KeyStoreOpener<P> {
   /**
    * Checks up front for problems that would prevent a connection.
    * @throws KeyspanError with the code of the AWS exception that the KMS caller receives
@@ -71,16 +84,11 @@ export interface KeyStoreConnector<P extends KeyStoreLocation = KeyStoreLocation
    * @throws ConnectionFailure
    */
   connect(store: KeyStore<P>, secrets: KeyStoreSecrets): Promise<Vault>;
-  /**
-   * Returns the vault of a key store that was connected when the daemon stopped. It reconnects in
-   * the background, and its operations fail until it has.
-   */
-  resume(store: KeyStore<P>, secret: Uint8Array): Vault;
-  /** Disconnects a vault returned by `connect` or `resume`. Operations in progress fail. */
-  disconnect(vault: Vault): void;
 }
 
-/** The connector for each supported key store type. */
+/** For each supported key store type, a connector or, on a follower, only an opener. */
 export type KeyStoreConnectors = {
-  readonly [T in KeyStoreType]?: KeyStoreConnector<Extract<KeyStoreLocation, { readonly type: T }>>;
+  readonly [T in KeyStoreType]?:
+    | KeyStoreOpener<Extract<KeyStoreLocation, { readonly type: T }>>
+    | KeyStoreConnector<Extract<KeyStoreLocation, { readonly type: T }>>;
 };

@@ -1,11 +1,9 @@
 import type { MetricReading } from '../../audit/metrics.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { HSM_STATES } from '../../protocol/keyspan/admin.js';
 
 /** The metrics of the clusters, collected when they are read. */
-export async function clusterMetrics(
-  clusters: readonly RunningCluster[],
-): Promise<MetricReading[]> {
+export async function clusterMetrics(clusters: readonly ServedCluster[]): Promise<MetricReading[]> {
   const creates = clusters.reduce((sum, cluster) => sum + cluster.creates, 0);
   const depth: MetricReading = {
     name: 'keyspan_queue_depth',
@@ -15,7 +13,7 @@ export async function clusterMetrics(
   return [depth, ...(await Promise.all(clusters.map(collectReadings))).flat()];
 }
 
-async function collectReadings(cluster: RunningCluster): Promise<MetricReading[]> {
+async function collectReadings(cluster: ServedCluster): Promise<MetricReading[]> {
   const shown = await cluster.status();
   const readings: MetricReading[] = [];
   for (const { id, state, keys } of shown) {

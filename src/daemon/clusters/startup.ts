@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
-import type { Clusters } from '../../cluster/clusters.js';
+import type { Clusters, ClusterSet } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { pause } from '../../core/deadline.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -30,10 +31,10 @@ export interface HsmServices extends ClusterServices {
 /** What the endpoints need of the clusters to read and compute. */
 export interface ServedClusters extends Pick<
   HsmServices,
-  'clusters' | 'block' | 'changes' | 'account' | 'region'
+  'block' | 'changes' | 'account' | 'region'
 > {
-  readonly control: Pick<HsmServices['control'], 'present'>;
-  readonly networks: Pick<HsmServices['networks'], 'placement'>;
+  readonly clusters: ClusterSet;
+  readonly control: { present(): ServedCluster[] };
 }
 
 /** Opens the clusters without starting them, and records their changes in the audit log. */

@@ -1,9 +1,8 @@
 import { rootArn } from '../../core/arn.js';
 import { assert } from '../../core/assert.js';
-import type { Call } from '../../core/call.js';
-import { deadlineIn, within } from '../../core/deadline.js';
+import { newCall } from '../../core/call.js';
+import { within } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { inspectClaim, verifyHsmIdentity } from '../../console/server/certificate-report.js';
 import type { ViewHandlers } from '../../console/server/page-actions.js';
@@ -50,11 +49,6 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
     await Promise.allSettled(asked);
     return { holding, lacking };
   },
-});
-
-const newCall = (): Call => ({
-  requestId: newRequestId(),
-  deadline: deadlineIn(LIMITS.request_timeout_ms),
 });
 
 function callCloudHsm(parts: ViewParts): ViewHandlers['CloudHsmCall'] {

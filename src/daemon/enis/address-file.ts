@@ -1,7 +1,7 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getEniIp } from '../../cluster/records/cluster.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
@@ -31,7 +31,7 @@ export class AddressFile {
   }
 
   /** Writes synchronously, so that an address is in the file before CreateHsm returns it. */
-  update(clusters: readonly RunningCluster[], locate?: DaemonContext['locateEni']): void {
+  update(clusters: readonly ServedCluster[], locate?: DaemonContext['locateEni']): void {
     const addresses = replaceHsms(
       this.#written,
       clusters.flatMap((one) => listAddresses(one, locate)),
@@ -49,7 +49,7 @@ export class AddressFile {
 }
 
 const listAddresses = (
-  { record: { id, account, region }, members }: RunningCluster,
+  { record: { id, account, region }, members }: ServedCluster,
   locate: DaemonContext['locateEni'],
 ): HsmAddress[] =>
   members.map((member) => ({

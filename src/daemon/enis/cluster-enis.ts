@@ -1,6 +1,6 @@
 import type { Events } from '../../audit/events.js';
 import { isExpected } from '../../cluster/sessions/wait-for-hsm.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { HsmId } from '../../core/ids.js';
 import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -21,7 +21,7 @@ import type { DaemonContext, EniLocation } from '../context.js';
 import type { Member } from '../../cluster/records/member.js';
 
 export interface ClusterEnisOptions {
-  readonly cluster: RunningCluster;
+  readonly cluster: ServedCluster;
   readonly served: ClientServices;
   readonly dataPlane: EniDataPlane;
   readonly locateEni?: DaemonContext['locateEni'];
@@ -215,7 +215,7 @@ export class ClusterEnis implements AsyncDisposable {
 }
 
 /** The data of the `cluster` event. */
-function describeHealth({ id, members }: RunningCluster): Record<string, unknown> {
+function describeHealth({ id, members }: ServedCluster): Record<string, unknown> {
   const hsms = members.map(({ supervisor }) => ({ state: supervisor.state }));
   const activeHsms = hsms.filter(({ state }) => state === 'ACTIVE').length;
   return { id, state: computeState('READY', hsms), hsms: hsms.length, activeHsms };

@@ -1,5 +1,5 @@
-import type { Clusters } from '../../cluster/clusters.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -8,7 +8,7 @@ import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';
 
 export interface CustomerEnisOptions extends Omit<ClusterEnisOptions, 'cluster' | 'tls'> {
-  readonly clusters: Clusters;
+  readonly clusters: ClusterSet;
   readonly secrets: Secrets;
 }
 
@@ -64,7 +64,7 @@ export class CustomerEnis implements AsyncDisposable {
     void enis?.then((opened) => this.#close(opened));
   }
 
-  async #open(cluster: RunningCluster): Promise<ClusterEnis | undefined> {
+  async #open(cluster: ServedCluster): Promise<ClusterEnis | undefined> {
     const { secrets, log } = this.#options;
     let enis: ClusterEnis | undefined;
     try {

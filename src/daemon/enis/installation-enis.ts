@@ -1,5 +1,5 @@
 import { allEnis, type Block } from '../../cluster/records/eni-addresses.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { HsmId } from '../../core/ids.js';
 import type { TlsIdentity } from '../../websocket/eni-listener.js';
@@ -15,7 +15,7 @@ export interface InstallationEnisOptions extends Omit<
   'cluster' | 'tls' | keyof RequiredServices
 > {
   /** the cluster that backs KMS, if there is one */
-  readonly cluster: () => RunningCluster | undefined;
+  readonly cluster: () => ServedCluster | undefined;
   readonly secrets: Secrets;
   readonly block: Block;
 }
@@ -71,7 +71,7 @@ export class InstallationEnis implements AsyncDisposable {
     if (this.#serving && !this.#enis) await this.#open(this.#serving);
   }
 
-  get #serving(): RunningCluster | undefined {
+  get #serving(): ServedCluster | undefined {
     const cluster = this.#options.cluster();
     return cluster?.members.some(({ channel }) => channel) ? cluster : undefined;
   }
@@ -96,19 +96,19 @@ export class InstallationEnis implements AsyncDisposable {
     this.#options.log.error({ err: error }, 'could not open the ENIs');
   }
 
-  #loadTls(cluster: RunningCluster): Promise<TlsIdentity> {
+  #loadTls(cluster: ServedCluster): Promise<TlsIdentity> {
     const { secrets, block } = this.#options;
     return loadClusterTls(cluster, secrets, allEnis(block));
   }
 
-  #open(cluster: RunningCluster): Promise<void> {
+  #open(cluster: ServedCluster): Promise<void> {
     this.#opening ??= this.#make(cluster).finally(() => {
       this.#opening = undefined;
     });
     return this.#opening;
   }
 
-  async #make(cluster: RunningCluster): Promise<void> {
+  async #make(cluster: ServedCluster): Promise<void> {
     const tls = (await this.#tls) ?? (await this.#loadTls(cluster));
     this.#tls = undefined;
     const required = this.#requiredServices as RequiredServices;

@@ -1,11 +1,12 @@
-import type { Clusters } from '../../cluster/clusters.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { KeyspanError } from '../../core/errors.js';
+import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { CompletedRequests } from '../../websocket/idempotency.js';
 import type { KmsForwarder } from '../../aws/kms/following.js';
 import { Kms } from '../../aws/kms/kms.js';
-import type { ServedClusters } from '../clusters/startup.js';
+import type { HsmServices, ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
 import { S3Service } from '../s3/s3-service.js';
@@ -18,11 +19,12 @@ import { openExternalKeyStores } from './external-key-stores.js';
 export interface ClientServices {
   readonly kms: Kms;
   readonly callers: Callers;
-  readonly completions: CompletedRequests;
+  readonly completions?: CompletedRequests;
 }
 
 /** The services of the daemon that makes the changes. Only it runs S3. */
 export interface LeaderServices extends ClientServices {
+  readonly completions: CompletedRequests;
   readonly s3: S3Service;
 }
 
@@ -32,19 +34,15 @@ export interface LeaderServices extends ClientServices {
  */
 export async function openKms(
   context: DaemonContext,
-  { clusters, control, networks, account, region }: ServedClusters,
+  { clusters, account, region }: ServedClusters,
+  cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
   forward?: KmsForwarder,
-): Promise<Omit<ClientServices, 'completions'>> {
-  const { config, store, sealer, secrets, clock, simulated, events, log, cleanup } = context;
+): Promise<ClientServices> {
+  const { config, store, sealer, secrets, clock, events, log, cleanup } = context;
   const vaults = createVaultDirectory(clusters, config);
   const { certificate: ownCa } = await secrets.authority('operator');
   const external = openExternalKeyStores(config, { store, vaults, ownCa, log });
   cleanup.defer(() => external[Symbol.dispose]());
-  const cloudHsm = new CloudHsmConnector({
-    clusters: () => control.present(),
-    placement: networks.placement,
-    simulated,
-  });
   // read it once now, so that an unreadable file fails startup
   readAttestationRoots(config.attestationRoots);
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
@@ -77,15 +75,20 @@ export async function openKms(
 /** Like `openKms`, for the daemon that makes the changes. */
 export async function openKmsServices(
   context: DaemonContext,
-  hsms: ServedClusters,
+  hsms: HsmServices,
 ): Promise<LeaderServices> {
-  const served = await openKms(context, hsms);
+  const cloudHsm = new CloudHsmConnector({
+    clusters: () => hsms.control.present(),
+    placement: hsms.networks.placement,
+    simulated: context.simulated,
+  });
+  const served = await openKms(context, hsms, cloudHsm);
   const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters: hsms.clusters }));
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }
 
 /** New keys go to their region's cluster if it has one, or else to the installation's own. */
-function createVaultDirectory(clusters: Clusters, { regions }: DaemonConfig): VaultDirectory {
+function createVaultDirectory(clusters: ClusterSet, { regions }: DaemonConfig): VaultDirectory {
   const byId = (id: string): Vault => {
     const cluster = clusters.get(id);
     if (cluster?.holdsKmsKeys) return cluster.vault;

@@ -11,7 +11,7 @@ import type { AdminAction, SeedResult } from '../../protocol/keyspan/admin.js';
 import type { ServiceViews } from '../console/console-parts.js';
 import type { Seed } from '../seed/seed-file.js';
 
-/** What a replica forwards to the leader. */
+/** What a follower forwards to the leader. */
 
 /** A `Call` on its way to another machine. */
 export interface SentCall {

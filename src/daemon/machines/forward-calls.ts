@@ -1,14 +1,15 @@
 import type { Call } from '../../core/call.js';
 import type { Completion } from '../../core/completion.js';
 import { remainingMs } from '../../core/deadline.js';
-import { isInternal, isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { CompletedRequests, RequestIdentity } from '../../websocket/idempotency.js';
 import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
+import { translateFor } from '../../machines/peers/leader-link.js';
 import { KMS, type Answer, type SentCall } from './calls.js';
 import type { Machine } from './machine.js';
 
-/** Forwards the requests that a replica has already authenticated. */
+/** Forwards the requests that a follower has already authenticated. */
 
 /** Carries a request's idempotency token to the leader, which keeps the records. */
 class ForwardedCompletion implements Completion {
@@ -44,11 +45,7 @@ export const forwardKms =
     if (!lease.isHeld) return Promise.reject(new KeyspanError('KMSInternalException', CUT_OFF));
     if (!needsLeader(request)) return undefined;
     const { call } = request;
-    return leader.call(KMS, { ...request, call: sendCall(call) }, call.deadline).then(
-      (answer) => receiveAnswer(answer, call),
-      (cause: unknown) => {
-        if (!isKeyspanError(cause) || !isInternal(cause.code)) throw cause;
-        throw new KeyspanError('KMSInternalException', cause.message, { cause });
-      },
-    );
+    return leader
+      .call(KMS, { ...request, call: sendCall(call) }, call.deadline)
+      .then((answer) => receiveAnswer(answer, call), translateFor('kms'));
   };

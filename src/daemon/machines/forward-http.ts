@@ -11,7 +11,7 @@ import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { AWS, CONFIRM } from './calls.js';
 import type { Machine } from './machine.js';
 
-/** The requests that a replica answers itself. KMS forwards its own changes. */
+/** The requests that a follower answers itself. KMS forwards its own changes. */
 const isOwn = ({ method, url = '', headers }: IncomingMessage): boolean =>
   method === 'POST' ? url === '/' && isKms(headers['x-amz-target']) : isOwnRoute(url, headers);
 

@@ -1,12 +1,13 @@
-import type { RunningCluster } from '../../cluster/running-cluster.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import { DataPlane, type EniDataPlane } from '../../hsm-users/data-plane.js';
+import { ActionRunner, type EniDataPlane } from '../../hsm-users/data-plane.js';
+import { cryptography, type Cryptography } from '../../hsm-users/key-actions.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';
-import { onlyOnLeader } from '../../machines/hsms/followed-clusters.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { StoredLogins } from '../../machines/logins/stored-logins.js';
+import { translateFor } from '../../machines/peers/leader-link.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import { HSM_USER, sendChain } from './calls.js';
@@ -17,38 +18,38 @@ import type { Machine } from './machine.js';
 
 type Request = Parameters<EniDataPlane['perform']>;
 
-const CRYPTOGRAPHY: ReadonlySet<string> = new Set(['KeySign', 'KeyVerify', 'KeyWrap']);
 const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'];
 
-/** The replica's data plane, which does cryptography itself and forwards all else. */
+/** The follower's data plane, which does cryptography itself and forwards all else. */
 export async function serveHsmUsers(
-  { store, secrets, events, cleanup }: DaemonContext,
+  { store, events, cleanup }: DaemonContext,
   machine: Machine,
   { clusters }: ServedClusters,
 ): Promise<EniDataPlane> {
   const stored = cleanup.use(await StoredLogins.open(store));
-  const sessions = new LoginSessions(LIMITS.cli_session_idle_ms, stored);
+  const sessions = new LoginSessions<ServedCluster>(LIMITS.cli_session_idle_ms, stored);
   stored.on('withdrawn', (token) => sessions.release(token));
-  const findCluster = (id = ''): RunningCluster => {
+  const findCluster = (id = ''): ServedCluster => {
     const cluster = clusters.get(id);
     if (!cluster) throw new KeyspanError('HsmNotLoggedIn');
     return cluster;
   };
-  const own = new DataPlane({ findCluster, sessions, secrets, events, activated: onlyOnLeader });
-  const isOwn = (...[action, params]: Request): boolean =>
-    CRYPTOGRAPHY.has(action) &&
+  const context = { findCluster, sessions, events };
+  const handlers = cryptography(context);
+  const own = new ActionRunner<Cryptography, ServedCluster>(context, handlers);
+  const isOwn = (action: Request[0], params: Request[1]): action is Cryptography =>
+    action in handlers &&
     APPROVALS.every((name) => params[name] === undefined) &&
     stored.find(String(params['session'])) !== undefined;
   const leader = forwardHsmUsers(machine);
-  const perform = (...request: Request): Promise<object> => {
+  const perform = (...[action, params, caller]: Request): Promise<object> => {
     if (!machine.lease.isHeld) return Promise.reject(new KeyspanError('VaultUnavailable', CUT_OFF));
-    if (!isOwn(...request)) return leader.perform(...request);
+    const forward = (): Promise<object> => leader.perform(action, params, caller);
+    if (!isOwn(action, params)) return forward();
     // the login may have been withdrawn meanwhile, and go on at the leader
     return own
-      .perform(...request)
-      .catch((error: unknown) =>
-        isOwn(...request) ? Promise.reject(error) : leader.perform(...request),
-      );
+      .perform(action, params, caller)
+      .catch((error: unknown) => (isOwn(action, params) ? Promise.reject(error) : forward()));
   };
   return {
     perform: perform as EniDataPlane['perform'],
@@ -68,7 +69,7 @@ function forwardHsmUsers({ leader }: Machine): EniDataPlane {
     const sent = { caller: { ...caller, chain: sendChain(chain) }, call: sendCall(call) };
     const answer = await leader
       .call(HSM_USER, { action, params, ...sent }, call.deadline)
-      .catch(asVaultError);
+      .catch(translateFor('hsmUser'));
     if (answer.user !== undefined) users.set(String(answer.result['session']), answer.user);
     return receiveAnswer(answer, call);
   };
@@ -78,15 +79,6 @@ function forwardHsmUsers({ leader }: Machine): EniDataPlane {
   };
 }
 
-function asVaultError(cause: unknown): never {
-  if (isKeyspanError(cause, 'KeyspanDeadlineExceeded')) {
-    throw new KeyspanError('VaultTimeout', cause.message, { cause });
-  }
-  const codes = ['KeyspanUnavailable', 'KeyspanConnection', 'StoreFenced'] as const;
-  if (!codes.some((code) => isKeyspanError(cause, code))) throw cause;
-  throw new KeyspanError('VaultUnavailable', (cause as Error).message, { cause });
-}
-
 /** The leader's part: it withdraws the logins that are idle, or whose user has changed. */
 export function tendLogins(
   { log, cleanup }: DaemonContext,
@@ -94,7 +86,7 @@ export function tendLogins(
   { clusters, changes }: ServedClusters,
 ): void {
   const warn = (err: unknown): void => log.warn({ err }, 'logins could not be withdrawn');
-  const watched = new WeakSet<RunningCluster>();
+  const watched = new WeakSet<ServedCluster>();
   const watch = (): void => {
     for (const cluster of clusters.all.filter((one) => !watched.has(one))) {
       watched.add(cluster);

@@ -3,9 +3,7 @@ import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { CHANGE_OBJECT, changeObject } from '../../machines/hsms/forwarded-objects.js';
-import { CHANGE_TOKEN, changeToken } from '../../machines/hsms/forwarded-tokens.js';
-import { CHANGE_USER, changeUser, SYNC_LOCK } from '../../machines/hsms/forwarded-users.js';
+import { CHANGE_CLUSTER, makeChange } from '../../machines/hsms/forwarded-changes.js';
 import { JOIN } from '../../machines/joining/admission.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -16,7 +14,7 @@ import * as calls from './calls.js';
 import type { Leadership } from './leader.js';
 import type { Machine } from './machine.js';
 
-/** Everything that the replicas forward arrives here, and is confirmed before it is answered. */
+/** Everything that the followers forward arrives here, and is confirmed before it is answered. */
 export class LeaderRoutes {
   readonly #machine: Machine;
   readonly #tunnels = new Set<Duplex>();
@@ -25,7 +23,9 @@ export class LeaderRoutes {
   constructor(machine: Machine, { events }: DaemonContext, key: InstallationKey) {
     this.#machine = machine;
     this.#routeClients();
-    this.#routeClusters();
+    this.#route(CHANGE_CLUSTER, (change, { hsms }) =>
+      makeChange(change, hsms.clusters, machine.peers),
+    );
     machine.server.handle(calls.COMMIT, (part) => this.#require().term.store.commit(check(part)));
     machine.server.handle(
       JOIN,
@@ -121,20 +121,6 @@ export class LeaderRoutes {
       aws.accept(Object.assign(stream, { remoteAddress, ...tls }));
     });
   }
-
-  #routeClusters(): void {
-    const { peers } = this.#machine;
-    this.#route(CHANGE_OBJECT, (change, { hsms: { clusters } }) =>
-      changeObject(change, { clusters, peers }),
-    );
-    this.#route(CHANGE_TOKEN, (change, { hsms: { clusters } }) =>
-      changeToken(change, { clusters, peers }),
-    );
-    this.#route(CHANGE_USER, (request, { hsms }) => changeUser(request, hsms.clusters));
-    this.#route(SYNC_LOCK, async ({ cluster, username }, { hsms }) => {
-      await hsms.clusters.get(cluster)?.users.syncLock(username);
-    });
-  }
 }
 
 function receiveCall({ timeoutMs, identity, ...sent }: calls.SentCall, to: Leadership): Call {
@@ -143,11 +129,11 @@ function receiveCall({ timeoutMs, identity, ...sent }: calls.SentCall, to: Leade
 }
 
 /** The last uses of keys, references for session keys, a password after C_SetPIN, and logins. */
-const REPLICA_PREFIXES = ['kms-usage/', 'key-reference/', 'user-secret/', KEYSPACE.machineLogins];
+const FOLLOWER_PREFIXES = ['kms-usage/', 'key-reference/', 'user-secret/', KEYSPACE.machineLogins];
 
-/** @throws KeyspanError KeyspanRefused if a replica has no business writing these keys */
+/** @throws KeyspanError KeyspanRefused if a follower has no business writing these keys */
 function check(part: CommitPart): CommitPart {
-  const isAllowed = (key: string): boolean => REPLICA_PREFIXES.some((one) => key.startsWith(one));
+  const isAllowed = (key: string): boolean => FOLLOWER_PREFIXES.some((one) => key.startsWith(one));
   const other = part.writes.find(({ key }) => !isAllowed(key));
   if (other) throw new KeyspanError('KeyspanRefused', `Only the leader may write ${other.key}.`);
   return part;

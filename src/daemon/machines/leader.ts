@@ -34,7 +34,7 @@ export interface Leadership extends Services {
 /**
  * Does what a restarted daemon does on a single machine, on the fenced store and without listeners,
  * until the term ends.
- * @param serve offers the services to the replicas; it is called with undefined before they stop
+ * @param serve offers the services to the followers; it is called with undefined before they stop
  */
 export async function lead(
   term: Term,
@@ -55,7 +55,7 @@ export async function lead(
       describeMachines: (status) => describeMachines(status, machine, fitness.warnings),
     });
     const stored = cleanup.use(await StoredLogins.open(term.store));
-    const logins = new LoginSessions(LIMITS.cli_session_idle_ms, stored);
+    const logins: LoginSessions = new LoginSessions(LIMITS.cli_session_idle_ms, stored);
     cleanup.defer(() => logins[Symbol.dispose]());
     const services = await startServices(context, undefined, logins);
     tendLogins(context, stored, services.hsms);

@@ -39,7 +39,7 @@ export interface Machine {
   readonly identity: Identity;
   readonly authority: KeyAndCertificate;
   readonly shared: SharedDirectory | undefined;
-  /** for everything that the replica serves from; the leader makes its commits */
+  /** for everything that the follower serves from; the leader makes its commits */
   readonly store: Store;
   readonly roster: Roster;
   readonly catalog: ClusterCatalog;
@@ -49,7 +49,7 @@ export interface Machine {
   readonly lease: ReadLease;
   readonly access: HsmAccess;
   /** work that follows from the store's changes, which must be done before they count as applied */
-  readonly followers: (() => Promise<void>)[];
+  readonly catchUps: (() => Promise<void>)[];
   readonly reach: (revision: number) => Promise<void>;
 }
 
@@ -102,10 +102,10 @@ export async function openMachine(context: DaemonContext): Promise<Machine> {
   const processes = cleanup.use(new HsmProcesses(parts));
   const access = new HsmAccess({ ...parts, processes, peers, server });
 
-  const followers: Machine['followers'] = [];
+  const catchUps: Machine['catchUps'] = [];
   const reach = async (revision: number): Promise<void> => {
     await waitForAllCaches(store, revision);
-    for (const follow of followers) await follow();
+    for (const catchUp of catchUps) await catchUp();
     // following a new cluster opens more caches
     await waitForAllCaches(store, revision);
   };
@@ -115,7 +115,7 @@ export async function openMachine(context: DaemonContext): Promise<Machine> {
   const presence = { ...describePresence(context), host: options.address.host, port };
   const refused = (error: Error): void => stop(context, error);
   const lease = new ReadLease({ ...parts, store: context.store, presence, reach, refused });
-  const links = { server, peers, leader, lease, access, followers, reach };
+  const links = { server, peers, leader, lease, access, catchUps, reach };
   const { identity } = options;
   const machine: Machine = {
     record,

@@ -14,7 +14,7 @@ import { forwardSeed } from './forward-operator.js';
 import { lead } from './leader.js';
 import { LeaderRoutes } from './leader-routes.js';
 import { openMachine, stop, type Machine } from './machine.js';
-import { startReplica } from './replica.js';
+import { startFollower } from './follower.js';
 
 /** How long a start waits for this machine's own HSMs once another one can serve. */
 const SETTLE_MS = 5_000;
@@ -55,7 +55,7 @@ export async function startMachine(
   };
   await waitUntil(start, 'No machine became the leader in time.', () => isLed(machine));
   if (seed) await forwardSeed(machine, seed);
-  const { hsms, status, open } = await startReplica(context, machine, local);
+  const { hsms, status, open } = await startFollower(context, machine, local);
   await waitForHsms(start, hsms);
   await waitUntil(start, NO_CERTIFICATE, () => !awaitsCertificate(hsms));
   await open();

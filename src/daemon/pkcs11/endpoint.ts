@@ -1,4 +1,4 @@
-import type { Clusters } from '../../cluster/clusters.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
@@ -21,7 +21,7 @@ interface Pkcs11Services {
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
 export async function openPkcs11(
   context: DaemonContext,
-  clusters: Clusters,
+  clusters: ClusterSet,
   observer: CallObserver,
 ): Promise<Pkcs11Services> {
   const { config, secrets, events, log, version } = context;
@@ -62,7 +62,7 @@ export async function openPkcs11(
 /** @returns a function that lists the active clusters, each always with the same slot id */
 function numberSlots(
   { simulated }: DaemonContext,
-  clusters: Clusters,
+  clusters: ClusterSet,
 ): () => Pick<Slot, 'id' | 'cluster'>[] {
   const ids = new Map<string, number>();
   return () =>

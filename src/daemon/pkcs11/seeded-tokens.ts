@@ -1,9 +1,9 @@
-import type { Clusters } from '../../cluster/clusters.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
 import type { Partition } from '../../cluster/partitions/partition.js';
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
-import { tokenHandlers } from '../../operator/token-actions.js';
+import { createToken } from '../../operator/token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/admin.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import type { DaemonContext } from '../context.js';
@@ -13,13 +13,13 @@ import type { DaemonContext } from '../context.js';
  */
 export class SeededTokens {
   readonly #context: DaemonContext;
-  readonly #clusters: Clusters;
+  readonly #clusters: ClusterSet;
   /** prevents concurrent requests from creating two tokens with the same label */
   readonly #lock = new ReadWriteLock();
   /** the first token of the most recent request; its PIN is kept only in memory */
   #named: { readonly serial: string; readonly pin: string } | undefined;
 
-  constructor(context: DaemonContext, clusters: Clusters) {
+  constructor(context: DaemonContext, clusters: ClusterSet) {
     this.#context = context;
     this.#clusters = clusters;
   }
@@ -70,7 +70,7 @@ export class SeededTokens {
 
   async #create({ label, pin, soPin = pin }: TokenSpec): Promise<{ serial: string }> {
     const options = { clusters: () => this.#clusters.all, events: this.#context.events };
-    return await tokenHandlers(options).TokenCreate({ label, pin, soPin });
+    return await createToken(options, { label, pin, soPin });
   }
 
   async #hasPin(token: Partition, pin: string): Promise<boolean> {

@@ -1,4 +1,4 @@
-import type { Clusters } from '../../cluster/clusters.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/system/log.js';
 import type { AdminHandlers } from '../../operator/admin.js';
@@ -13,7 +13,7 @@ export interface Tracing {
 }
 
 /** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */
-export function createTracing(clusters: Clusters, log: Logger): Tracing {
+export function createTracing(clusters: ClusterSet, log: Logger): Tracing {
   const revokeDirectUse = (): void => {
     for (const { members } of clusters.all) {
       for (const { channel } of members) channel?.revokeDirectUse();

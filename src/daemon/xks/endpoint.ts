@@ -1,5 +1,5 @@
-import type { Clusters } from '../../cluster/clusters.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ClusterSet } from '../../cluster/clusters.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { isLoopback } from '../../core/system/server.js';
 import type { AdminHandlers } from '../../operator/admin.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
@@ -12,7 +12,7 @@ import { loadXksTls } from './tls.js';
 
 interface XksEndpointOptions extends DaemonContext {
   /** see `selectCluster` */
-  readonly cluster: (id?: string) => RunningCluster;
+  readonly cluster: (id?: string) => ServedCluster;
 }
 
 /** The XKS proxy. Its tenants can be managed even when it is not listening. */
@@ -26,7 +26,7 @@ export class XksEndpoint implements AsyncDisposable {
     this.#tenants = tenants;
   }
 
-  static async open(context: DaemonContext, clusters: Clusters): Promise<XksEndpoint> {
+  static async open(context: DaemonContext, clusters: ClusterSet): Promise<XksEndpoint> {
     const options = { ...context, cluster: (id?: string) => selectCluster(clusters, id) };
     return new XksEndpoint(options, await XksTenants.open(context.store, context.sealer));
   }

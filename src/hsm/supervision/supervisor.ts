@@ -35,7 +35,7 @@ export interface SupervisorOptions {
 }
 
 /** What a cluster knows of an HSM's supervisor, which may stand in for one on another machine. */
-export interface HsmSupervisor extends Omit<Supervisor, 'id'> {
+export interface HsmSupervisor extends Omit<Supervisor, 'id' | 'crash'> {
   /** the id of the HSM's machine, if there are several */
   readonly machine?: string | undefined;
   /** that machine's address, while it is up */

@@ -1,4 +1,3 @@
-import { KeyspanError } from '../../core/errors.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import type { ReadLease } from '../leases/read-lease.js';
 import type { HsmView } from '../records/records.js';
@@ -63,9 +62,5 @@ export class FollowingLink extends HsmLink {
     if (isAdmitted()) await this.options.hsm.prepare(channel);
     // the process has restarted, and the leader has not caught up with it yet
     if (!isAdmitted()) channel.close();
-  }
-
-  crash(): void {
-    throw new KeyspanError('KeyspanRefused', 'Only the leader restarts HSMs.');
   }
 }

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type { HostedHsm } from '../../cluster/startup/hsm-host.js';
+import type { WatchedHsm } from '../../cluster/startup/hsm-host.js';
 import { deadlineIn, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { BootId } from '../../core/ids.js';
@@ -12,8 +12,8 @@ import type { Roster } from '../records/roster.js';
 import type { HsmAccess } from './hsm-access.js';
 import type { ProcessStatus } from './hsm-processes.js';
 
-export interface LinkOptions {
-  readonly hsm: HostedHsm;
+export interface LinkOptions<Hsm extends WatchedHsm = WatchedHsm> {
+  readonly hsm: Hsm;
   readonly access: HsmAccess;
   readonly roster: Roster;
   /** the leader's term, or 0 for a follower */
@@ -37,8 +37,8 @@ const UNREACHABLE_FAILURES = 3;
  * Stands in for the supervisor of an HSM whose process `HsmProcesses` runs, on this machine or
  * another. It keeps a channel to the HSM open. An HSM that cannot be reached may well be running.
  */
-export abstract class HsmLink implements HsmSupervisor {
-  protected readonly options: LinkOptions;
+export abstract class HsmLink<Hsm extends WatchedHsm = WatchedHsm> implements HsmSupervisor {
+  protected readonly options: LinkOptions<Hsm>;
   readonly #closing = new AbortController();
   #intent: Intent;
   #process: ProcessStatus | undefined;
@@ -52,7 +52,7 @@ export abstract class HsmLink implements HsmSupervisor {
   #isStarted = false;
   #wasUnreachable = false;
 
-  constructor(options: LinkOptions) {
+  constructor(options: LinkOptions<Hsm>) {
     this.options = options;
     this.#intent = options.hsm.intent;
   }
@@ -68,8 +68,6 @@ export abstract class HsmLink implements HsmSupervisor {
 
   /** Makes a new channel ready for requests. */
   protected abstract prepare(channel: Channel, process: ProcessStatus): Promise<void>;
-
-  abstract crash(): void;
 
   /** the channel that `prepare` has finished with */
   protected get prepared(): Channel | undefined {

@@ -1,4 +1,4 @@
-import type { HostedHsm, HsmHost } from '../../cluster/startup/hsm-host.js';
+import type { HostedHsm, HostedSupervisor, HsmHost } from '../../cluster/startup/hsm-host.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
@@ -28,7 +28,7 @@ export class LeadingHost implements HsmHost {
     return this.#roster.machines.length > 1;
   }
 
-  supervise(hsm: HostedHsm): HsmLink {
+  supervise(hsm: HostedHsm): HostedSupervisor {
     const machine = this.#roster.placement(hsm.id) ?? this.#choose(hsm);
     this.#placed.set(hsm.id, { cluster: hsm.cluster, machine });
     const options = { hsm, access: this.#access, roster: this.#roster, term: this.#term.number };
@@ -73,11 +73,11 @@ const compareRanks = (a: readonly number[], b: readonly number[]): number =>
   a.map((value, at) => value - (b[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
 
 /** The leader's link, which brings the HSM into service. */
-class LeadingLink extends HsmLink {
+class LeadingLink extends HsmLink<HostedHsm> {
   readonly machine: string;
   readonly #term: Term;
 
-  constructor(options: LinkOptions, machine: string, term: Term) {
+  constructor(options: LinkOptions<HostedHsm>, machine: string, term: Term) {
     super(options);
     this.machine = machine;
     this.#term = term;

@@ -3,7 +3,7 @@ import { OBJECT_PURPOSE } from '../../cluster/keys/key-ledger.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { isExpected } from '../../cluster/sessions/wait-for-hsm.js';
-import { USER_PURPOSE } from '../../cluster/users/key-creator.js';
+import { USER_PURPOSE } from '../../cluster/users/leader-objects.js';
 import type { Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
@@ -14,7 +14,7 @@ import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { readAll } from '../../store/scan.js';
 import type { Term } from '../leases/term.js';
-import { CLUSTER_VIEW, type ClusterView, type HsmView } from '../records/records.js';
+import { LEADER_VIEW, type LeaderView, type HsmView } from '../records/records.js';
 
 /** What has happened in a cluster since its last view. */
 interface Unpublished {
@@ -23,7 +23,7 @@ interface Unpublished {
 }
 
 /** Whether HSM users can find this key, as opposed to one of KMS or a partition's file. */
-export function isUserObject({ ledger }: RunningCluster, id: HsmKeyId): boolean {
+export function isUserObject({ ledger }: Pick<RunningCluster, 'ledger'>, id: HsmKeyId): boolean {
   const purpose = ledger.get(id)?.purpose;
   return purpose === USER_PURPOSE || purpose === OBJECT_PURPOSE;
 }
@@ -32,17 +32,12 @@ export function isUserObject({ ledger }: RunningCluster, id: HsmKeyId): boolean 
 export class ViewPublisher implements Disposable {
   readonly #term: Term;
   readonly #clusters: Clusters;
-  readonly #published: Map<string, ClusterView>;
+  readonly #published: Map<string, LeaderView>;
   readonly #unpublished = new WeakMap<RunningCluster, Unpublished>();
   readonly #publishing = new SharedRead<void>();
   readonly #timer: NodeJS.Timeout;
 
-  private constructor(
-    term: Term,
-    clusters: Clusters,
-    views: Map<string, ClusterView>,
-    log: Logger,
-  ) {
+  private constructor(term: Term, clusters: Clusters, views: Map<string, LeaderView>, log: Logger) {
     this.#term = term;
     this.#clusters = clusters;
     this.#published = views;
@@ -59,7 +54,7 @@ export class ViewPublisher implements Disposable {
    */
   static async start(term: Term, clusters: Clusters, log: Logger): Promise<ViewPublisher> {
     const entries = await readAll(term.store, KEYSPACE.machineViews);
-    const views = new Map(entries.map((entry) => [entry.key, CLUSTER_VIEW.decode(entry)]));
+    const views = new Map(entries.map((entry) => [entry.key, LEADER_VIEW.decode(entry)]));
     return new ViewPublisher(term, clusters, views, log);
   }
 
@@ -102,7 +97,7 @@ export class ViewPublisher implements Disposable {
     keys.clear();
     users.clear();
     try {
-      await this.#commit({ op: 'put', key, value: CLUSTER_VIEW.encode(view) });
+      await this.#commit({ op: 'put', key, value: LEADER_VIEW.encode(view) });
     } catch (error) {
       for (const id of changed.changedKeys) keys.add(id);
       for (const [name, ends] of Object.entries(changed.changedUsers)) noteUser(users, name, ends);
@@ -135,12 +130,12 @@ function noteUser(users: Map<string, boolean>, name: string, endsLogins: boolean
 }
 
 /** A leader that has not reached an HSM knows no policy, and leaves the earlier one in force. */
-function findPolicy({ mtls, isServing }: RunningCluster, before?: ClusterView): MtlsPolicy {
+function findPolicy({ mtls, isServing }: RunningCluster, before?: LeaderView): MtlsPolicy {
   const isUnknown = !isServing && mtls.policy.revision === 0;
   return isUnknown && before ? before.mtls : mtls.policy;
 }
 
-function describeHsms(cluster: RunningCluster, before?: ClusterView): Record<string, HsmView> {
+function describeHsms(cluster: RunningCluster, before?: LeaderView): Record<string, HsmView> {
   const views = cluster.members.flatMap((member) => {
     const earlier = before?.hsms[member.id];
     const view = describeHsm(cluster, member) ?? (earlier && { ...earlier, isCurrent: false });

@@ -1,10 +1,35 @@
 import type { Duplex } from 'node:stream';
 import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Roster } from '../records/roster.js';
 import type { Method, Tunnel } from './messages.js';
 import type { Peers } from './peers.js';
+
+type Translation = { readonly [code in ErrorCode | 'otherInternal']?: ErrorCode };
+
+/** What each kind of client is told when the leader cannot be reached, is lost, or is late. */
+const TRANSLATIONS = {
+  kms: { otherInternal: 'KMSInternalException' },
+  hsmUser: {
+    KeyspanUnavailable: 'VaultUnavailable',
+    KeyspanConnection: 'VaultUnavailable',
+    StoreFenced: 'VaultUnavailable',
+    KeyspanDeadlineExceeded: 'VaultTimeout',
+  },
+  // a lost leader must not look like a lost HSM, after which a call is repeated
+  pkcs11: { KeyspanUnavailable: 'VaultUnavailable', KeyspanConnection: 'VaultTimeout' },
+} satisfies Record<string, Translation>;
+
+/** @returns a function that throws an error of `LeaderLink.call` in a client's terms */
+export const translateFor =
+  (client: keyof typeof TRANSLATIONS) =>
+  (cause: unknown): never => {
+    if (!isKeyspanError(cause) || !isInternal(cause.code)) throw cause;
+    const codes: Translation = TRANSLATIONS[client];
+    const code = codes[cause.code] ?? codes.otherInternal;
+    throw code ? new KeyspanError(code, cause.message, { cause }) : cause;
+  };
 
 /**
  * The way to the leader, for everything that is forwarded. The leader's own clients take it too. A

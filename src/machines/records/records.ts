@@ -83,7 +83,7 @@ const hsmView = object({
 });
 export type HsmView = Infer<typeof hsmView>;
 
-const clusterView = object({
+const leaderView = object({
   v,
   /** together they number the views, so that a follower notices if it missed one */
   term: int({ min: 1 }),
@@ -96,5 +96,5 @@ const clusterView = object({
   changedUsers: mapOf(flag),
 });
 /** What the leader knows about a cluster's HSMs and the followers cannot read from the ledger. */
-export type ClusterView = Omit<Infer<typeof clusterView>, 'v'>;
-export const CLUSTER_VIEW = codec(clusterView);
+export type LeaderView = Omit<Infer<typeof leaderView>, 'v'>;
+export const LEADER_VIEW = codec(leaderView);

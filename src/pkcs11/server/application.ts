@@ -1,5 +1,5 @@
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
 import { deadlineIn } from '../../core/deadline.js';
@@ -30,7 +30,7 @@ import { TokenView, type P11User } from './token-view.js';
 export interface Slot {
   /** stable while the daemon runs */
   readonly id: number;
-  readonly cluster: RunningCluster;
+  readonly cluster: ServedCluster;
   /** user types whose last PIN was wrong; shared by all applications */
   readonly wrongPins: Set<P11User>;
 }
@@ -76,7 +76,7 @@ export interface P11Options {
   /** set if the application is one too many, so that all its calls are refused */
   readonly isSurplus?: boolean | undefined;
   /** returns the crypto-user for a PIN that has no username */
-  readonly defaultUser: (cluster: RunningCluster) => string | undefined;
+  readonly defaultUser: (cluster: ServedCluster) => string | undefined;
   /** called after a user changes their password */
   readonly passwordChanged: (slot: Slot, username: string, password: string) => Promise<void>;
 }

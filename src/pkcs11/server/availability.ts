@@ -1,4 +1,4 @@
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { waitWhileExpected } from '../../cluster/sessions/wait-for-hsm.js';
 import type { Call } from '../../core/call.js';
 import type { HsmKeyId } from '../../core/ids.js';
@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { fail } from '../failure.js';
 
-type CheckedCluster = Pick<RunningCluster, 'record' | 'members' | 'missingCopies'>;
+type CheckedCluster = Pick<ServedCluster, 'record' | 'members' | 'missingCopies'>;
 
 const COPIES = 2;
 /** AWS's wording. */

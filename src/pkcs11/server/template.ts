@@ -17,7 +17,7 @@ import {
   type FlagName,
   type ObjectClass,
 } from '../../protocol/hsm/objects.js';
-import type { UnnamedKey } from '../../cluster/users/key-creator.js';
+import type { UnnamedKey } from '../../cluster/users/object-plans.js';
 import { nameAttribute, nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
 import { encodeExtra } from '../../cluster/objects/attribute-values.js';
 import { fail } from './failure.js';

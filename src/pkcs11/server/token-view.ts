@@ -1,7 +1,7 @@
 import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
 import { PublicSession, type OperationRunner } from '../../cluster/sessions/public-session.js';
 import type { ObjectPage, PageRequest } from '../../cluster/users/user-objects.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Call } from '../../core/call.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { hasFlag, type ObjectClass } from '../../protocol/hsm/objects.js';
@@ -39,7 +39,7 @@ const IVS_AHEAD = 64;
 
 /** One connection's view of a token: its login, objects and handles. */
 export class TokenView {
-  readonly cluster: RunningCluster;
+  readonly cluster: ServedCluster;
   /** set if the application has the key availability check of AWS's library */
   readonly availability: KeyAvailability | undefined;
   /** whether the last login ended without the application's doing */
@@ -61,7 +61,7 @@ export class TokenView {
   /** the HSM that the application connects to directly, bypassing the daemon */
   #direct: HsmId | undefined;
 
-  constructor(cluster: RunningCluster, catalogs: Catalogs, options: ViewOptions) {
+  constructor(cluster: ServedCluster, catalogs: Catalogs, options: ViewOptions) {
     const { hasStableHandles, cloudHsm } = options;
     this.#cloudHsm = cloudHsm;
     if (cloudHsm?.keyAvailabilityCheck) this.availability = new KeyAvailability(cluster, cloudHsm);

@@ -1,20 +1,20 @@
 import { expect, test } from 'vitest';
 import { KeyLedger, putEntry } from '../../../src/cluster/keys/key-ledger.js';
-import { Partitions } from '../../../src/cluster/partitions/partitions.js';
+import { LeaderPartitions } from '../../../src/cluster/partitions/leader-partitions.js';
 import { newClusterId, newHsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 
 /** Opens partitions, without HSMs, on a ledger whose live entries have these purposes. */
-async function openWith(purposes: readonly string[]): Promise<Partitions & AsyncDisposable> {
+async function openWith(purposes: readonly string[]): Promise<LeaderPartitions & AsyncDisposable> {
   const [store, cluster] = [new MemoryStore(), newClusterId()];
   const entry = { state: 'live', epoch: 1, proof: null, revision: 1, record: null } as const;
   const writes = purposes.map((purpose) => putEntry(cluster, newHsmKeyId(), { ...entry, purpose }));
   await store.commit({ compares: [], writes, isBulk: true });
   const ledger = await KeyLedger.open(store, cluster);
-  const options = { store, ledger } as ConstructorParameters<typeof Partitions>[0];
+  const options = { store, ledger } as ConstructorParameters<typeof LeaderPartitions>[0];
   const dispose = (): Promise<void> => ledger[Symbol.asyncDispose]();
-  return Object.assign(new Partitions(options), { [Symbol.asyncDispose]: dispose });
+  return Object.assign(new LeaderPartitions(options), { [Symbol.asyncDispose]: dispose });
 }
 
 test('version 1 of the purposes describes tokens', async () => {

@@ -47,7 +47,7 @@ beforeAll(async () => {
   for (const name of ['alice', 'bob']) await createUser(admin, user(name));
   const alice = { cluster: own, session: await own.login('alice', user('alice').password) };
   for (const [kind, spec] of Object.entries(SPECS)) before.set(kind, await newPair(alice, spec));
-  secret = await own.keyCreator.create(
+  secret = await own.keys.create(
     alice.session,
     'key-generate',
     {
@@ -69,7 +69,7 @@ async function newPair(
   spec: Spec = SPECS.ec,
   share?: readonly string[],
 ): Promise<KeyView> {
-  const { privateKey } = await end_.cluster.keyCreator.generatePair(
+  const { privateKey } = await end_.cluster.keys.generatePair(
     end_.session,
     {
       publicKey: { label: 'public', given: { verify: true } },

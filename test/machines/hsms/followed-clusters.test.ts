@@ -11,12 +11,11 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { ClusterCatalog } from '../../../src/machines/hsms/cluster-catalog.js';
 import { FollowedClusters } from '../../../src/machines/hsms/followed-clusters.js';
 import { ViewPublisher } from '../../../src/machines/hsms/view-publisher.js';
-import { CLUSTER_VIEW } from '../../../src/machines/records/records.js';
+import { LEADER_VIEW } from '../../../src/machines/records/records.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { currentRevision } from '../../../src/store/revision.js';
 import { waitForAllCaches } from '../../../src/store/watch-cache.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
-import { BLOCK } from '../../support/cluster/empty-clusters.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { silentLog } from '../../support/silent-log.js';
 
@@ -49,12 +48,10 @@ async function follow({ reachesHsms }: { readonly reachesHsms: boolean }) {
   const { home, store, secrets } = fixture;
   const catalog = await ClusterCatalog.open(store);
   const followed = await FollowedClusters.open({
-    home,
     store,
     secrets,
     log,
     catalog,
-    block: BLOCK,
     roster: { placement: () => 'other', presence: () => ({}) },
     access: {
       isHere: () => false,
@@ -63,7 +60,7 @@ async function follow({ reachesHsms }: { readonly reachesHsms: boolean }) {
       connect: async (_machine, { hsm }) => createConnection(getHsmSocket(home, hsm)),
     },
     lease: { isHeld: true, validUntil: Infinity },
-    leader: { call: async () => undefined },
+    reachLeader: () => ({ change: async () => undefined }),
     changed: () => undefined,
   });
   onTestFinished(async () => {
@@ -76,8 +73,24 @@ async function follow({ reachesHsms }: { readonly reachesHsms: boolean }) {
     await waitForAllCaches(store, await currentRevision(store));
     await followed.idle();
   };
-  return { follower: followed.clusters.own ?? expect.unreachable(), confirm };
+  return { follower: followed.own ?? expect.unreachable(), confirm };
 }
+
+test("a follower's cluster has none of the parts that change it", async () => {
+  const { follower } = await follow({ reachesHsms: false });
+  const paths = [
+    'replicator',
+    'membership',
+    'records',
+    'vault.createKey',
+    'keys.delete',
+    'users.change',
+  ];
+  for (const path of paths) {
+    expect(fixture.cluster).toHaveProperty(path);
+    expect(follower).not.toHaveProperty(path);
+  }
+});
 
 test('KMS logs in on an HSM once the leader has repeated the password that it missed', async () => {
   const { cluster, secrets } = fixture;
@@ -157,9 +170,7 @@ test('a policy for mutual TLS binds on a follower that reaches no current HSM', 
 test("a new leader keeps a cluster's view until it reaches one of its HSMs", async () => {
   const { cluster, store } = fixture;
   const readView = async () =>
-    CLUSTER_VIEW.decode(
-      (await store.get(KEYSPACE.machineView(cluster.id))) ?? expect.unreachable(),
-    );
+    LEADER_VIEW.decode((await store.get(KEYSPACE.machineView(cluster.id))) ?? expect.unreachable());
   views[Symbol.dispose]();
   views = await publishViews(3, cluster);
   await views.publish();

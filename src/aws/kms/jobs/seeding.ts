@@ -5,7 +5,13 @@ import type { Call } from '../../../core/call.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { newMaterialId, type GrantId, type KmsKeyId, type MaterialId } from '../../../core/ids.js';
-import { canImport, type PreparedKey, type Vault, type VaultKeyKind } from '../../../core/vault.js';
+import {
+  canImport,
+  requireCreating,
+  type PreparedKey,
+  type Vault,
+  type VaultKeyKind,
+} from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { checkAliasName, putAlias } from '../actions/aliases.js';
 import { createKeyPart } from '../records/due-keys.js';
@@ -236,7 +242,7 @@ async function prepareMaterials(
   materials: readonly Uint8Array[],
   call: Call,
 ): Promise<PreparedKey[]> {
-  if (materials.length === 0) return [await vault.createKey(kind, call)];
+  if (materials.length === 0) return [await requireCreating(vault).createKey(kind, call)];
   if (!canImport(vault)) throw seedConflict('The vault does not support importing key material.');
   const prepared: PreparedKey[] = [];
   try {

@@ -14,6 +14,7 @@ import {
 import { deriveSpki } from '../../../core/cryptography/spki.js';
 import {
   canImport,
+  requireCreating,
   isPairSpec,
   type PreparedKey,
   type UnwrappedKey,
@@ -154,7 +155,7 @@ function createHsmKey(
   kind: VaultKeyKind,
   { call, given }: MaterialRequest,
 ): Promise<PreparedKey> {
-  if (!given) return vault.createKey(kind, call);
+  if (!given) return requireCreating(vault).createKey(kind, call);
   if (!canImport(vault)) throw new KeyspanError('VaultUnsupported');
   return vault.importKey(kind, given, call);
 }
@@ -190,7 +191,7 @@ export async function destroyHsmKey(
 ): Promise<CommitPart> {
   if (!hsmKey) return NOTHING;
   try {
-    return await kms.vaults.byId(vault).destroyKey(hsmKey);
+    return await requireCreating(kms.vaults.byId(vault)).destroyKey(hsmKey);
   } catch (error) {
     // the HSM key no longer exists
     if (isKeyspanError(error, 'VaultKeyMissing')) return NOTHING;

@@ -3,7 +3,7 @@ import { joinParts } from '../../../core/commit.js';
 import { deadlineIn } from '../../../core/deadline.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { RsaSpec, Vault } from '../../../core/vault.js';
+import { requireCreating, type RsaSpec, type Vault } from '../../../core/vault.js';
 import { retryOnConflict } from '../../../store/change.js';
 import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../records/due-keys.js';
 import { simulatedSecondsAfter } from '../records/records.js';
@@ -45,7 +45,7 @@ async function findOrCreate(
   const { key: known, modRevision } = await kms.wrappingKeys.find(place);
   const tokenEnd = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
   if (known && tokenEnd <= known.endsAt) return known;
-  const prepared = await vault.createKey({ spec, purpose: 'unwrap' }, call);
+  const prepared = await requireCreating(vault).createKey({ spec, purpose: 'unwrap' }, call);
   const { id: hsmKey, publicKey } = prepared;
   const endsAt = simulatedSecondsAfter(2 * LIMITS.kms_import_token_days, kms.clock);
   const key = publicKey && { hsmKey, publicKey, endsAt };

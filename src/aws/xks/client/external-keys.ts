@@ -1,7 +1,7 @@
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { HsmKeyId } from '../../../core/ids.js';
-import type { VaultDirectory } from '../../../core/vault.js';
+import { requireCreating, type VaultDirectory } from '../../../core/vault.js';
 import { object, oneOf, text, type Infer } from '../../../protocol/schema.js';
 import { XKS_BOUNDS } from '../../../protocol/xks/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
@@ -73,7 +73,10 @@ export class ExternalKeys {
    */
   async destroyPart(key: HsmKeyId, vaults: VaultDirectory): Promise<CommitPart> {
     const { vault } = await this.get(key);
-    return joinParts(await vaults.byId(vault).destroyKey(key), await this.#removePart(key));
+    return joinParts(
+      await requireCreating(vaults.byId(vault)).destroyKey(key),
+      await this.#removePart(key),
+    );
   }
 
   async #removePart(key: HsmKeyId): Promise<CommitPart> {

@@ -5,7 +5,9 @@ import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import type { HsmKeyId } from '../../../core/ids.js';
 import {
+  requireCreating,
   SYMMETRIC,
+  type CreatingVault,
   type DataKey,
   type DataKeyInput,
   type DecryptInput,
@@ -40,7 +42,7 @@ const AES_GCM = { encryptionAlgorithm: 'AES_GCM' } as const;
  *
  * Failures of the proxy are thrown as AWS's exceptions, and failures of the HSMs as vault errors.
  */
-export class ExternalVault implements Vault {
+export class ExternalVault implements Vault, CreatingVault {
   readonly id: string;
   readonly #parts: ExternalVaultParts;
 
@@ -59,7 +61,7 @@ export class ExternalVault implements Vault {
     await keys.requireUnused(externalKey);
     await this.#requireUsable(externalKey, call);
     const vault = vaults.own(region);
-    const prepared = await vault.createKey(SYMMETRIC, call);
+    const prepared = await requireCreating(vault).createKey(SYMMETRIC, call);
     const part = keys.addPart(prepared.id, { externalKey, kmsKey, vault: vault.id });
     return {
       id: prepared.id,

@@ -1,5 +1,5 @@
 import type { ClusterSession } from '../../../cluster/sessions/cluster-session.js';
-import type { RunningCluster } from '../../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../../cluster/served-cluster.js';
 import type { Call } from '../../../core/call.js';
 import { within } from '../../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
@@ -9,7 +9,7 @@ import type { KnownObject } from '../../../cluster/objects/known-object.js';
 import { TenantKeys } from './tenant-keys.js';
 
 export interface KeyUserOptions {
-  readonly cluster: Pick<RunningCluster, 'loginAgain' | 'logout' | 'objects' | 'users' | 'mtls'>;
+  readonly cluster: Pick<ServedCluster, 'loginAgain' | 'logout' | 'objects' | 'users' | 'mtls'>;
   /** in lower case */
   readonly username: string;
   /** returns the current password */

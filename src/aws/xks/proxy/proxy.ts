@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import type { Events } from '../../../audit/events.js';
-import type { RunningCluster } from '../../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../../cluster/served-cluster.js';
 import type { Secrets } from '../../../cluster/records/secrets.js';
 import { asBuffer } from '../../../core/bytes.js';
 import type { Call } from '../../../core/call.js';
@@ -27,9 +27,9 @@ import { KeyUser } from './key-user.js';
 export interface XksProxyOptions {
   readonly tenants: Pick<XksTenants, 'find' | 'all'>;
   /** the cluster of tenants that name none */
-  readonly cluster: RunningCluster;
+  readonly cluster: ServedCluster;
   /** @throws KeyspanError if the cluster was deleted */
-  readonly findCluster: (id: string) => RunningCluster;
+  readonly findCluster: (id: string) => ServedCluster;
   readonly secrets: Pick<Secrets, 'getPassword'>;
   readonly clock: Pick<Clock, 'real'>;
   readonly events: Pick<Events, 'requestEvent' | 'refusalEvent'>;

@@ -1,12 +1,12 @@
 import type { ClusterSession } from '../../../cluster/sessions/cluster-session.js';
-import type { RunningCluster } from '../../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../../cluster/served-cluster.js';
 import type { Call } from '../../../core/call.js';
 import { CKA } from '../../../core/pkcs11.js';
 import { isKeyReference } from '../../../protocol/hsm/objects.js';
 import { Catalog } from '../../../cluster/objects/catalog.js';
 import type { KnownObject } from '../../../cluster/objects/known-object.js';
 
-type Cluster = Pick<RunningCluster, 'objects'>;
+type Cluster = Pick<ServedCluster, 'objects'>;
 
 /**
  * The AES keys of one crypto-user, indexed by the ids that KMS uses: a key's reference or, for keys

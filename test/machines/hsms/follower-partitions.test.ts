@@ -1,21 +1,19 @@
 import { expect, test, vi } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
-import { forwardTokens } from '../../../src/machines/hsms/forwarded-tokens.js';
+import { forwardCommit } from '../../../src/machines/hsms/follower-partitions.js';
 
 const COMMIT = { written: { serial: 's', files: ['f'], info: {} }, obsolete: [] } as never;
 
 /** A leader that has each file sealed, and is then lost `losses` times. */
 function forward(losses: number) {
-  const call = vi.fn(async (_method, { seal }) => {
+  const call = vi.fn(async (_name, _call, _commit, seal) => {
     const keyId = `id-${call.mock.calls.length}`;
     await seal({ file: 'f', keyId });
     if (call.mock.calls.length <= losses) throw new KeyspanError('KeyspanConnection');
     return [keyId];
   });
-  const callbacks = { during: (offered, request) => request(offered) };
-  const tokens = forwardTokens('cluster-a' as never, { leader: { call }, callbacks } as never);
-  const commit = (seal) => tokens.commit(COMMIT, seal);
-  return { commit, sent: () => call.mock.calls.map(([, { earlier }]) => earlier) };
+  const commit = (seal) => forwardCommit({ attempt: call } as never, COMMIT, seal);
+  return { commit, sent: () => call.mock.calls.map(([, , { earlier }]) => earlier) };
 }
 
 test('the next leader is told which entries the lost one may have committed', async () => {

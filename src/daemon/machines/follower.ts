@@ -1,7 +1,13 @@
+import { EventEmitter } from 'node:events';
+import { CloudHsmOpener } from '../../cluster/key-stores/cloudhsm-connector.js';
+import { shownState } from '../../cluster/records/cluster-states.js';
 import { Secrets } from '../../cluster/records/secrets.js';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ServedCluster } from '../../cluster/served-cluster.js';
+import { KeyspanError } from '../../core/errors.js';
+import { FollowedClusters } from '../../machines/hsms/followed-clusters.js';
+import { forwardChanges } from '../../machines/hsms/forwarded-changes.js';
 import { AdminServer } from '../../operator/admin.js';
-import { tokenHandlers } from '../../operator/token-actions.js';
+import { listTokens } from '../../operator/token-actions.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';
@@ -14,7 +20,7 @@ import type { DaemonConfig } from '../config.js';
 import { prepareConsole } from '../console/startup.js';
 import type { DaemonContext } from '../context.js';
 import { prepareEnis, type Enis } from '../enis/enis.js';
-import { publishCertificates } from '../home/installation.js';
+import { publishCertificates, readAddressBlock } from '../home/installation.js';
 import { openKms } from '../kms/kms-services.js';
 import { OperatorClock } from '../operator-clock.js';
 import { openPkcs11 } from '../pkcs11/endpoint.js';
@@ -30,11 +36,10 @@ import { forwardOperator } from './forward-operator.js';
 import { serveHsmUsers } from './hsm-users.js';
 import { locateEni } from './locate-eni.js';
 import type { Machine } from './machine.js';
-import { followClusters } from './replica-clusters.js';
 import { completeStatus, machineMetrics } from './status.js';
 import { createStreamRelay } from './stream-relay.js';
 
-export interface Replica {
+export interface Follower {
   readonly hsms: ServedClusters;
   readonly status: () => Promise<InstallationStatus>;
   /** opens the listeners that need an HSM */
@@ -46,11 +51,11 @@ export interface Replica {
  * forwards all else, so a new service runs on the leader unless it is added here.
  * @param local the home's own store
  */
-export async function startReplica(
+export async function startFollower(
   daemon: DaemonContext,
   machine: Machine,
   local: Store,
-): Promise<Replica> {
+): Promise<Follower> {
   const context = await createContext(daemon, machine);
   const { config, cleanup, log, events } = context;
   const hsms = await followClusters(context, machine);
@@ -69,7 +74,8 @@ export async function startReplica(
   await listenForOperator(context, admin, clusters);
   const pkcs11 = await serveApplications(context, hsms, admin);
 
-  const { kms, callers } = await openKms(context, hsms, forwardKms(machine));
+  const keyStores = new CloudHsmOpener(() => hsms.control.present());
+  const { kms, callers } = await openKms(context, hsms, keyStores, forwardKms(machine));
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
   // caches that were being opened took no part in the leader's waits
   await machine.reach(await currentRevision(machine.store));
@@ -88,7 +94,7 @@ export async function startReplica(
   return { hsms, status, open: () => openListeners(enis, xks) };
 }
 
-const canServeKms = (own: RunningCluster | undefined): boolean =>
+const canServeKms = (own: ServedCluster | undefined): boolean =>
   own?.members.some(({ supervisor }) => supervisor.laggingChannel) ?? true;
 
 async function openListeners(enis: Enis, xks: XksEndpoint): Promise<void> {
@@ -119,6 +125,37 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
   };
 }
 
+/** Opens the clusters as the follower's endpoints use them, without connecting to the HSMs yet. */
+async function followClusters(
+  context: DaemonContext,
+  machine: Machine,
+): Promise<ServedClusters & { start(): Promise<void> }> {
+  const { config, store, secrets, log, cleanup, simulated } = context;
+  const block = await readAddressBlock(store);
+  if (!block) throw new KeyspanError('StoreCorrupt', 'The store has no installation.');
+  const changes: ServedClusters['changes'] = new EventEmitter();
+  const clusters = await FollowedClusters.open({
+    ...machine,
+    secrets,
+    log,
+    regional: new Set(Object.values(config.regions)),
+    reachLeader: forwardChanges(machine.record.id, machine.server, machine.leader),
+    changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
+    claimed: (cluster) => changes.emit('claimed', cluster),
+  });
+  cleanup.use(clusters);
+  const present = (): ServedCluster[] =>
+    clusters.all.filter(({ record }) => shownState(record, simulated()) !== 'DELETED');
+  const { account, region } = clusters.own?.record ?? config;
+  const start = async (): Promise<void> => {
+    machine.catchUps.push(() => clusters.idle());
+    // the HSMs' ENIs close while this machine has no lease
+    machine.lease.on('change', () => clusters.applyViews());
+    await clusters.start();
+  };
+  return { clusters, control: { present }, block, changes, account, region, start };
+}
+
 /** Opens the PKCS #11 endpoint, and adds the operator's actions that concern its applications. */
 async function serveApplications(
   context: DaemonContext,
@@ -128,8 +165,7 @@ async function serveApplications(
   const tracing = createTracing(clusters, context.log);
   context.cleanup.use(tracing.tracer);
   const { endpoint, handlers } = await openPkcs11(context, clusters, tracing.tracer);
-  const { TokenList } = tokenHandlers({ clusters: () => clusters.all, events: context.events });
-  admin.add({ ...tracing.handlers, TokenList });
+  admin.add({ ...tracing.handlers, TokenList: async () => ({ tokens: listTokens(clusters.all) }) });
   // the leader has applied the seed, and remembers its token
   if (context.config.pkcs11Profile !== 'softhsm') admin.add(handlers);
   return endpoint;

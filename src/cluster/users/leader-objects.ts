@@ -1,0 +1,146 @@
+import type { Call } from '../../core/call.js';
+import { joinParts, type CommitPart } from '../../core/commit.js';
+import { completionPart, type CompletionResult } from '../../core/completion.js';
+import { deadlineIn, within } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import type { HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { HsmResults } from '../../protocol/hsm/frames.js';
+import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
+import { retryOnConflict } from '../../store/change.js';
+import type { ClusterState } from '../keys/cluster-state.js';
+import type { PreparedKeys, Replicator } from '../keys/replicator.js';
+import type { RecordChanges } from '../repair/record-changes.js';
+import type { ClusterSession } from '../sessions/cluster-session.js';
+import type { ObjectIds, ObjectPlan } from './object-plans.js';
+import { UserObjects, type MayDestroy, type ObjectChange, type Prepare } from './user-objects.js';
+
+/** The ledger's purpose value for the keys of HSM users. */
+export const USER_PURPOSE = 'user';
+
+interface LeaderObjectsOptions extends ClusterState {
+  readonly replicator: Replicator;
+  readonly records: RecordChanges;
+}
+
+/** Replicates and commits the changes to HSM users' token objects. */
+export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
+  protected override isSettled(id: HsmKeyId): boolean {
+    const { ledger, records } = this.options;
+    return ledger.get(id)?.state === 'live' ? !records.isChanging(id) : super.isSettled(id);
+  }
+
+  /** Each attempt uses new ids. */
+  async createOnTokens({ make, ...plan }: ObjectPlan, call: Call): Promise<ObjectIds[]> {
+    // a retried request whose first response was lost: return the existing objects
+    if (call.completion?.result) return fromCompletionResult(call.completion.result);
+    const name = await this.allocateNames(plan.count);
+    const ids = await this.#create(
+      plan,
+      (ids) => make({ names: name(ids), stamp: this.nextWatermark() }, call),
+      call,
+      (ids) => toCompletionResult(name(ids)),
+    );
+    return name(ids);
+  }
+
+  /** Turns a session key into a token object. */
+  async keep(session: ClusterSession, fromId: HsmKeyId, call: Call): Promise<void> {
+    const make = async ([keyId]: readonly HsmKeyId[]): Promise<CreatedKey[]> => {
+      const fields = { fromId, keyId: keyId as HsmKeyId, stamp: this.nextWatermark() };
+      return [await session.run('key-keep', fields, call, fromId)];
+    };
+    await this.#create({ count: 1 }, make, call);
+    await session.run('key-drop', { keyId: fromId }, call, fromId);
+    session.sessionKeys.delete(fromId);
+  }
+
+  /** @param toResult what a retried request is told */
+  async #create(
+    { count, oneCopyIsEnough = false, purpose = USER_PURPOSE }: Omit<ObjectPlan, 'make'>,
+    make: (ids: readonly HsmKeyId[]) => Promise<CreatedKey[]>,
+    call: Call,
+    toResult?: (ids: readonly HsmKeyId[]) => CompletionResult,
+  ): Promise<readonly HsmKeyId[]> {
+    const prepared = await this.options.replicator.createAll(
+      { purpose, count, oneCopyIsEnough },
+      async (ids) => (await make(ids)).map(asMasked),
+      call,
+    );
+    const ids = prepared.keys.map(({ id }) => id);
+    await this.#commit(prepared, () => [completionPart(call, toResult?.(ids))]);
+    return ids;
+  }
+
+  /** Commits the keys and waits briefly for slower HSMs to get them too. */
+  async #commit(
+    { keys, settled }: PreparedKeys,
+    done: () => CommitPart[] = () => [],
+  ): Promise<void> {
+    const { store, ledger } = this.options;
+    let revision = 0;
+    try {
+      revision = await store.commit(joinParts(...keys.map(({ part }) => part), ...done()));
+    } catch (error) {
+      for (const key of keys) key.abandon();
+      throw error;
+    }
+    for (const key of keys) key.committed();
+    const shown = Promise.all([settled, ledger.reached(revision)]);
+    await within(shown, deadlineIn(LIMITS.key_settle_ms), 'copies').catch(() => undefined);
+  }
+
+  /**
+   * Imports a key from a cluster of the same family.
+   * @throws KeyspanError KeyspanRefused for a key that was deleted here
+   */
+  async importKey(id: HsmKeyId, made: HsmResults['generate'], call: Call): Promise<void> {
+    const { ledger, replicator } = this.options;
+    await ledger.refresh();
+    const state = ledger.get(id)?.state;
+    // already here; repair copies it to any HSMs that lack it
+    if (state === 'live') return;
+    if (state !== undefined) {
+      throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
+    }
+    await this.#commit(await replicator.importKey(id, made, USER_PURPOSE, call));
+  }
+
+  async changeOnTokens(request: ObjectChange, run: Prepare, call: Call): Promise<void> {
+    const { keyId, change, approval } = request;
+    await this.options.records
+      .change({ run: (_, fields) => run(fields, call) }, keyId, change, call, approval)
+      .catch(asKeyNotFound);
+  }
+
+  async deleteOnTokens(id: HsmKeyId, run: MayDestroy, call: Call): Promise<void> {
+    const { ledger, records, discarder, store } = this.options;
+    let revision = 0;
+    const commit = async (): Promise<void> => {
+      await run({ keyId: id }, call);
+      await ledger.refresh();
+      revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
+    };
+    // the commit conflicts if a restore has changed the key's entry
+    await records.inTurn(id, () => retryOnConflict(commit)).catch(asKeyNotFound);
+    const discarded = ledger.reached(revision).then(() => discarder.discard(id));
+    await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
+  }
+}
+
+/** Reports a key that another request has just deleted as if it had never existed. */
+function asKeyNotFound(error: unknown): never {
+  if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
+  throw new KeyspanError('HsmKeyNotFound', undefined, { cause: error });
+}
+
+/** Converts the identifiers of new objects to the result that is stored for retried requests. */
+const toCompletionResult = (names: readonly ObjectIds[]): CompletionResult =>
+  Object.fromEntries(names.map(({ keyId, reference }) => [reference, keyId]));
+const fromCompletionResult = (kept: CompletionResult): ObjectIds[] =>
+  Object.entries(kept).map(([reference, keyId]) => ({ reference, keyId: keyId as HsmKeyId }));
+
+function asMasked({ masked, proof }: CreatedKey): HsmResults['generate'] {
+  if (!masked) throw new KeyspanError('HsmProtocol');
+  return { masked, proof };
+}
