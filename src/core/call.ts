@@ -1,4 +1,4 @@
-import type { Completion } from './completion.js';
+import type { Completion, RequestIdentity } from './completion.js';
 import { deadlineIn, type Deadline } from './deadline.js';
 import { monotonic } from './clock.js';
 import { isKeyspanError } from './errors.js';
@@ -49,6 +49,8 @@ export interface Call {
   attempts?: Attempt[];
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;
+  /** a follower has only this of such a request, and passes it on to the leader */
+  identity?: RequestIdentity | undefined;
 }
 
 export const newCall = (timeoutMs: number = LIMITS.request_timeout_ms): Call => ({

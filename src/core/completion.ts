@@ -3,6 +3,15 @@ import type { CommitPart } from './commit.js';
 /** The data needed to rebuild the response to a request: a few names and numbers, never secrets. */
 export type CompletionResult = Readonly<Record<string, string | number>>;
 
+/** Identifies a request across retries. */
+export interface RequestIdentity {
+  /** the caller's ARN, followed by the HSM user if the request uses an HSM session */
+  readonly principal: string;
+  readonly token: string;
+  /** the content of the request */
+  readonly request: string;
+}
+
 /**
  * Makes a request idempotent: the commit that performs the request also records that it was
  * performed. A client that got no response can resend the request, even to a restarted daemon, and

@@ -279,8 +279,9 @@ export class Connection {
     const { content, user, login } = of;
     const caller = user === undefined ? principal.arn : `${principal.arn} ${user}`;
     const named = { principal: caller, login, token, request: canonicalJson(content) };
-    return idempotency.run(named, (completion) => {
+    return idempotency.run(named, (completion, identity) => {
       call.completion = completion;
+      call.identity = identity;
       return work();
     });
   }

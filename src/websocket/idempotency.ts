@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Completion } from '../core/completion.js';
+import type { Completion, RequestIdentity } from '../core/completion.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 
@@ -7,15 +7,6 @@ interface Entry {
   readonly request: string;
   readonly answer: Promise<unknown>;
   readonly expiresMs: number;
-}
-
-/** Identifies a request across retries. */
-export interface RequestIdentity {
-  /** the caller's ARN, followed by the HSM user if the request uses an HSM session */
-  readonly principal: string;
-  readonly token: string;
-  /** the content of the request */
-  readonly request: string;
 }
 
 /** Completed requests, kept in the store so that they survive a daemon restart. */
@@ -49,7 +40,7 @@ export class Idempotency {
       /** the HSM user's session; a result from one session is useless in another */
       readonly login?: string | undefined;
     },
-    work: (completion?: Completion) => Promise<T>,
+    work: (completion: Completion | undefined, identity: RequestIdentity) => Promise<T>,
   ): Promise<T> {
     const { principal, token, login = '' } = key;
     const name = JSON.stringify([principal, login, token]);
@@ -60,7 +51,8 @@ export class Idempotency {
       throw new KeyspanError('ValidationException', 'the token was used with another request');
     }
     this.#evict();
-    const answer = work(this.#completed?.of({ principal, token, request }));
+    const identity = { principal, token, request };
+    const answer = work(this.#completed?.of(identity), identity);
     const expiresMs = this.#now() + LIMITS.idempotency_ttl_ms;
     const remembered = { request, answer, expiresMs };
     this.#responses.set(name, remembered);

@@ -2,12 +2,11 @@ import { createHash } from 'node:crypto';
 import { equalConstantTime } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { Compare } from '../../core/commit.js';
-import type { Completion, CompletionResult } from '../../core/completion.js';
+import type { Completion, CompletionResult, RequestIdentity } from '../../core/completion.js';
 import { KeyspanError } from '../../core/errors.js';
 import { recoverFrom } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import type { RequestIdentity } from '../../websocket/idempotency.js';
 import {
   bytes,
   SchemaError,

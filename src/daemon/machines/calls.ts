@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
+import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
 import type { HsmId } from '../../core/ids.js';
 import type { EniCaller } from '../../hsm-users/data-plane.js';
-import type { RequestIdentity } from '../../websocket/idempotency.js';
 import type { KmsCall } from '../../aws/kms/following.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
@@ -14,12 +14,8 @@ import type { Seed } from '../seed/seed-file.js';
 /** What a follower forwards to the leader. */
 
 /** A `Call` on its way to another machine. */
-export interface SentCall {
-  readonly requestId: string;
+export interface SentCall extends Pick<Call, 'requestId' | 'entry' | 'identity'> {
   readonly timeoutMs: number;
-  readonly entry?: HsmId | undefined;
-  /** present if the request has an idempotency token */
-  readonly identity?: RequestIdentity | undefined;
 }
 
 /** A client's certificates in PEM. */

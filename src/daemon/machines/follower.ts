@@ -30,7 +30,7 @@ import { XksEndpoint } from '../xks/endpoint.js';
 import { auditHandlers } from './audit-files.js';
 import { WRITE_USAGE } from './calls.js';
 import { connectConsole } from './console.js';
-import { FORWARDED_COMPLETIONS, forwardKms } from './forward-calls.js';
+import { forwardKms } from './forward-calls.js';
 import { forwardHttp } from './forward-http.js';
 import { forwardOperator } from './forward-operator.js';
 import { serveHsmUsers } from './hsm-users.js';
@@ -88,7 +88,7 @@ export async function startFollower(
     },
   );
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, completions: FORWARDED_COMPLETIONS }, pkcs11);
+  enis.admit({ kms, callers }, pkcs11);
   const shown = { ...context, kms, hsms, admin, status };
   await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) });
   return { hsms, status, open: () => openListeners(enis, xks) };

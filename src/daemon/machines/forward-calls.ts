@@ -1,8 +1,6 @@
 import type { Call } from '../../core/call.js';
-import type { Completion } from '../../core/completion.js';
 import { remainingMs } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { CompletedRequests, RequestIdentity } from '../../websocket/idempotency.js';
 import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { translateFor } from '../../machines/peers/leader-link.js';
@@ -11,26 +9,7 @@ import type { Machine } from './machine.js';
 
 /** Forwards the requests that a follower has already authenticated. */
 
-/** Carries a request's idempotency token to the leader, which keeps the records. */
-class ForwardedCompletion implements Completion {
-  readonly result = undefined;
-  readonly identity: RequestIdentity;
-
-  constructor(identity: RequestIdentity) {
-    this.identity = identity;
-  }
-
-  part(): never {
-    throw new KeyspanError('KeyspanRefused', 'Only the leader completes requests.');
-  }
-}
-
-export const FORWARDED_COMPLETIONS: CompletedRequests = {
-  of: (identity) => new ForwardedCompletion(identity),
-};
-
-export function sendCall({ requestId, deadline, entry, completion }: Call): SentCall {
-  const identity = completion instanceof ForwardedCompletion ? completion.identity : undefined;
+export function sendCall({ requestId, deadline, entry, identity }: Call): SentCall {
   return { requestId, timeoutMs: remainingMs(deadline), entry, identity };
 }
 
