@@ -53,7 +53,7 @@ export async function callAdmin(
 }
 
 /**
- * Like `callAdmin`, but for actions whose duration grows with the number of keys. It keeps waiting
+ * Like `callAdmin`, but for actions whose duration grows with the number of keys. It waits
  * as long as the daemon responds to status requests.
  */
 export async function callLongRunning<A extends AdminAction, P extends OperatorRequest<A>>(

@@ -11,8 +11,8 @@ import { withProgress } from './terminal/progress.js';
 
 /**
  * Connects to a home's cluster, using the home's client certificate or the caller named by `--as`.
- * @throws any error from `callAdmin` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if the
- * certificates cannot be read, KeyspanUsage for an unknown caller
+ * @throws any error from `callAdmin` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if
+ * the certificates cannot be read, KeyspanUsage for an unknown caller
  */
 export async function connectToCluster(
   options: CallerOptions,

@@ -13,7 +13,8 @@ import { makeTlsFiles } from '../cryptography/tls-files.js';
 export type OperatorBehaviour = (action: string, params: object) => unknown;
 
 /**
- * A fake installation: a home with certificates, the operator socket, and one ENI with a minimal KMS.
+ * A fake installation: a home with certificates, the operator socket, and one ENI with a minimal
+ * KMS.
  * It uses none of the daemon's code, so the tools are tested purely as clients.
  */
 export class FakeInstallation {
