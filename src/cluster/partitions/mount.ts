@@ -18,6 +18,12 @@ export type InstanceCall = Omit<HsmFields<'partition-call'>, 'body'> & {
   readonly body: Uint8Array;
 };
 
+export interface CallOptions {
+  readonly timeoutMs?: number | undefined;
+  /** whether SoftHSM2 may write a file, as it also does at a login */
+  readonly writes?: boolean;
+}
+
 /**
  * A partition's working directory on one HSM. The mount is lost when the channel to that HSM
  * closes.
@@ -27,17 +33,18 @@ export class Mount {
   /** the ledger entry of each file in the directory, by file name */
   readonly files: Map<string, HsmKeyId>;
   readonly #channel: Channel | undefined;
-  readonly #pid: number | undefined;
+  protected readonly pid: number | undefined;
   readonly #crashes: number;
-  #id = 0;
+  /** assigned by the HSM */
+  id = 0;
   #isClosed = false;
   #isDamaged = false;
 
-  private constructor(member: Member, files: ReadonlyMap<string, HsmKeyId>) {
+  protected constructor(member: Member, files: ReadonlyMap<string, HsmKeyId>) {
     this.member = member;
     this.files = new Map(files);
     this.#channel = member.channel;
-    this.#pid = member.supervisor.pid;
+    this.pid = member.supervisor.pid;
     this.#crashes = member.supervisor.crashes;
   }
 
@@ -53,12 +60,8 @@ export class Mount {
     const mount = new Mount(member, files);
     const opened = await mount.ask('partition-open', { serial, keyIds: [...files.values()], lost });
     if ('lacking' in opened) return opened.lacking;
-    mount.#id = opened.mount;
+    mount.id = opened.mount;
     return mount;
-  }
-
-  get id(): number {
-    return this.#id;
   }
 
   get isOpen(): boolean {
@@ -109,7 +112,7 @@ export class Mount {
 
   /** A file is committed when two HSMs have it, so this one's copy may still be on its way. */
   async #send(written: readonly [string, HsmKeyId][], removed: string[]): Promise<boolean> {
-    const fields = { mount: this.#id, keyIds: written.map(([, id]) => id), removed };
+    const fields = { mount: this.id, keyIds: written.map(([, id]) => id), removed };
     for (const deadline = deadlineIn(LIMITS.partition_copy_wait_ms); ; await pause(POLL_MS)) {
       try {
         await this.ask('partition-update', fields);
@@ -120,7 +123,7 @@ export class Mount {
     }
   }
 
-  readonly seal: SealFile = (fields) => this.ask('partition-seal', { mount: this.#id, ...fields });
+  readonly seal: SealFile = (fields) => this.ask('partition-seal', { mount: this.id, ...fields });
 
   /** Makes the applications that call this HSM directly go through the daemon again. */
   revokeDirectUse(): void {
@@ -136,7 +139,7 @@ export class Mount {
     const deadline = deadlineIn(LIMITS.partition_exit_wait_ms);
     const hasCrashed = (): boolean => supervisor.crashes > this.#crashes;
     // the socket closes shortly before the process's exit is reported
-    while (!hasCrashed() && supervisor.pid === this.#pid && !hasPassed(deadline)) {
+    while (!hasCrashed() && supervisor.pid === this.pid && !hasPassed(deadline)) {
       await pause(POLL_MS);
     }
     return hasCrashed();
@@ -172,7 +175,7 @@ export class Mount {
     }
   }
 
-  async call(call: InstanceCall, timeoutMs?: number): Promise<CallOutcome> {
+  async call(call: InstanceCall, { timeoutMs }: CallOptions = {}): Promise<CallOutcome> {
     const { instance, body, handles } = call;
     const place = { instance, session: handles[0] ?? 0 };
     const isLarge = body.length > PIECE_BYTES;
@@ -200,6 +203,6 @@ export class Mount {
   close(): void {
     if (!this.isOpen) return;
     this.#isClosed = true;
-    this.ask('partition-close', { mount: this.#id }).catch(() => undefined);
+    this.ask('partition-close', { mount: this.id }).catch(() => undefined);
   }
 }

@@ -154,9 +154,9 @@ export abstract class Partition<O extends PartitionOptions = PartitionOptions> {
   }
 }
 
-export async function withFailover<T>(
-  open: () => Mount | Promise<Mount>,
-  work: (mount: Mount) => Promise<T>,
+export async function withFailover<T, M extends Mount>(
+  open: () => M | Promise<M>,
+  work: (mount: M) => Promise<T>,
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     const mount = await open();

@@ -1,6 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { MechanismInfo } from '../../protocol/hsm/partition-frames.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import { requestFromAnyHsm } from '../records/member.js';
@@ -28,7 +29,7 @@ export abstract class Partitions<
   protected readonly creating = new Set<Partition>();
   /** built on first use, so that it costs nothing in other profiles */
   #index: PartitionCatalog | undefined;
-  #mechanisms: readonly MechanismInfo[] | undefined;
+  #library: HsmResults['partition-mechanisms'] | undefined;
 
   constructor(options: O) {
     this.options = options;
@@ -79,10 +80,13 @@ export abstract class Partitions<
 
   /** Lists the mechanisms that SoftHSM2 supports on the HSMs. */
   async mechanisms(): Promise<readonly MechanismInfo[]> {
-    if (this.#mechanisms) return this.#mechanisms;
+    return (await this.describeLibrary()).mechanisms;
+  }
+
+  async describeLibrary(): Promise<HsmResults['partition-mechanisms']> {
+    if (this.#library) return this.#library;
     const { members } = this.options;
     await waitForAnyHsm(members, deadlineIn(LIMITS.request_timeout_ms));
-    const { mechanisms } = await requestFromAnyHsm(members(), 'partition-mechanisms', {});
-    return (this.#mechanisms = mechanisms);
+    return (this.#library = await requestFromAnyHsm(members(), 'partition-mechanisms', {}));
   }
 }

@@ -85,6 +85,10 @@ export const PKCS11_LIMITS = {
   partition_exit_wait_ms: 250,
   /** how long a mount waits for its HSM to get a file that another machine has written */
   partition_copy_wait_ms: 1_000,
+  /** an application's configuration file of SoftHSM2, with `--softhsm` */
+  directory_configuration_max_bytes: 65_536,
+  /** the slots of a user's token directory */
+  directory_slots_max: 4_096,
   p11_options_max_bytes: 4_096,
   /** 16 MiB of data and the rest of the message */
   p11_body_max_bytes: (16 << 20) + (64 << 10),

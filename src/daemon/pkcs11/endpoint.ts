@@ -33,6 +33,7 @@ export async function openPkcs11(
     log,
     version,
     profile: config.pkcs11Profile,
+    receipts: config.softhsm ? config.home.runtime : undefined,
     // a PIN without a user name is allowed, because some programs limit PINs to 32 characters
     defaultUser: ({ record }) =>
       config.pkcs11User ?? (record.origin === 'installation' ? USERS.cryptoUser : undefined),

@@ -18,7 +18,7 @@ interface DirectKeysOptions {
   readonly session: number;
   readonly openSession: () => number;
   readonly guard: CrashGuard;
-  readonly copies: WorkingCopies;
+  readonly copies: WorkingCopies | undefined;
 }
 
 interface DirectUse {
@@ -66,7 +66,7 @@ export class DirectKeys {
   }
 
   #copy(key: number): number | undefined {
-    const copy = this.#options.copies.create(key);
+    const copy = this.#options.copies?.create(key);
     if (copy === undefined) return undefined;
     this.#copies.set(key, copy);
     this.#copyHandles.add(copy);

@@ -6,17 +6,20 @@ import { LIMITS } from '../../core/limits.js';
 import { encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { CallOutcome, MechanismInfo } from '../../protocol/hsm/partition-frames.js';
+import type { P11Values } from '../../protocol/p11/calls.js';
 import { readRequest } from '../../protocol/p11/codec.js';
 import { P11WireError } from '../../protocol/p11/wire.js';
-import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
 import { WorkingDirectory } from '../../token/instances/working-directory.js';
 import type { Session } from '../authority/authority.js';
 import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
 import type { Machine } from '../state/machine.js';
+import { DirectoryMount } from './directory-mount.js';
 import type { Instance } from './instance.js';
 import { removeAfterExit } from './janitor.js';
 import { LibraryPool } from './library-pool.js';
 import { Mount } from './mount.js';
+import { callSlots } from './native-slots.js';
+import { withReceipt } from './receipt.js';
 import { openFiles, sealFile } from './sealed-files.js';
 
 const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
@@ -33,6 +36,7 @@ export class PartitionHost implements HostedPartitions {
   readonly #directory: string;
   readonly #pool: LibraryPool;
   readonly #mounts = new Map<number, Mount>();
+  readonly #directories = new Map<number, DirectoryMount>();
   readonly #instances = new Map<number, Instance>();
   #lastId = 0;
 
@@ -44,21 +48,16 @@ export class PartitionHost implements HostedPartitions {
     this.#pool = new LibraryPool(this.#directory);
   }
 
-  listMechanisms(): MechanismInfo[] {
+  describeLibrary(): HsmResults['partition-mechanisms'] {
     const directory = new WorkingDirectory(join(this.#directory, 'empty'), []);
     const { library, slot } = this.#pool.open(directory);
     try {
-      using memory = callMemory;
-      const types = memory.allocate(LIMITS.p11_mechanisms_max * WORD_BYTES);
-      const count = memory.words([LIMITS.p11_mechanisms_max]);
-      library.require('C_GetMechanismList', [slot, types.address, count.address]);
-      return types.words(count.word()).map((type) => {
-        // start with zeros: for some mechanisms, SoftHSM2 adds to the flags that are already in the
-        // struct
-        const info = memory.words([0, 0, 0]);
-        library.require('C_GetMechanismInfo', [slot, type, info.address]);
-        return [type, info.word(0), info.word(1), info.word(2)];
-      });
+      const read = (call: HsmFields<'directory-call'>['call'], number?: number) =>
+        callSlots(library, { call, slot, number }).values;
+      const [types] = read('C_GetMechanismList', LIMITS.p11_mechanisms_max) as [number[]];
+      const mechanisms = types.map((type) => [type, ...read('C_GetMechanismInfo', type)]);
+      const [, , , , version] = read('C_GetInfo') as P11Values<'C_GetInfo'>;
+      return { mechanisms: mechanisms as unknown as MechanismInfo[], version };
     } finally {
       this.#pool.release(library);
     }
@@ -76,6 +75,26 @@ export class PartitionHost implements HostedPartitions {
     mount.lacking = lacking;
     this.#mounts.set(id, mount);
     return { mount: id };
+  }
+
+  openDirectory(session: Session, fields: HsmFields<'directory-open'>): number {
+    this.#directories.set(this.#lastId + 1, new DirectoryMount(session.id, fields, this.#pool));
+    return ++this.#lastId;
+  }
+
+  callSlots(
+    session: Session,
+    fields: HsmFields<'directory-call'>,
+  ): CallOutcome | Promise<CallOutcome> {
+    const mount = this.#findDirectory(session, fields.mount);
+    return write(mount, fields.receipt, () => mount.callSlots(fields));
+  }
+
+  /** @throws KeyspanError HsmKeyNotFound */
+  #findDirectory(session: Session, id: number): DirectoryMount {
+    const mount = this.#directories.get(id);
+    if (mount?.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
+    return mount;
   }
 
   /** @throws KeyspanError HsmKeyNotFound if this HSM lacks a file */
@@ -112,20 +131,22 @@ export class PartitionHost implements HostedPartitions {
   }
 
   close(session: Session, id: number): void {
-    this.mount(session, id);
+    if (this.#directories.get(id)?.owner !== session.id) this.mount(session, id);
     this.#close(id);
   }
 
   #close(id: number): void {
-    const mount = this.#mounts.get(id);
+    const mount = this.#mounts.get(id) ?? this.#directories.get(id);
     for (const [one, instance] of this.#instances) if (instance.mount === mount) this.#detach(one);
     this.#mounts.delete(id);
+    this.#directories.delete(id);
     mount?.close();
   }
 
   /** Closes the mounts of a session that has ended. */
   end(session: number): void {
-    for (const [id, { owner }] of this.#mounts) if (owner === session) this.#close(id);
+    for (const [id, { owner }] of [...this.#mounts, ...this.#directories])
+      if (owner === session) this.#close(id);
   }
 
   /** @throws KeyspanError HsmKeyNotFound */
@@ -141,8 +162,7 @@ export class PartitionHost implements HostedPartitions {
   instance(session: Session, id: number): Instance {
     const instance = this.#instances.get(id);
     if (instance?.mount.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
-    instance.mount.requireIdle();
-    instance.mount.directory.verify();
+    instance.requireUsable();
     return instance;
   }
 
@@ -150,13 +170,20 @@ export class PartitionHost implements HostedPartitions {
     return sealFile(this.#machine, session, this.mount(session, fields.mount), fields);
   }
 
-  attach(session: Session, id: number): number {
-    const mount = this.mount(session, id);
+  attach(session: Session, { mount: id, slot }: HsmFields<'partition-attach'>): number {
+    const instance =
+      slot === undefined
+        ? this.#attach(this.mount(session, id))
+        : this.#findDirectory(session, id).attach(slot);
+    this.#instances.set(++this.#lastId, instance);
+    return this.#lastId;
+  }
+
+  #attach(mount: Mount): Instance {
     mount.requireIdle();
     mount.directory.verifyListing();
     this.#addArrivals(mount);
-    this.#instances.set(this.#lastId + 1, mount.attach());
-    return ++this.#lastId;
+    return mount.attach();
   }
 
   detach(session: Session, id: number): void {
@@ -172,14 +199,15 @@ export class PartitionHost implements HostedPartitions {
 
   call(
     session: Session,
-    { instance: id, body, version, handles }: HsmFields<'partition-call'>,
+    { instance: id, body, version, handles, receipt }: HsmFields<'partition-call'>,
     deadline: Deadline,
   ): HsmResults['partition-call'] | Promise<HsmResults['partition-call']> {
     const instance = this.instance(session, id);
     const [key = 0] = handles;
     const bytes = body ? asBuffer(body) : Buffer.concat(instance.transfers.get(key) ?? []);
     instance.transfers.delete(key);
-    const outcome = instance.call(decode(bytes, version), handles, deadline);
+    const request = decode(bytes, version);
+    const outcome = write(instance.mount, receipt, () => instance.call(request, handles, deadline));
     if (outcome instanceof Promise || !mayBeLarge(outcome)) return outcome;
     const encoded = encodeCbor(outcome);
     if (encoded.length <= PIECE_BYTES) return outcome;
@@ -215,6 +243,17 @@ export class PartitionHost implements HostedPartitions {
     return ({ init, request, permits }) =>
       instance.mount.isBusy ? undefined : instance.direct.perform(init, request, permits);
   }
+}
+
+/** @param receipt given if the call writes to a user's directory */
+function write(
+  mount: Instance['mount'],
+  receipt: string | undefined,
+  call: () => CallOutcome | Promise<CallOutcome>,
+): CallOutcome | Promise<CallOutcome> {
+  if (receipt === undefined || !(mount instanceof DirectoryMount)) return call();
+  mount.useUmask();
+  return withReceipt(receipt, call);
 }
 
 function decode(

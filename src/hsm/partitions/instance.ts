@@ -12,28 +12,22 @@ import { attributeLength, type P11Attribute } from '../../protocol/p11/attribute
 import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
-import { mayWrite, RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
+import {
+  findParameterKey,
+  mayWrite,
+  RELAYED_CALLS,
+  type RelayedCall,
+} from '../../protocol/p11/relayed-calls.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import { callMemory } from '../../token/instances/native-memory.js';
-import type { WorkingDirectory } from '../../token/instances/working-directory.js';
+import { TokenFolder } from '../../token/instances/token-folder.js';
 import { CrashGuard } from './crash-guard.js';
 import { DirectKeys } from './direct-keys.js';
+import type { InstanceMount, TrackedFiles } from './instance-mount.js';
 import { InstanceObjects, readSearch } from './instance-objects.js';
 import type { OpenLibrary } from './library-pool.js';
 import { WorkingCopies } from './working-copies.js';
 import { callNative, callNativeInThread, refused } from './native-calls.js';
-
-/** What an instance needs from the mount of its partition. */
-export interface InstanceMount {
-  readonly directory: WorkingDirectory;
-  readonly owner: number;
-  readonly isBusy: boolean;
-  requireIdle(): void;
-  whileBusy<T>(work: Promise<T>, deadline: Deadline): Promise<T>;
-  detach(instance: Instance): void;
-  revokeFile(file: string): void;
-  noteTokenChange(): FileChanges;
-}
 
 /** A call whose handles have been translated to those of the instance. */
 interface Call {
@@ -73,7 +67,7 @@ function isTooLarge(arg: P11Arg): boolean {
 
 const countCreated = (name: P11CallName): number => (name === 'C_GenerateKeyPair' ? 2 : 1);
 
-/** One application's private copy of SoftHSM2 for one partition. */
+/** One application's use of one token in its private copy of SoftHSM2. */
 export class Instance {
   readonly mount: InstanceMount;
   readonly library: LibraryCopy;
@@ -81,27 +75,41 @@ export class Instance {
   readonly direct: DirectKeys;
   /** requests and outcomes that are too large for a frame, by session */
   readonly transfers = new Map<number, Buffer[]>();
-  readonly #slot: number;
+  readonly slot: number;
+  /** undefined in a user's directory, whose files and their size are SoftHSM2's business */
+  readonly #files: TrackedFiles | undefined;
   readonly #guard: CrashGuard;
 
-  constructor(mount: InstanceMount, { library, slot }: OpenLibrary) {
+  constructor(
+    mount: InstanceMount,
+    { library, slot }: OpenLibrary,
+    files: TrackedFiles | TokenFolder,
+  ) {
     this.mount = mount;
+    this.#files = files instanceof TokenFolder ? undefined : files;
     this.library = library;
-    this.#slot = slot;
+    this.slot = slot;
     // read-write, because a read-only session would prevent the security officer from logging in
     const openSession = (): number =>
       callNative(library, 'C_OpenSession', [slot, CKF.SERIAL_SESSION | CKF.RW_SESSION])
         .values[0] as number;
     const session = openSession();
-    this.objects = new InstanceObjects(library, mount.directory, session);
+    const place = files instanceof TokenFolder ? files : files.directory;
+    this.objects = new InstanceObjects(library, place, session);
     this.#guard = new CrashGuard(library, session);
-    const copies = new WorkingCopies(library, mount.directory, session);
+    const copies = this.#files && new WorkingCopies(library, this.#files.directory, session);
     this.direct = new DirectKeys({ library, session, openSession, copies, guard: this.#guard });
+  }
+
+  /** @throws KeyspanError HsmBusy while a key is generated; HsmKeyUnproven after damage */
+  requireUsable(): void {
+    this.mount.requireIdle();
+    this.#files?.directory.verify();
   }
 
   /** @returns the application's ticket */
   permitDirect(fields: HsmFields<'partition-direct'>): string {
-    this.mount.directory.verifyListing();
+    this.#files?.directory.verifyListing();
     this.#verifyObjects([fields.key]);
     this.#catchUp();
     this.direct.permit(fields);
@@ -135,8 +143,9 @@ export class Instance {
     const relayed = call && RELAYED_CALLS[call];
     if (!relayed) throw new KeyspanError('HsmBadFrame', 'an instance does not answer this call');
     const [session = 0, object = 0] = handles;
-    const args = [call === 'C_OpenSession' ? this.#slot : session, ...given.slice(1)];
+    const args = [call === 'C_OpenSession' ? this.slot : session, ...given.slice(1)];
     for (const [i, position] of relayed.objects.entries()) args[position] = handles[i + 1] ?? 0;
+    findParameterKey(call, args)?.writeBigUInt64LE(BigInt(handles[2] ?? 0));
     const name = call === 'C_DeriveKey2' ? 'C_DeriveKey' : call;
     const writes = mayWrite(name, args, this.objects.findFile(object) !== undefined);
     return { name, args, effect: relayed.effect, session, object, writes };
@@ -144,7 +153,8 @@ export class Instance {
 
   /** Checks the files that SoftHSM2 will use for a call, so that it never acts on damage. */
   #verify({ name, effect, writes }: Call, objects: readonly number[]): void {
-    const { directory } = this.mount;
+    if (!this.#files) return;
+    const { directory } = this.#files;
     if (name === 'C_FindObjectsInit') directory.verifyAll();
     if (writes) directory.verifyListing();
     if (effect === 'session') directory.verify([TOKEN_FILE]);
@@ -152,26 +162,29 @@ export class Instance {
   }
 
   #verifyObjects(handles: readonly number[]): void {
-    this.mount.directory.verify(handles.flatMap((handle) => this.objects.findFile(handle) ?? []));
+    this.#files?.directory.verify(handles.flatMap((handle) => this.objects.findFile(handle) ?? []));
   }
 
   #checkLimits({ name, args, effect, writes }: Call): number | undefined {
-    const { directory } = this.mount;
-    if (writes && name !== 'C_DestroyObject' && !directory.hasFreeSpace) return CKR.DEVICE_MEMORY;
+    const directory = this.#files?.directory;
+    if (writes && !directory) return undefined;
+    if (writes && name !== 'C_DestroyObject' && !directory?.hasFreeSpace) return CKR.DEVICE_MEMORY;
     if (writes && args.some(isTooLarge)) return CKR.DEVICE_MEMORY;
     if (effect !== 'create') return undefined;
-    const count = writes ? directory.objectCount : this.objects.sessionObjectCount;
+    const count = writes && directory ? directory.objectCount : this.objects.sessionObjectCount;
     return count + countCreated(name) > LIMITS.partition_objects_max
       ? CKR.DEVICE_MEMORY
       : undefined;
   }
 
   #prepare({ name, effect, object, writes }: Call): void {
+    if (!this.#files) return;
     if (name === 'C_Logout') this.direct.revoke(() => true);
     if (effect === 'change') this.direct.revoke((key) => key === object);
     const file = effect === 'change' ? this.objects.findFile(object) : undefined;
-    if (file !== undefined) this.mount.revokeFile(file);
-    if (file !== undefined && name === 'C_DestroyObject') this.mount.directory.createLockFile(file);
+    if (file !== undefined) this.#files.revokeFile(file);
+    if (file !== undefined && name === 'C_DestroyObject')
+      this.#files.directory.createLockFile(file);
     if (writes) this.#catchUp();
   }
 
@@ -181,7 +194,7 @@ export class Instance {
    */
   #catchUp(): void {
     using memory = callMemory;
-    this.library.call('C_GetTokenInfo', [this.#slot, memory.allocate(TOKEN_INFO_BYTES).address]);
+    this.library.call('C_GetTokenInfo', [this.slot, memory.allocate(TOKEN_INFO_BYTES).address]);
   }
 
   /**
@@ -190,7 +203,8 @@ export class Instance {
    */
   #finish(call: Call, outcome: CallOutcome): CallOutcome {
     const { name, effect, session } = call;
-    const changes = call.writes ? this.#findChanges(call, outcome) : undefined;
+    const changes =
+      call.writes && this.#files ? this.#findChanges(this.#files, call, outcome) : undefined;
     const isDone = outcome.rv === CKR.OK;
     if (effect === 'operation') {
       const isActive = this.#isActive(session);
@@ -203,6 +217,7 @@ export class Instance {
     if (effect !== 'create') return { ...outcome, changes, invalidated: this.#invalidate(call) };
     const handles = outcome.values as readonly number[];
     const objects = handles.map((handle, i) => {
+      if (call.writes && !this.#files) return this.objects.addCreated(handle, session);
       const file = this.#findNewFile(handles.length === 1 ? undefined : i, changes);
       return this.objects.add(handle, { file, session });
     });
@@ -223,16 +238,20 @@ export class Instance {
   /** @param half 0 for the public key of a pair, 1 for the private key */
   #findNewFile(half: number | undefined, changes: FileChanges | undefined): string | undefined {
     const wanted = half === 0 ? CKO.PUBLIC_KEY : CKO.PRIVATE_KEY;
-    const { directory } = this.mount;
+    const directory = this.#files?.directory;
     return changes?.written.find(
-      (file) => half === undefined || directory.readClass(file) === wanted,
+      (file) => half === undefined || directory?.readClass(file) === wanted,
     );
   }
 
   /** Finds the files that a call changed. Even a failed call can leave a file behind. */
-  #findChanges({ name, effect, object }: Call, { rv }: CallOutcome): FileChanges | undefined {
-    if (effect === 'pin') return rv === CKR.OK ? this.mount.noteTokenChange() : undefined;
-    const { directory } = this.mount;
+  #findChanges(
+    files: TrackedFiles,
+    { name, effect, object }: Call,
+    { rv }: CallOutcome,
+  ): FileChanges | undefined {
+    if (effect === 'pin') return rv === CKR.OK ? files.noteTokenChange() : undefined;
+    const { directory } = files;
     const file = this.objects.findFile(object);
     const { added: written, removed } = directory.scan({
       added: effect === 'create' ? countCreated(name) : 0,

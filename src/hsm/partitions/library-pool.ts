@@ -1,4 +1,4 @@
-import { copyFileSync, mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -32,16 +32,32 @@ export class LibraryPool {
 
   /** @throws KeyspanError HsmBusy if the maximum number of copies is in use */
   open({ root }: WorkingDirectory): OpenLibrary {
-    const library = this.#unused.pop() ?? this.#load();
+    // written again, in case it was lost or changed
+    prepareTokenDirectory(root);
+    const library = this.initialize(readFileSync(join(root, this.#profile.configuration.file)));
     try {
-      // written again, in case it was lost or changed
-      prepareTokenDirectory(root);
-      // always use the same path, because the C library never frees the old values of an
-      // environment variable
-      const { file } = this.#profile.configuration;
-      copyFileSync(join(root, file), join(this.#directory, file));
-      library.initialize(join(this.#directory, file));
       return { library, slot: findSlot(library) };
+    } catch (error) {
+      this.release(library);
+      throw error;
+    }
+  }
+
+  /**
+   * @param configuration the content of SoftHSM2's configuration file
+   * @throws KeyspanError HsmBusy; HsmDeviceError if SoftHSM2 refuses the configuration
+   */
+  initialize(configuration: Uint8Array): LibraryCopy {
+    const library = this.#unused.pop() ?? this.#load();
+    // always use the same path, because the C library never frees the old values of an environment
+    // variable
+    const path = join(this.#directory, this.#profile.configuration.file);
+    try {
+      // a new file, because some file systems flush one that is overwritten
+      rmSync(path, { force: true });
+      writeFileSync(path, configuration, { mode: 0o600 });
+      library.initialize(path);
+      return library;
     } catch (error) {
       this.release(library);
       throw error;

@@ -1,5 +1,3 @@
-import { remainingMs, type Deadline } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { CKF, CKR, CKU } from '../../core/pkcs11.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
@@ -10,69 +8,26 @@ import {
 } from '../../protocol/hsm/partition-frames.js';
 import { callMemory } from '../../token/instances/native-memory.js';
 import type { WorkingDirectory } from '../../token/instances/working-directory.js';
-import { Instance, type InstanceMount } from './instance.js';
+import { InstanceMount, type TrackedFiles } from './instance-mount.js';
+import { Instance } from './instance.js';
 import type { LibraryPool, OpenLibrary } from './library-pool.js';
 import { callNative, refused } from './native-calls.js';
 
-/** Unlike `process.exit`, this does not wait for a thread that is inside SoftHSM2. */
-const killProcess = (): void => void process.kill(process.pid, 'SIGKILL');
-
-let generations = 0;
-process.on('exit', () => {
-  if (generations > 0) killProcess();
-});
-
-/** so that the daemon's deadline has certainly passed, and it does not repeat the call elsewhere */
-const KILL_DELAY_MS = 100;
-
 /** A partition that this HSM serves: its working directory, and the instances that use it. */
-export class Mount implements InstanceMount {
+export class Mount extends InstanceMount implements TrackedFiles {
   readonly serial: string;
   readonly directory: WorkingDirectory;
-  /** the appliance user's session; the mount is closed when that session ends */
-  readonly owner: number;
   /** the files that no HSM had when the partition was mounted */
   lacking: readonly HsmKeyId[] = [];
   readonly #pool: LibraryPool;
   readonly #instances = new Set<Instance>();
-  /** a call that runs in another thread */
-  #running: Promise<unknown> | undefined;
   #isDiscarded = false;
 
   constructor(options: Pick<Mount, 'serial' | 'directory' | 'owner'>, pool: LibraryPool) {
+    super(options.owner);
     this.serial = options.serial;
     this.directory = options.directory;
-    this.owner = options.owner;
     this.#pool = pool;
-  }
-
-  /**
-   * Whether another thread may be writing the files. File locks give no protection between the
-   * threads of one process.
-   */
-  get isBusy(): boolean {
-    return this.#running !== undefined;
-  }
-
-  /** @throws KeyspanError HsmBusy */
-  requireIdle(): void {
-    if (this.isBusy) throw new KeyspanError('HsmBusy', 'the token is generating a key');
-  }
-
-  /**
-   * Waits for a call in another thread. Neither SoftHSM2 nor Node can interrupt it, so at the
-   * deadline the process ends, and the daemon restarts the HSM.
-   */
-  whileBusy<T>(work: Promise<T>, deadline: Deadline): Promise<T> {
-    const limit = setTimeout(killProcess, remainingMs(deadline) + KILL_DELAY_MS);
-    generations += 1;
-    const running = work.finally(() => {
-      clearTimeout(limit);
-      generations -= 1;
-      this.#running = undefined;
-    });
-    this.#running = running.catch(() => undefined);
-    return running;
   }
 
   findDamage(): string | undefined {
@@ -88,24 +43,19 @@ export class Mount implements InstanceMount {
 
   attach(): Instance {
     this.directory.verifyAll();
-    const instance = new Instance(this, this.#pool.open(this.directory));
+    const instance = new Instance(this, this.#pool.open(this.directory), this);
     this.#instances.add(instance);
     return instance;
   }
 
   detach(instance: Instance): void {
     this.#instances.delete(instance);
-    this.#whenIdle(() => this.#pool.release(instance.library));
+    this.whenIdle(() => this.#pool.release(instance.library));
   }
 
-  /** Removes the working directory. Call this after all instances have been detached. */
+  /** Removes the working directory. */
   close(): void {
-    this.#whenIdle(() => this.directory.remove());
-  }
-
-  #whenIdle(work: () => void): void {
-    if (this.#running) void this.#running.then(work).catch(() => undefined);
-    else work();
+    this.whenIdle(() => this.directory.remove());
   }
 
   /** Revokes direct use of an object in all applications. Called before the object changes. */

@@ -1,6 +1,5 @@
-import { CKM } from '../../core/pkcs11.js';
 import {
-  MECHANISM_PARAMETERS,
+  findSoftHsmParameter,
   type P11Mechanism,
   type P11Parameter,
 } from '../../protocol/p11/mechanism.js';
@@ -9,12 +8,6 @@ import { WORD_BYTES, type NativeMemory } from '../../token/instances/native-memo
 type Parameter = readonly [address: number, length: number];
 
 const AES_BLOCK_BYTES = 16;
-
-/**
- * Mechanisms whose parameter the protocol carries as raw bytes, and which is known to contain no
- * pointers.
- */
-const PLAIN: ReadonlySet<number> = new Set([CKM.AES_KEY_WRAP, CKM.AES_KEY_WRAP_PAD]);
 
 /** Writes a CK_MECHANISM, and returns its address; 0 for `null`. */
 export function writeMechanism(memory: NativeMemory, mechanism: P11Mechanism | null): number {
@@ -25,8 +18,7 @@ export function writeMechanism(memory: NativeMemory, mechanism: P11Mechanism | n
     return memory.words([type, memory.copy(parameter.bytes), 0]).address;
   }
   // SoftHSM2 must never interpret the caller's raw bytes as a struct that contains pointers
-  const isExpected =
-    parameter.kind === (PLAIN.has(type) ? 'bytes' : MECHANISM_PARAMETERS.get(type));
+  const isExpected = parameter.kind === findSoftHsmParameter(type);
   const [address, length] = isExpected ? writeParameter(memory, parameter) : invalid(memory);
   return memory.words([type, address, length]).address;
 }
@@ -78,8 +70,9 @@ function writeParameter(memory: NativeMemory, parameter: P11Parameter): Paramete
       return data(parameter.iv);
     case 'bytes':
       return data(parameter.bytes);
-    case 'eddsa':
     case 'sign-context':
+      return struct(parameter.hedge, ...data(parameter.context));
+    case 'eddsa':
     case 'kdf':
     case 'hkdf':
       return invalid(memory);

@@ -48,9 +48,13 @@ const permitDirect: Handler<'partition-direct'> = async (machine, session, field
 };
 
 export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
-  'partition-mechanisms': hosted<'partition-mechanisms'>((host) => ({
-    mechanisms: host.listMechanisms(),
+  'partition-mechanisms': hosted<'partition-mechanisms'>((host) => host.describeLibrary()),
+  'directory-open': hosted<'directory-open'>((host, session, fields) => ({
+    mount: host.openDirectory(session, fields),
   })),
+  'directory-call': hosted<'directory-call'>((host, session, fields) =>
+    host.callSlots(session, fields),
+  ),
   'partition-open': hosted<'partition-open'>((host, session, fields) => host.open(session, fields)),
   'partition-update': hosted<'partition-update'>((host, session, fields) => {
     host.update(session, fields);
@@ -64,8 +68,8 @@ export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
     host.mount(session, fields.mount).initialize(fields),
   ),
   'partition-seal': hosted<'partition-seal'>((host, session, fields) => host.seal(session, fields)),
-  'partition-attach': hosted<'partition-attach'>((host, session, { mount }) => ({
-    instance: host.attach(session, mount),
+  'partition-attach': hosted<'partition-attach'>((host, session, fields) => ({
+    instance: host.attach(session, fields),
   })),
   'partition-detach': hosted<'partition-detach'>((host, session, { instance }) => {
     host.detach(session, instance);

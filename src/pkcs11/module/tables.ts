@@ -15,6 +15,7 @@ import {
   type ParameterKind,
   type P11Variant,
 } from '../../protocol/p11/parameter.js';
+import { SOFTHSM_HANDSHAKE } from '../../protocol/p11/softhsm-configuration.js';
 import { NO_POINTER, P11_DIALECT, P11_STRICT_DIALECT } from '../../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
 
@@ -47,6 +48,8 @@ export function tablesHeader(version: string): string {
     define('LOGIN_TRUSTED_MS', LIMITS.p11_login_trusted_ms),
     define('NO_POINTER', hex(NO_POINTER)),
     define('HANDSHAKE', JSON.stringify(P11_HANDSHAKE)),
+    define('SOFTHSM_HANDSHAKE', JSON.stringify(SOFTHSM_HANDSHAKE)),
+    define('CONFIGURATION_MAX', LIMITS.directory_configuration_max_bytes),
     define('BODY_MAX', LIMITS.p11_body_max_bytes),
     define('ATTRIBUTES_MAX', LIMITS.p11_attributes_max),
     define('TEMPLATE_DEPTH_MAX', LIMITS.p11_template_depth_max),

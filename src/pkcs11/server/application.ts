@@ -1,4 +1,5 @@
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
+import { UserDirectory } from '../../cluster/partitions/user-directory.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
@@ -11,8 +12,10 @@ import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { Program } from '../../protocol/p11/frames.js';
+import type { SoftHsmHandshake } from '../../protocol/p11/softhsm-configuration.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
-import { TokenApplication } from '../softhsm/token-application.js';
+import { DirectoryApplication } from '../softhsm/directory-application.js';
+import { TokenApplication, type TokenApplicationOptions } from '../softhsm/token-application.js';
 import type { Catalogs } from '../../cluster/objects/catalog.js';
 import { fail } from './failure.js';
 import { InputBudget } from './operations/hsm-stream.js';
@@ -73,6 +76,8 @@ export interface P11Options {
   readonly cloudHsm?: CloudHsmSettings | undefined;
   /** whether the application is on this machine, and so can reach the HSMs' sockets directly */
   readonly isLocal: boolean;
+  /** a private folder for `DirectoryMount`; set only if users' own token directories are served */
+  readonly receipts?: string | undefined;
   /** set if the application is one too many, so that all its calls are refused */
   readonly isSurplus?: boolean | undefined;
   /** returns the crypto-user for a PIN that has no username */
@@ -116,14 +121,52 @@ export class Application {
   }
 
   #openTokens(): TokenApplication | undefined {
-    const { profile, slots, isLocal } = this.options;
-    if (profile !== 'softhsm') return undefined;
-    return new TokenApplication({
-      partitions: () => findTokenCluster(slots().map(({ cluster }) => cluster))?.partitions,
+    return this.options.profile === 'softhsm'
+      ? new TokenApplication(this.#tokenOptions)
+      : undefined;
+  }
+
+  get #tokenCluster(): Slot['cluster'] | undefined {
+    return findTokenCluster(this.options.slots().map(({ cluster }) => cluster));
+  }
+
+  get #tokenOptions(): TokenApplicationOptions {
+    return {
+      partitions: () => this.#tokenCluster?.partitions,
       version: this.version,
       ownVersion: this.libraryVersion,
-      isLocal,
-    });
+      isLocal: this.options.isLocal,
+    };
+  }
+
+  /**
+   * Initializes an application that has loaded Keyspan in SoftHSM2's place.
+   * @throws P11Failure GENERAL_ERROR, as SoftHSM2 does without a usable configuration
+   */
+  async openDirectory(handshake: SoftHsmHandshake): Promise<void> {
+    const { receipts, isLocal } = this.options;
+    const { text, cwd, umask, path } = handshake;
+    const max = LIMITS.directory_configuration_max_bytes;
+    if (!isLocal) throw fail('GENERAL_ERROR', 'only local applications can name a token directory');
+    if (!receipts) throw fail('GENERAL_ERROR', 'Keyspan was started without --softhsm');
+    if (!text)
+      throw fail(
+        'GENERAL_ERROR',
+        `SoftHSM2's configuration ${JSON.stringify(path)} cannot be read`,
+      );
+    if (text.length > max)
+      throw fail('GENERAL_ERROR', `Keyspan reads at most ${max >> 10} KiB of configuration`);
+    const members = () => this.#tokenCluster?.members ?? [];
+    const directory = new UserDirectory({ configuration: { text, cwd, umask }, members, receipts });
+    const tokens = new DirectoryApplication(this.#tokenOptions, directory, handshake);
+    this.tokens = tokens;
+    this.isInitialized = true;
+    try {
+      await tokens.initialize();
+    } catch (error) {
+      if (this.tokens === tokens) this.end();
+      throw error;
+    }
   }
 
   /** @throws P11Failure SLOT_ID_INVALID */

@@ -41,6 +41,14 @@ const FREE_FLAGS =
   CKF.SO_PIN_LOCKED |
   CKF_SO_PIN_TO_BE_CHANGED;
 
+export const describeLibrary = (version: P11CkVersion): P11Values<'C_GetInfo'> => [
+  { major: 2, minor: 40 },
+  MANUFACTURER,
+  0,
+  'Keyspan PKCS #11 bridge',
+  version,
+];
+
 function describeToken(application: SlotContext, id: number): P11Values<'C_GetTokenInfo'> {
   const partition = application.slots.find(id);
   const { label = '', flags = FREE_FLAGS } = partition?.info ?? {};

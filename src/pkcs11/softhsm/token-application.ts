@@ -9,9 +9,10 @@ import { updatedParameter } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { fail } from '../failure.js';
-import { SLOT_CALLS } from './slot-calls.js';
+import { describeLibrary, SLOT_CALLS } from './slot-calls.js';
 import { Slots } from './slots.js';
 import { TokenClient, type ClientContext, type TokenSession } from './token-client.js';
+import type { ServedToken } from './token-instance.js';
 import type { TokenCall } from './token-session.js';
 
 export interface TokenApplicationOptions {
@@ -41,18 +42,20 @@ export class TokenApplication {
   readonly ownVersion: P11CkVersion;
   readonly sessions = new Map<number, TokenSession>();
   readonly #options: TokenApplicationOptions;
-  readonly #clients = new Map<Partition, TokenClient>();
+  readonly #clients = new Map<ServedToken, TokenClient>();
   readonly #context: ClientContext;
   /** the number of sessions that are being opened */
   #opening = 0;
+  #lastHandle = randomInt(FIRST_HANDLE_MAX);
+  #isEnded = false;
 
   constructor(options: TokenApplicationOptions) {
     this.#options = options;
     this.slots = new Slots(options.partitions);
     this.version = options.version;
     this.ownVersion = options.ownVersion;
-    let handle = randomInt(FIRST_HANDLE_MAX);
-    this.#context = { version: this.version, newHandle: () => ++handle, budget: { bytes: 0 } };
+    const newHandle = (): number => ++this.#lastHandle;
+    this.#context = { version: this.version, newHandle, budget: { bytes: 0 } };
   }
 
   /** @throws P11Failure SLOT_ID_INVALID while there is no cluster */
@@ -60,6 +63,15 @@ export class TokenApplication {
     const partitions = this.#options.partitions();
     if (!partitions) throw fail('SLOT_ID_INVALID');
     return partitions;
+  }
+
+  /** Reports SoftHSM2's version, from which test suites conclude what they can test. */
+  async getInfo(): Promise<P11Values<'C_GetInfo'>> {
+    const library = await this.#options
+      .partitions()
+      ?.describeLibrary()
+      .catch(() => undefined);
+    return describeLibrary(library?.version ?? this.ownVersion);
   }
 
   hasSessions(partition: Partition): boolean {
@@ -98,7 +110,35 @@ export class TokenApplication {
 
   /** Closes all sessions, after C_Finalize or a disconnect. */
   end(): void {
+    this.#isEnded = true;
     for (const client of this.#clients.values()) this.#drop(client);
+  }
+
+  /**
+   * @returns undefined for the free slot
+   * @throws P11Failure SLOT_ID_INVALID
+   */
+  protected async findToken(slot: number): Promise<ServedToken | undefined> {
+    return this.slots.find(slot);
+  }
+
+  /**
+   * Copies the sessions, logins and handles of a parent process.
+   * @param adopt returns this application's counterpart of one of the parent's tokens
+   */
+  protected inherit(
+    parent: TokenApplication,
+    adopt: (slot: number, token: ServedToken) => ServedToken,
+  ): void {
+    this.#lastHandle = parent.#lastHandle;
+    for (const [token, original] of parent.#clients) {
+      const [first] = original.sessions;
+      if (!first) continue;
+      const client = new TokenClient(adopt(first.slot, token), this.#context);
+      client.inherit(original);
+      this.#clients.set(client.partition, client);
+      for (const session of client.sessions) this.sessions.set(session.handle, session);
+    }
   }
 
   #findSession(handle: number): TokenSession {
@@ -116,11 +156,12 @@ export class TokenApplication {
 
   async #open(request: TokenCall): Promise<P11Values<'C_OpenSession'>> {
     const [slot, flags] = request.args as P11Args<'C_OpenSession'>;
-    const partition = this.slots.find(slot);
+    const partition = await this.findToken(slot);
     if ((flags & CKF.SERIAL_SESSION) === 0) throw fail('SESSION_PARALLEL_NOT_SUPPORTED');
     if (!partition) throw fail('TOKEN_NOT_RECOGNIZED');
     for (const client of this.#clients.values()) if (client.isOver) this.#drop(client);
     if (this.sessions.size + this.#opening >= LIMITS.p11_sessions_max) throw fail('SESSION_COUNT');
+    if (this.#isEnded) throw fail('CRYPTOKI_NOT_INITIALIZED');
     const client = this.#clients.get(partition) ?? new TokenClient(partition, this.#context);
     this.#clients.set(partition, client);
     this.#opening += 1;
@@ -136,7 +177,7 @@ export class TokenApplication {
   }
 
   async #closeAll(slot: number): Promise<[]> {
-    const partition = this.slots.find(slot);
+    const partition = await this.findToken(slot);
     const client = partition && this.#clients.get(partition);
     if (!client) return [];
     await client.close();

@@ -1,16 +1,23 @@
 import type { Mount } from '../../cluster/partitions/mount.js';
-import { hsmCrashed, type Partition } from '../../cluster/partitions/partition.js';
+import { hsmCrashed } from '../../cluster/partitions/partition.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKR, CKU } from '../../core/pkcs11.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
-import { findOperation, type P11Args, type P11ReplyValue } from '../../protocol/p11/calls.js';
-import { mayWrite, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
+import {
+  callNamed,
+  findOperation,
+  type P11Args,
+  type P11ReplyValue,
+} from '../../protocol/p11/calls.js';
+import { findSoftHsmParameter, type P11Mechanism } from '../../protocol/p11/mechanism.js';
+import { nameMechanism } from '../../protocol/p11/names.js';
+import { findParameterKey, mayWrite, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { P11Failure, fail } from '../failure.js';
 import { encodeCall, encodeEnding } from './encode-call.js';
 import { ObjectHandles } from './object-handles.js';
 import { countBytes, measureObjects, type ObjectSize } from './object-sizes.js';
-import { TokenInstance } from './token-instance.js';
+import { TokenInstance, type ServedToken } from './token-instance.js';
 import { TokenLogin } from './token-login.js';
 import { RelayedSession, type ReplayBudget, type TokenCall } from './token-session.js';
 
@@ -35,9 +42,18 @@ interface Relay {
   readonly sizes: readonly ObjectSize[];
 }
 
+/** Explains a refusal that follows from a parameter which Keyspan has not passed on. */
+function blameKeyspan({ call, args }: TokenCall, rv: number): string | undefined {
+  if (rv !== CKR.MECHANISM_PARAM_INVALID && rv !== CKR.ARGUMENTS_BAD) return undefined;
+  if (callNamed(call).requestFields[1]?.token !== 'M') return undefined;
+  const { type = 0, parameter } = (args[1] as P11Mechanism | null) ?? {};
+  if (!parameter || findSoftHsmParameter(type)) return undefined;
+  return `Keyspan cannot pass a parameter of ${nameMechanism(type)} to SoftHSM2`;
+}
+
 /** One application's use of one token: its sessions, its login and its handles. */
 export class TokenClient {
-  readonly partition: Partition;
+  readonly partition: ServedToken;
   readonly sessions = new Set<TokenSession>();
   readonly login: TokenLogin;
   readonly objects: ObjectHandles;
@@ -51,7 +67,7 @@ export class TokenClient {
   /** what the running calls may add to the session objects */
   #reservedBytes = 0;
 
-  constructor(partition: Partition, context: ClientContext) {
+  constructor(partition: ServedToken, context: ClientContext) {
     this.partition = partition;
     this.#context = context;
     this.#incarnation = partition.incarnation;
@@ -82,12 +98,25 @@ export class TokenClient {
         const session = new RelayedSession<TokenClient>(parts, budget);
         session.native = values[0] as number;
         this.sessions.add(session);
-        this.#release ??= this.partition.hold();
+        this.#release ??= this.partition.hold?.();
         return session;
       } finally {
         if (this.sessions.size === 0) await this.#reset();
       }
     });
+  }
+
+  /** Copies the state of a parent process, which the first call restores as after a failover. */
+  inherit(parent: TokenClient): void {
+    this.login.inherit(parent.login);
+    this.objects.inherit(parent.objects);
+    for (const { handle, slot, opening, operation, found } of parent.sessions) {
+      const parts = { handle, slot, opening, client: this };
+      const session = new RelayedSession<TokenClient>(parts, this.#context.budget);
+      for (const { body, objects } of operation) session.record(body, objects);
+      session.found = structuredClone(found);
+      this.sessions.add(session);
+    }
   }
 
   /**
@@ -139,6 +168,8 @@ export class TokenClient {
     const { call, args } = request;
     const { effect } = how;
     const objects = how.objects.map((position) => args[position] as number);
+    const parameterKey = findParameterKey(call, args);
+    if (parameterKey) objects.push(Number(parameterKey.readBigUInt64LE()));
     const writes = mayWrite(call, args, this.objects.isTokenObject(objects[0] ?? 0));
     const isExclusive = writes || effect === 'session' || call.startsWith('C_GenerateKey');
     const reading = call === 'C_FindObjectsInit' ? 'search' : 'shared';
@@ -234,15 +265,16 @@ export class TokenClient {
     const handles = [session.native, ...objects.map((one) => this.objects.toNative(one))];
     const timeoutMs = effect === 'create' ? LIMITS.partition_generate_timeout_ms : undefined;
     try {
-      const outcome = await instance.call(request.body, handles, timeoutMs);
+      const options = { timeoutMs, writes: writes || request.call === 'C_Login' };
+      const outcome = await instance.call(request.body, handles, options);
       if (!outcome.changes) return outcome;
       const knowsPins = !instance.hasOldPins;
-      await this.partition.commit(mount, outcome.changes);
+      await this.partition.commit?.(mount, outcome.changes);
       if (knowsPins) instance.pins = mount.files.get(TOKEN_FILE);
       return outcome;
     } catch (error) {
       // discard the working directory, which may no longer match the committed files
-      if (writes) mount.close();
+      if (writes && this.partition.commit) mount.close();
       throw error;
     }
   }
@@ -260,7 +292,7 @@ export class TokenClient {
     // SoftHSM2 leaves such a search active, and fails each C_FindObjects
     const hasFailed = request.call === 'C_FindObjectsInit' && rv === CKR.GENERAL_ERROR;
     if (hasFailed && isActive) session.found = 'failed';
-    if (rv !== CKR.OK) throw new P11Failure(rv);
+    if (rv !== CKR.OK) throw new P11Failure(rv, blameKeyspan(request, rv));
     // a call that returned only a length has not advanced the operation
     const isStep = isActive === true && typeof values[0] !== 'number';
     const isContextLogin = request.call === 'C_Login' && request.args[1] === CKU.CONTEXT_SPECIFIC;

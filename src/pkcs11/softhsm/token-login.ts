@@ -8,11 +8,11 @@ import type { TokenCall } from './token-session.js';
  * repeated after a failover.
  */
 export class TokenLogin {
-  readonly #partition: Partition;
+  readonly #partition: Pick<Partition, 'wrongPinFlags'>;
   #login: { readonly user: number; readonly pin: Buffer } | undefined;
   #isLost = false;
 
-  constructor(partition: Partition) {
+  constructor(partition: Pick<Partition, 'wrongPinFlags'>) {
     this.#partition = partition;
   }
 
@@ -57,6 +57,10 @@ export class TokenLogin {
       if (isDone && this.#login) this.#remember(this.#login.user, args[2] as Uint8Array);
     } else if (call === 'C_InitPIN' && isDone) this.#notePin(CKU.USER, rv);
     else if (call === 'C_Logout' && isDone) this.end();
+  }
+
+  inherit(parent: TokenLogin): void {
+    if (parent.#login) this.#remember(parent.#login.user, parent.#login.pin);
   }
 
   end(): void {

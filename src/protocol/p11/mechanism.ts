@@ -116,7 +116,22 @@ const UNREAD_BY_SOFTHSM: readonly ParameterKind[] = ['eddsa', 'sign-context', 'k
  * anything there, so the `softhsm` profile must not follow the parameter's pointers either.
  */
 export const isIgnoredBySoftHsm = (type: number, kind: ParameterKind): boolean =>
-  type >= VENDOR_DEFINED || type === CKM.ECDH1_COFACTOR_DERIVE || UNREAD_BY_SOFTHSM.includes(kind);
+  type >= VENDOR_DEFINED ||
+  type === CKM.ECDH1_COFACTOR_DERIVE ||
+  (UNREAD_BY_SOFTHSM.includes(kind) && type !== CKM.ML_DSA);
+
+/** Mechanisms whose parameter is carried as raw bytes, and is known to contain no pointers. */
+const PLAIN: ReadonlySet<number> = new Set([
+  CKM.AES_KEY_WRAP,
+  CKM.AES_KEY_WRAP_PAD,
+  CKM.CONCATENATE_BASE_AND_KEY,
+]);
+
+/** The kind of parameter that an HSM passes on to SoftHSM2 with this mechanism, if any. */
+export function findSoftHsmParameter(type: number): ParameterKind | undefined {
+  const kind = PLAIN.has(type) ? 'bytes' : MECHANISM_PARAMETERS.get(type);
+  return kind && isIgnoredBySoftHsm(type, kind) ? undefined : kind;
+}
 
 /**
  * Whether a mechanism is vendor-defined. Its encoding in p11-kit's versions is unknown, so the rest

@@ -1,6 +1,8 @@
-import { CKA } from '../../core/pkcs11.js';
+import { asBuffer } from '../../core/bytes.js';
+import { CKA, CKM } from '../../core/pkcs11.js';
 import type { P11Attribute } from './attributes.js';
 import type { P11Arg, P11CallName } from './calls.js';
+import type { P11Mechanism } from './mechanism.js';
 
 /** What the daemon and the HSMs need to know about a call that is relayed to SoftHSM2. */
 export interface RelayedCall {
@@ -81,6 +83,14 @@ export const RELAYED_CALLS: { readonly [N in P11CallName]?: RelayedCall } = {
   C_SeedRandom: relayed('none'),
   C_GenerateRandom: relayed('none'),
 };
+
+/** Finds the bytes of the object handle that a call has in its mechanism's parameter, if any. */
+export function findParameterKey(call: P11CallName, args: readonly P11Arg[]): Buffer | undefined {
+  const { type, parameter } =
+    (call.startsWith('C_DeriveKey') && (args[1] as P11Mechanism | null)) || {};
+  if (type !== CKM.CONCATENATE_BASE_AND_KEY || parameter?.kind !== 'bytes') return undefined;
+  return parameter.bytes.length === 8 ? asBuffer(parameter.bytes) : undefined;
+}
 
 const asksForToken = (arg: P11Arg): boolean =>
   Array.isArray(arg) &&

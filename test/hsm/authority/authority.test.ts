@@ -136,6 +136,8 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'partition-upload': ['member', ['appliance-user'], false],
   'partition-download': ['member', ['appliance-user'], false],
   'partition-direct': ['member', ['appliance-user'], false],
+  'directory-open': ['member', ['appliance-user'], false],
+  'directory-call': ['member', ['appliance-user'], false],
 };
 
 describe('admission', () => {

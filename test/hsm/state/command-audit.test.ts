@@ -378,7 +378,8 @@ test('a backup is logged once, not for each key', async () => {
 
 /** operations that are not audited */
 const SILENT = `
-  backup-keys data-key data-key-pair decrypt digest direct-use encrypt fault-add fault-clear
+  backup-keys data-key data-key-pair decrypt digest direct-use directory-call directory-open
+  encrypt fault-add fault-clear
   fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
   key-encapsulate key-find key-renew key-sign key-verify mfa-challenge mtls-policy
   object-find p11-cipher

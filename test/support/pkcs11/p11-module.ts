@@ -12,7 +12,13 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { compileModule, MODULE_NAME, moduleFolder } from '../../../src/pkcs11/module/compile.js';
+import {
+  compileModule,
+  compileSoftHsmModule,
+  MODULE_NAME,
+  moduleFolder,
+  SOFTHSM_MODULE_NAME,
+} from '../../../src/pkcs11/module/compile.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
 const SANITIZED = ['-g', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
@@ -118,6 +124,12 @@ export class ModulePrograms implements Disposable {
   /** Builds the module, with warnings as errors. */
   module(flags: readonly string[] = ['-Werror']): Promise<string> {
     return builtOnce(flags, MODULE_NAME, (folder) => compileModule(folder, flags));
+  }
+
+  /** Builds the module that is loaded in SoftHSM2's place. */
+  softHsmModule(): Promise<string> {
+    const flags = ['-Werror'];
+    return builtOnce(flags, SOFTHSM_MODULE_NAME, (folder) => compileSoftHsmModule(folder, flags));
   }
 
   /** Builds the module with AddressSanitizer, UndefinedBehaviorSanitizer and any extra flags. */

@@ -16,6 +16,7 @@
 #include "bridge.h"
 #include "bytes.h"
 #include "program.h"
+#include "softhsm.h"
 #include "tables.h"
 
 #ifndef MSG_NOSIGNAL
@@ -137,7 +138,8 @@ static bool greet(int socket, bool *is_strict) {
   put_u32(&hello, CALL_C_Initialize);
   put_array(&hello, signature, strlen(signature));
   put_u8(&hello, 1);
-  put_array(&hello, HANDSHAKE, sizeof HANDSHAKE - 1);
+  if (IS_SOFTHSM) softhsm_put_handshake(&hello);
+  else put_array(&hello, HANDSHAKE, sizeof HANDSHAKE - 1);
   put_u8(&hello, 0);
   put_u8(&hello, 1);
   put_array(&hello, "", 1);
@@ -145,8 +147,11 @@ static bool greet(int socket, bool *is_strict) {
   int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
   bool is_heard = peer_send(socket, "", 0, hello.bytes, hello.length, deadline) == hello.length &&
                   receive(socket, &version, 1, deadline);
-  *is_strict = version == STRICT_DIALECT;
-  if (!is_heard || (version != DIALECT && !*is_strict)) return false;
+  buffer_end(&hello);
+  *is_strict = IS_SOFTHSM || version == STRICT_DIALECT;
+  if (!is_heard || (version != DIALECT && version != STRICT_DIALECT)) return false;
+  /* an HSM opens the token directory first, which may have to wait for a key generation */
+  if (IS_SOFTHSM) deadline = now_ms() + CALL_TIMEOUT_MS;
   if (!receive(socket, reply, sizeof reply, deadline)) return false;
   if (memcmp(reply, REPLY, sizeof reply) == 0) return true;
   is_full = receive_is_full(socket, deadline);

@@ -6,6 +6,21 @@
 #define EXPORTED __attribute__((visibility("default")))
 #define ENTRY(name, parameters) name,
 
+static CK_FUNCTION_LIST list_2_40 = {{2, 40}, CK_FUNCTIONS(ENTRY)};
+
+/* SoftHSM2 has no other interface, and exports this function like all the others. */
+#if defined AS_SOFTHSM && defined __ELF__
+#undef EXPORTED
+#define EXPORTED
+#endif
+
+EXPORTED CK_RV C_GetFunctionList(CK_FUNCTION_LIST **list) {
+  if (list == NULL) return CKR_ARGUMENTS_BAD;
+  *list = &list_2_40;
+  return CKR_OK;
+}
+
+#ifndef AS_SOFTHSM
 /* The message-based functions take parameters that cannot be sent to another process. */
 static CK_RV unsupported(void) { return CKR_FUNCTION_NOT_SUPPORTED; }
 
@@ -15,8 +30,6 @@ static CK_RV get_info_3_0(CK_INFO *info) {
   if (rv == CKR_OK) info->cryptokiVersion = (CK_VERSION){3, 0};
   return rv;
 }
-
-static CK_FUNCTION_LIST list_2_40 = {{2, 40}, CK_FUNCTIONS(ENTRY)};
 
 #define C_GetInfo get_info_3_0
 static CK_FUNCTION_LIST_3_0 list_3_0 = {
@@ -31,12 +44,6 @@ static CK_UTF8CHAR name[] = "PKCS 11";
 /* The first one is the default. */
 static CK_INTERFACE interfaces[] = {{name, &list_3_0, 0}, {name, &list_2_40, 0}};
 #define INTERFACES (sizeof interfaces / sizeof *interfaces)
-
-EXPORTED CK_RV C_GetFunctionList(CK_FUNCTION_LIST **list) {
-  if (list == NULL) return CKR_ARGUMENTS_BAD;
-  *list = &list_2_40;
-  return CKR_OK;
-}
 
 EXPORTED CK_RV C_GetInterfaceList(CK_INTERFACE *list, CK_ULONG_PTR count) {
   if (count == NULL) return CKR_ARGUMENTS_BAD;
@@ -62,3 +69,4 @@ EXPORTED CK_RV C_GetInterface(CK_UTF8CHAR *wanted, CK_VERSION *version, CK_INTER
   }
   return CKR_ARGUMENTS_BAD;
 }
+#endif

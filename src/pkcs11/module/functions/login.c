@@ -5,6 +5,7 @@
 #include "inits.h"
 #include "connection.h"
 #include "report.h"
+#include "softhsm.h"
 
 /* CK_SESSION_INFO.state */
 enum { RO_PUBLIC, RO_USER, RW_PUBLIC, RW_USER, RW_SO };
@@ -35,8 +36,14 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
   return rv;
 }
 
+/* In a child process, the sessions that SoftHSM2 would have kept exist only once it connects. */
+static void inherit_sessions(void) {
+  if (IS_SOFTHSM) call_is_strict();
+}
+
 /* A session that the daemon no longer knows is only closed locally. */
 CK_RV C_CloseSession(CK_SESSION_HANDLE handle) {
+  inherit_sessions();
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(handle);
   bool is_known = session != NULL && session->connection == connection_current();
@@ -71,6 +78,7 @@ static CK_ULONG get_state(const struct session *session, unsigned long connectio
 
 /* Answered locally, except that the daemon must confirm a login. */
 CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
+  inherit_sessions();
   pthread_mutex_lock(&module_lock);
   CK_RV rv = is_initialized ? CKR_SESSION_HANDLE_INVALID : CKR_CRYPTOKI_NOT_INITIALIZED;
   const struct session *session = session_find(handle);

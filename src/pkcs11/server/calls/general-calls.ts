@@ -3,6 +3,7 @@ import { LIMITS } from '../../../core/limits.js';
 import { P11_HANDSHAKE } from '../../../protocol/p11/calls.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { listOrCount } from '../../../protocol/p11/codec.js';
+import { readSoftHsmHandshake } from '../../../protocol/p11/softhsm-configuration.js';
 import type { Slot } from '../application.js';
 import { fail } from '../failure.js';
 import type { Handlers } from './handlers.js';
@@ -36,10 +37,12 @@ const getTokenFlags = ({ wrongPins }: Slot): number =>
 /** Calls about the library, its slots and its tokens. */
 export const GENERAL_CALLS: Handlers = {
   C_Initialize: (application, [handshake]) => {
-    if (Buffer.from(handshake ?? []).toString('latin1') !== P11_HANDSHAKE) {
+    const softHsm = readSoftHsmHandshake(handshake);
+    if (!softHsm && Buffer.from(handshake ?? []).toString('latin1') !== P11_HANDSHAKE) {
       throw fail('ARGUMENTS_BAD', "the client does not speak p11-kit's protocol");
     }
     if (application.isInitialized) throw fail('CRYPTOKI_ALREADY_INITIALIZED');
+    if (softHsm) return application.openDirectory(softHsm).then(() => []);
     application.isInitialized = true;
     return [];
   },
@@ -48,13 +51,14 @@ export const GENERAL_CALLS: Handlers = {
     return [];
   },
   C_LocalAnswer: ({ options }) => [Number(options.observer.needsEveryCall)],
-  C_GetInfo: (application) => [
-    CRYPTOKI,
-    MANUFACTURER,
-    0,
-    'Keyspan PKCS #11 bridge',
-    application.libraryVersion,
-  ],
+  C_GetInfo: (application) =>
+    application.tokens?.getInfo() ?? [
+      CRYPTOKI,
+      MANUFACTURER,
+      0,
+      'Keyspan PKCS #11 bridge',
+      application.libraryVersion,
+    ],
   C_GetSlotList: ({ options }, [, capacity]) => [
     listOrCount(
       options.slots().map(({ id }) => id),

@@ -1,0 +1,107 @@
+import { realpathSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { deadlineIn } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
+import {
+  readPathSettings,
+  type SoftHsmConfiguration,
+} from '../../protocol/p11/softhsm-configuration.js';
+import type { Member } from '../records/member.js';
+import { waitWhileExpected } from '../sessions/wait-for-hsm.js';
+import { DirectoryMount } from './directory-mount.js';
+import { hsmCrashed, withFailover, type Access } from './partition.js';
+
+export interface UserDirectoryOptions {
+  readonly configuration: SoftHsmConfiguration;
+  readonly members: () => readonly Member[];
+  /** see `DirectoryMount` */
+  readonly receipts: string;
+}
+
+/** those that applications have open */
+const opened = new Set<UserDirectory>();
+
+/** One application's use of its own token directory, from C_Initialize to C_Finalize. */
+export class UserDirectory {
+  readonly path: string;
+  readonly #options: UserDirectoryOptions;
+  /** shared by a directory's applications, because file locks do not work within one HSM */
+  readonly #lock: ReadWriteLock;
+  #mount: DirectoryMount | undefined;
+  #opening: Promise<DirectoryMount> | undefined;
+
+  constructor(options: UserDirectoryOptions) {
+    this.#options = options;
+    const { text, cwd } = options.configuration;
+    const path = resolve(cwd, readPathSettings(text)['directories.tokendir']);
+    this.path = tryOr(() => realpathSync.native(path), path);
+    const other = [...opened].find((one) => one.path === this.path);
+    this.#lock = other ? other.#lock : new ReadWriteLock();
+    opened.add(this);
+  }
+
+  /** the id of the HSM that serves the application */
+  get host(): string | undefined {
+    return this.#mount?.isOpen ? this.#mount.member.id : undefined;
+  }
+
+  alone<T>(task: () => Promise<T>): Promise<T> {
+    return this.#lock.exclusive(task);
+  }
+
+  /** Runs `work` on the HSM that serves the application, and on another if that one is lost. */
+  run<T>(access: Access, work: (mount: DirectoryMount) => Promise<T>): Promise<T> {
+    const attempt = (): Promise<T> => withFailover(() => this.#open(), work);
+    return access === 'exclusive' ? this.alone(attempt) : this.#lock.shared(attempt);
+  }
+
+  #isClosed = false;
+
+  close(): void {
+    this.#isClosed = true;
+    this.#mount?.close();
+    // a call that is still running keeps later applications waiting
+    void this.alone(async () => opened.delete(this));
+  }
+
+  #open(): DirectoryMount | Promise<DirectoryMount> {
+    if (this.#mount?.isOpen) return this.#mount;
+    return (this.#opening ??= this.#mountOnAny().finally(() => (this.#opening = undefined)));
+  }
+
+  async #mountOnAny(): Promise<DirectoryMount> {
+    const { configuration, receipts } = this.#options;
+    const members = (): Member[] => this.#options.members().filter((one) => !one.supervisor.isFar);
+    // by channel, so that an HSM is tried again after a restart
+    const tried = new Set<Member['channel']>([undefined]);
+    const candidates = (): Member[] => members().filter(({ channel }) => !tried.has(channel));
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    let failure = new KeyspanError('VaultUnavailable', 'no HSM on this machine is in service');
+    while (await waitWhileExpected(members, () => candidates().length > 0, deadline)) {
+      const [member] = candidates().sort((a, b) => this.#weigh(a) - this.#weigh(b));
+      if (this.#isClosed) break;
+      if (!member) continue;
+      tried.add(member.channel);
+      const mount = new DirectoryMount(member, receipts);
+      try {
+        await mount.initialize(configuration);
+        if (!(this.#isClosed as boolean)) return (this.#mount = mount);
+        mount.close();
+      } catch (error) {
+        if (!isKeyspanError(error) || error.code === 'HsmDeviceError') throw error;
+        // a directory that crashes SoftHSM2 must not take down the other HSMs too
+        if (mount.isLost && (await mount.hasCrashed())) throw hsmCrashed(error);
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  #weigh(member: Member): number {
+    if (member.isLeaving || member.supervisor.isLate) return Number.MAX_SAFE_INTEGER;
+    return [...opened].filter(({ host }) => host === member.id).length;
+  }
+}

@@ -1,0 +1,327 @@
+import { spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { createConnection } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Duplex } from 'node:stream';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { openPkcs11Stream } from '../../../src/client/pkcs11-stream.js';
+import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
+import { SOFTHSM_HANDSHAKE } from '../../../src/protocol/p11/softhsm-configuration.js';
+import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { loadModuleProfile } from '../../../src/token/softhsm.js';
+import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template, type OpenedSession } from '../../support/pkcs11/p11-fixture.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
+import {
+  createAes,
+  dataObject,
+  generateEc,
+  listLabels,
+  PIN,
+  SO_PIN,
+  SoftHsmFixture,
+} from '../../support/pkcs11/softhsm-fixture.js';
+
+const REAL = loadModuleProfile().library;
+const programs = new ModulePrograms();
+let fixture: SoftHsmFixture;
+let ours: string;
+beforeAll(async () => {
+  [fixture, ours] = await Promise.all([
+    SoftHsmFixture.start({ softhsm: true, faults: true, hsms: 2 }),
+    programs.softHsmModule(),
+  ]);
+}, 120_000);
+afterAll(async () => {
+  programs[Symbol.dispose]();
+  await fixture[Symbol.asyncDispose]();
+});
+
+/** A working directory with a configuration and an empty token directory. */
+class Project {
+  // `#` and `=` cannot appear in a setting
+  readonly root = mkdtempSync(join(tmpdir(), 'keyspan-#='));
+  readonly tokens = join(this.root, 'tokens');
+  readonly text: string;
+
+  constructor(settings = '') {
+    this.text = `directories.tokendir = tokens # relative\n${settings}`;
+    mkdirSync(this.tokens);
+    writeFileSync(join(this.root, 'softhsm2.conf'), this.text);
+    onTestFinished(() => rmSync(this.root, { recursive: true }));
+  }
+
+  /** @returns the exit code and output */
+  run(program: string, args: readonly string[], env: object = {}): string {
+    const socket = fixture.daemon.home.pkcs11Socket;
+    const { status, stdout, stderr } = spawnSync(program, args, {
+      cwd: this.root,
+      env: {
+        PATH: process.env['PATH'],
+        SOFTHSM2_CONF: 'softhsm2.conf',
+        KEYSPAN_PKCS11_SOCKET: socket,
+        ...env,
+      },
+      encoding: 'utf8',
+    });
+    return `${status} ${stdout}${stderr}`;
+  }
+
+  tool(module: string, args: string, env?: object): string {
+    return this.run('pkcs11-tool', ['--module', module, ...args.split(' ')], env);
+  }
+
+  initToken(module: string, label = 'a'): this {
+    const args = `--init-token --free --label ${label} --pin ${PIN} --so-pin ${SO_PIN}`;
+    expect(this.run('softhsm2-util', ['--module', module, ...args.split(' ')])).toMatch(/^0 /);
+    return this;
+  }
+
+  labels(module: string): string[] {
+    return (this.tool(module, `--pin ${PIN} -O`).match(/(?<=^ {2}label: +'?)\w+/gm) ?? []).sort();
+  }
+
+  async connect(
+    stream: Duplex = createConnection(fixture.daemon.home.pkcs11Socket),
+  ): Promise<P11Client> {
+    const client = await P11Client.over(stream, { offer: P11_DIALECT, initialize: false });
+    onTestFinished(() => client.close());
+    const handshake = [
+      SOFTHSM_HANDSHAKE,
+      randomUUID(),
+      '',
+      '22',
+      this.root,
+      'softhsm2.conf',
+      this.text,
+    ].join('\0');
+    await client.call('C_Initialize', [Buffer.from(handshake), 0, null]);
+    return client;
+  }
+
+  async open(): Promise<OpenedSession> {
+    const client = await this.connect();
+    const [slot = 0] = await client.slots();
+    const session = await client.open(slot);
+    await client.login(session, PIN);
+    return { client, slot, session };
+  }
+}
+
+const lastReason = async (): Promise<string | undefined> =>
+  (await fixture.operate('Pkcs11Refusals')).calls.at(-1)?.reason;
+
+/** Finds the HSM that serves an application, from the trace of a refused call. */
+async function findHost({ client, session }: OpenedSession): Promise<string> {
+  await refusal(client.destroy(session, 0));
+  return (await fixture.operate('Pkcs11Refusals')).calls.at(-1)?.hsm ?? '';
+}
+
+async function killHost(user: OpenedSession): Promise<void> {
+  const id = await findHost(user);
+  await fixture.operate('HsmKill', { id });
+  onTestFinished(async () => void (await fixture.operate('HsmStart', { id })));
+}
+
+describe("a program that loads Keyspan in SoftHSM2's place", () => {
+  test('sees the same library, slots, tokens and mechanisms, with its settings', () => {
+    const project = new Project(
+      'slots.removable = true\nslots.mechanisms = CKM_SHA256,CKM_AES_CBC',
+    );
+    project.initToken(REAL).initToken(ours, 'b');
+    expect(project.tool(ours, '-I -L -M')).toBe(project.tool(REAL, '-I -L -M'));
+    expect(project.tool(ours, '-M')).not.toContain('RSA');
+  });
+
+  test('can link to the same functions', () => {
+    const list = (module: string): unknown =>
+      new Project().run('nm', ['-D', '--defined-only', module]).match(/\bC_\w+/g);
+    expect(list(ours)).toEqual(list(REAL));
+  });
+
+  test('shares its directory with SoftHSM2, which can copy and empty it', () => {
+    const [project, copy] = [new Project().initToken(REAL), new Project()];
+    const generate = `--pin ${PIN} --keygen --key-type AES:16 --label`;
+    project.tool(REAL, `${generate} old`);
+    cpSync(project.tokens, copy.tokens, { recursive: true });
+    project.tool(ours, `${generate} new`);
+    expect([project.labels(REAL), copy.labels(ours)]).toEqual([['new', 'old'], ['old']]);
+    project.run('softhsm2-util', ['--module', ours, '--delete-token', '--token', 'a']);
+    expect(readdirSync(project.tokens)).toEqual([]);
+    expect(project.tool(ours, '-L')).toBe(project.tool(REAL, '-L'));
+  });
+
+  test("finds the configuration in the user's home", () => {
+    const project = new Project().initToken(REAL, 'at-home');
+    cpSync(
+      join(project.root, 'softhsm2.conf'),
+      join(project.root, '.config/softhsm2/softhsm2.conf'),
+    );
+    const env = { SOFTHSM2_CONF: undefined, HOME: project.root };
+    expect(project.tool(ours, '-L', env)).toContain('at-home');
+  });
+
+  test.each(['false', 'true'])('forks in the same way, with reset_on_fork = %s', async (resets) => {
+    const project = new Project(`library.reset_on_fork = ${resets}`).initToken(REAL);
+    project.tool(REAL, `--pin ${PIN} --keygen --key-type AES:16 --label key`);
+    const program = await programs.program('forker', { isSanitized: false });
+    const real = project.run(program, [REAL]);
+    expect(real).toContain(resets === 'true' ? 'encrypt 190' : 'encrypt 0');
+    expect(project.run(program, [ours])).toBe(real);
+  });
+
+  test.each([
+    ['a missing file', '', { SOFTHSM2_CONF: 'missing.conf' }, 'missing.conf'],
+    ['a missing directory', 'directories.tokendir = /missing', {}, '/missing'],
+    ['an unknown backend', 'objectstore.backend = tape', {}, 'a setting is wrong'],
+  ])("gets SoftHSM2's error for %s", async (_, settings, env, reason) => {
+    const project = new Project(settings);
+    expect(project.tool(ours, '-L', env)).toBe(project.tool(REAL, '-L', env));
+    expect(await lastReason()).toContain(reason);
+  });
+});
+
+describe('after the loss of its HSM, an application', () => {
+  test('keeps its login, its operation and the handles of identical objects', async () => {
+    const project = new Project().initToken(REAL);
+    const user = await project.open();
+    const { client, session } = user;
+    const [pairs, data] = [[await generateEc(user), await generateEc(user)], Buffer.alloc(32)];
+    await client.call('C_SignInit', [session, { type: CKM.ECDSA }, pairs[0]?.privateKey ?? 0]);
+    await killHost(user);
+    await client.call('C_Sign', [session, data, 64]);
+    for (const { publicKey, privateKey } of pairs) {
+      const signature = await client.sign(session, { type: CKM.ECDSA }, privateKey, data);
+      await client.verify(session, { type: CKM.ECDSA }, publicKey, { data, signature });
+    }
+  });
+
+  test('has no handle for a key that another program has replaced', async () => {
+    const project = new Project().initToken(REAL);
+    const [user, other] = [await project.open(), await project.open()];
+    const { privateKey } = await generateEc(user);
+    for (const one of await other.client.find(other.session))
+      await other.client.destroy(other.session, one);
+    await generateEc(other);
+    await killHost(user);
+    expect(await refusal(user.client.destroy(user.session, privateKey))).toBe(
+      CKR.OBJECT_HANDLE_INVALID,
+    );
+  });
+
+  test('keeps the slot ids of the token that it initialized, and of the free slot', async () => {
+    const project = new Project();
+    const client = await project.connect();
+    await client.call('C_InitToken2', [0, Buffer.from(SO_PIN), 'first']);
+    const session = await client.open(0);
+    await client.login(session, SO_PIN, CKU.SO);
+    expect(await client.slots()).toEqual([0, 1]);
+    await killHost({ client, session, slot: 0 });
+    await client.call('C_InitPIN', [session, Buffer.from(PIN)]);
+    expect(await client.slots()).toEqual([0, 1]);
+    await client.call('C_InitToken2', [1, Buffer.from(SO_PIN), 'second']);
+    expect(await client.slots()).toEqual([0, 1, 2]);
+    expect((await client.call('C_GetTokenInfo', [0]))[0]).toBe('first');
+  });
+
+  test.each(['before', 'after'])('has one object if it crashed %s the write', async (when) => {
+    const project = new Project().initToken(REAL);
+    const user = await project.open();
+    const rule = { operation: 'partition-call', when, nth: 1, times: 1, action: { do: 'crash' } };
+    await fixture.operate('FaultAdd', { hsm: await findHost(user), rule });
+    const object = await user.client.create(user.session, dataObject('once'));
+    expect(await user.client.label(user.session, object)).toBe('once');
+    expect(project.labels(REAL)).toEqual(['once']);
+    await fixture.daemon.allActive();
+  });
+
+  test('has one object if the HSM was paused before the write, and then resumed', async () => {
+    const project = new Project().initToken(REAL);
+    const user = await project.open();
+    const { id, pid } = await fixture.daemon.hsm(await findHost(user));
+    process.kill(pid as number, 'SIGSTOP');
+    await user.client.create(user.session, dataObject('once'));
+    process.kill(pid as number, 'SIGCONT');
+    await fixture.daemon.hsm(id);
+    expect(await listLabels(user)).toEqual(['once']);
+  });
+
+  test('gets the key pair that was being generated when the HSM was killed', async () => {
+    const project = new Project().initToken(REAL);
+    const user = await project.open();
+    const id = await findHost(user);
+    const privateKey = template({ [CKA.TOKEN]: true, [CKA.LABEL]: 'pair' });
+    const publicKey = [...privateKey, ...template({ [CKA.MODULUS_BITS]: 4_096 })];
+    const mechanism = { type: CKM.RSA_PKCS_KEY_PAIR_GEN };
+    const { runtime } = fixture.daemon.home;
+    const isBegun = (name: string): boolean =>
+      name.startsWith('receipt-') &&
+      !before.includes(name) &&
+      statSync(join(runtime, name)).size === 0;
+    const before = readdirSync(runtime);
+    const generating = user.client.generateKeyPair(user.session, mechanism, {
+      publicKey,
+      privateKey,
+    });
+    await eventually(async () => readdirSync(runtime).find(isBegun), 'the HSM has begun');
+    await fixture.operate('HsmKill', { id });
+    expect(await user.client.label(user.session, (await generating).privateKey)).toBe('pair');
+    expect(project.labels(REAL)).toEqual(['pair', 'pair']);
+    await fixture.operate('HsmStart', { id });
+  });
+});
+
+test('keys are not used directly, because other programs can destroy them', async () => {
+  const project = new Project().initToken(REAL);
+  const user = await project.open();
+  const key = await createAes(user, 1);
+  const direct = user.client.call('C_DirectUse', [user.session, 29, CKM.AES_ECB, key]);
+  expect(await refusal(direct)).toBe(CKR.FUNCTION_REJECTED);
+});
+
+test('the check for CloudHSM sees the calls', async () => {
+  await fixture.operate('Pkcs11CheckStart');
+  new Project().initToken(REAL).tool(ours, `--pin ${PIN} --keypairgen --key-type rsa:1024`);
+  expect(JSON.stringify(await fixture.operate('Pkcs11CheckReport'))).toContain('1024');
+});
+
+describe('a directory cannot be named', () => {
+  test('through an ENI', async () => {
+    const endpoints = [
+      await fixture.daemon.endpoint((await fixture.daemon.allActive())[0]?.id ?? ''),
+    ];
+    const stream = await openPkcs11Stream({ endpoints, ...fixture.daemon.pems() });
+    expect(await refusal(new Project().connect(stream))).toBe(CKR.GENERAL_ERROR);
+    expect(await lastReason()).toContain('only local applications');
+  });
+
+  test('without the setting', async () => {
+    await using daemon = await DaemonFixture.start({ hsms: 1 });
+    const socket = createConnection(daemon.home.pkcs11Socket);
+    expect(await refusal(new Project().connect(socket))).toBe(CKR.GENERAL_ERROR);
+  });
+
+  test("by a group's members", async () => {
+    const options = { softhsm: true, pkcs11Group: String(process.getgid?.()) };
+    await expect(DaemonFixture.start(options)).rejects.toThrow('cannot be combined');
+  });
+});
+
+test("the softhsm profile reports SoftHSM2's version", async () => {
+  const project = new Project();
+  const findVersion = (module: string): unknown =>
+    /\(ver .*\)/.exec(project.tool(module, '-I'))?.[0];
+  expect(findVersion(await programs.module())).toBe(findVersion(REAL));
+}, 60_000);
