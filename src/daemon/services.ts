@@ -1,10 +1,10 @@
 import type { AwsServer } from '../aws/endpoint/server.js';
 import { DataPlane } from '../hsm-users/data-plane.js';
 import type { LoginSessions } from '../hsm-users/login-sessions.js';
-import type { AdminServer } from '../operator/admin.js';
+import type { OperatorServer } from '../operator/admin.js';
 import { rootCredentialHandlers } from '../operator/credential-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
-import { openAdminSocket, serviceHandlers } from './admin-socket.js';
+import { openOperatorSocket, serviceHandlers } from './operator-socket.js';
 import { openAwsEndpoint } from './aws/endpoint.js';
 import {
   openClusters,
@@ -30,7 +30,7 @@ export interface Services {
   readonly hsms: HsmServices;
   readonly served: LeaderServices;
   readonly dataPlane: DataPlane;
-  readonly admin: AdminServer;
+  readonly operator: OperatorServer;
   readonly aws: AwsServer;
   readonly seedTarget: SeedTarget;
   readonly loadViews: () => Promise<ServiceViews>;
@@ -57,19 +57,19 @@ export async function startServices(
   const status = (): Promise<InstallationStatus> => collectStatus(context, hsms);
   const tracing = createTracing(clusters, context.log);
 
-  const admin = await openAdminSocket(context, { hsms, dataPlane, xks, tracing, status });
+  const operator = await openOperatorSocket(context, { hsms, dataPlane, xks, tracing, status });
   cleanup.use(tracing.tracer);
   const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
   const served = await openKmsServices(context, hsms);
   const aws = await openAwsEndpoint({ ...context, ...served, hsms });
-  admin.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
-  admin.add(pkcs11.handlers);
+  operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
+  operator.add(pkcs11.handlers);
 
   const own = clusters.own?.record;
   const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };
   const acceptClients = (): void => {
     enis.admit(served, pkcs11.endpoint);
-    admin.add(serviceHandlers(context, { hsms, served, seedTarget }));
+    operator.add(serviceHandlers(context, { hsms, served, seedTarget }));
   };
   // with a seed, clients are accepted only after it has been applied
   if (!seed) acceptClients();
@@ -84,11 +84,11 @@ export async function startServices(
   await enis.open();
   await xks.listen();
   await others;
-  const parts = { ...context, ...served, hsms, admin, dataPlane, status };
+  const parts = { ...context, ...served, hsms, operator, dataPlane, status };
   const loadViews = async (): Promise<ServiceViews> =>
     (await import('./console/views.js')).createViews(parts);
   if (!context.isUnlisted) await prepareConsole({ ...parts, loadViews });
-  return { status, hsms, served, dataPlane, admin, aws, seedTarget, loadViews };
+  return { status, hsms, served, dataPlane, operator, aws, seedTarget, loadViews };
 }
 
 export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {

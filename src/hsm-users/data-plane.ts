@@ -42,7 +42,7 @@ export interface EniCaller {
 }
 
 /** The actions as the operator calls them, where the default cluster is the installation's own. */
-export type OperatorHandlers = {
+export type DataPlaneHandlers = {
   readonly [A in HsmSessionAction]: (params: HsmSessionParams<A>) => Promise<HsmSessionResults[A]>;
 };
 
@@ -158,7 +158,7 @@ export class ActionRunner<Action extends HsmSessionAction, C extends ServedClust
 
   /**
    * Applies the mutual TLS of each cluster that a request uses. The ENI's own check is not enough,
-   * because a request can name another cluster, or come from the operator's socket.
+   * because a request can name another cluster, or come from the operator socket.
    * @throws KeyspanError HsmMtlsRequired
    */
   #requireAdmitted(action: HsmSessionAction, params: object, owner: LoginOwner): void {
@@ -213,8 +213,8 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
     );
   }
 
-  /** Returns the actions for the admin server, which validates their params. */
-  operator(): OperatorHandlers {
+  /** Returns the actions for the operator server, which validates their params. */
+  operator(): DataPlaneHandlers {
     const actions = Object.keys(HSM_SESSION_ACTIONS) as HsmSessionAction[];
     const handlers = actions.map((action) => {
       const handler = (params: HsmSessionParams<typeof action>): Promise<unknown> => {
@@ -223,7 +223,7 @@ export class DataPlane extends ActionRunner<HsmSessionAction, RunningCluster> {
       };
       return [action, handler] as const;
     });
-    return Object.fromEntries(handlers) as unknown as OperatorHandlers;
+    return Object.fromEntries(handlers) as unknown as DataPlaneHandlers;
   }
 
   /**

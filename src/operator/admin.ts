@@ -20,7 +20,7 @@ export type AdminHandlers = {
 const isAction = (name: string): name is AdminAction => Object.hasOwn(ADMIN_ACTIONS, name);
 
 /** The operator's API server: HTTP on a unix socket that only the daemon's user can open. */
-export class AdminServer {
+export class OperatorServer {
   readonly #handlers: Partial<AdminHandlers>;
   readonly #log: Logger;
   readonly #metrics: Metrics;

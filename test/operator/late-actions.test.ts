@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import type { Metrics } from '../../src/audit/metrics.js';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { findHome } from '../../src/core/system/home.js';
-import { AdminServer } from '../../src/operator/admin.js';
+import { OperatorServer } from '../../src/operator/admin.js';
 import { silentLog } from '../support/silent-log.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -12,7 +12,11 @@ test('an action is refused until its service has started', async () => {
   const home = findHome(temporaryDirectory());
   mkdirSync(dirname(home.adminSocket), { recursive: true, mode: 0o700 });
   using _runtime = { [Symbol.dispose]: () => rmSync(home.runtime, { recursive: true }) };
-  await using admin = new AdminServer({ handlers: {}, metrics: {} as Metrics, log: silentLog() });
+  await using admin = new OperatorServer({
+    handlers: {},
+    metrics: {} as Metrics,
+    log: silentLog(),
+  });
   await admin.listen(home.adminSocket);
   await expect(callAdmin(home, 'SnapshotList')).rejects.toMatchObject({ code: 'KeyspanRefused' });
   admin.add({ SnapshotList: async () => ({ snapshots: [] }) });

@@ -9,7 +9,7 @@ import {
   type ViewResults,
 } from '../../protocol/keyspan/console-api.js';
 import type { Infer } from '../../protocol/schema.js';
-import type { AdminServer } from '../../operator/admin.js';
+import type { OperatorServer } from '../../operator/admin.js';
 import { readParams } from '../../operator/json-actions.js';
 import type { PageAction } from './server.js';
 
@@ -23,7 +23,7 @@ export type ViewHandlers = {
 const AUDITED: ReadonlySet<string> = new Set([...BUTTON_ACTIONS, ...BUTTON_VIEWS]);
 
 interface PageActionParts {
-  readonly admin: Pick<AdminServer, 'perform'>;
+  readonly operator: Pick<OperatorServer, 'perform'>;
   readonly views: ViewHandlers;
   readonly events: Pick<Events, 'consoleEvent'>;
   /** called after the action of a button has succeeded */
@@ -32,12 +32,12 @@ interface PageActionParts {
 
 /** Builds the table of everything that a page may call. */
 export function listPageActions(parts: PageActionParts): Map<string, PageAction> {
-  const { admin, views } = parts;
+  const { operator, views } = parts;
   const actions = new Map<string, PageAction>();
   const add = (name: string, action: PageAction): void =>
     void actions.set(name, AUDITED.has(name) ? audited(name, action, parts) : action);
   for (const name of [...READING_ACTIONS, ...BUTTON_ACTIONS]) {
-    add(name, (params) => admin.perform(name, params));
+    add(name, (params) => operator.perform(name, params));
   }
   for (const [name, schema] of Object.entries(CONSOLE_VIEWS)) {
     const view = views[name as ConsoleView] as PageAction;

@@ -1,6 +1,6 @@
 import type { ViewHandlers } from '../../console/server/page-actions.js';
 import type { TrafficReading } from '../../console/server/traffic-meter.js';
-import type { AdminServer } from '../../operator/admin.js';
+import type { OperatorServer } from '../../operator/admin.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import type { ServedClusters } from '../clusters/startup.js';
@@ -13,7 +13,7 @@ export type ServiceViews = Omit<ViewHandlers, 'AuditSearch'>;
 export interface ConsoleParts extends DaemonContext {
   readonly kms: Kms;
   readonly hsms: ServedClusters;
-  readonly admin: AdminServer;
+  readonly operator: OperatorServer;
   readonly status: () => Promise<InstallationStatus>;
   readonly loadViews: () => Promise<ServiceViews>;
   /** by default, this daemon's traffic */

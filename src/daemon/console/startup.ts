@@ -9,14 +9,14 @@ import type { WebConsole } from './web-console.js';
  * first used, or now if a page was open when the daemon last stopped.
  */
 export async function prepareConsole(parts: ConsoleParts): Promise<void> {
-  const { admin, cleanup, config, log } = parts;
+  const { operator, cleanup, config, log } = parts;
   const load = addLoadActions(parts);
   let loaded: Promise<WebConsole> | undefined;
   const create = async (): Promise<WebConsole> =>
     new (await import('./web-console.js')).WebConsole(parts, await parts.loadViews(), load);
   const getConsole = (): Promise<WebConsole> => (loaded ??= create());
   cleanup.defer(async () => await (await loaded)?.[Symbol.asyncDispose]());
-  admin.add({
+  operator.add({
     ConsoleOpen: async (where) => ({ url: await (await getConsole()).open(where) }),
     ConsoleClose: async () => {
       await (await getConsole()).close();
@@ -31,11 +31,11 @@ export async function prepareConsole(parts: ConsoleParts): Promise<void> {
 
 /** @returns a function that returns the load that is running */
 function addLoadActions(parts: ConsoleParts): () => LoadStatus | undefined {
-  const { admin, events, cleanup } = parts;
+  const { operator, events, cleanup } = parts;
   let load: LoadGenerator | undefined;
   const running = (): LoadStatus | undefined => (load?.isRunning ? load.status : undefined);
   cleanup.defer(() => load?.[Symbol.dispose]());
-  admin.add({
+  operator.add({
     LoadStart: async (plan) => {
       const started = await (await import('./load.js')).startLoad(parts, plan);
       load?.[Symbol.dispose]();
@@ -51,7 +51,7 @@ function addLoadActions(parts: ConsoleParts): () => LoadStatus | undefined {
     },
   });
   for (const action of ['HsmKill', 'HsmCrash', 'HsmPause', 'HsmWipe'] as const) {
-    admin.wrap(action, ({ id }, perform) => load?.keepBusy(id, perform) ?? perform());
+    operator.wrap(action, ({ id }, perform) => load?.keepBusy(id, perform) ?? perform());
   }
   return running;
 }

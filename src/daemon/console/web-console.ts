@@ -45,7 +45,7 @@ export class WebConsole implements AsyncDisposable {
   #ownsLoad = false;
 
   constructor(parts: ConsoleParts, serviceViews: ServiceViews, load: () => LoadStatus | undefined) {
-    const { admin, events, hsms } = parts;
+    const { operator, events, hsms } = parts;
     this.#parts = parts;
     this.#load = load;
     const meter = new TrafficMeter(events, hsms.clusters);
@@ -53,7 +53,7 @@ export class WebConsole implements AsyncDisposable {
     hsms.changes.on('hsm', (_, hsm, state) =>
       this.#listening?.feed.noteChange(hsm, state ?? 'REMOVED'),
     );
-    admin.wrap('LoadStart', async (_, perform) => {
+    operator.wrap('LoadStart', async (_, perform) => {
       const started = await perform();
       this.#ownsLoad = false;
       return started;
@@ -66,7 +66,7 @@ export class WebConsole implements AsyncDisposable {
       ...serviceViews,
       AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
     };
-    this.#actions = listPageActions({ admin, views, events, pressed });
+    this.#actions = listPageActions({ operator, views, events, pressed });
   }
 
   /**
@@ -160,7 +160,7 @@ export class WebConsole implements AsyncDisposable {
   }
 
   #stopOwnLoad(): void {
-    if (this.#ownsLoad) void this.#parts.admin.perform('LoadStop', {});
+    if (this.#ownsLoad) void this.#parts.operator.perform('LoadStop', {});
     this.#ownsLoad = false;
   }
 

@@ -6,13 +6,13 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { FollowedClusters } from '../../machines/hsms/followed-clusters.js';
 import { forwardChanges } from '../../machines/hsms/forwarded-changes.js';
-import { AdminServer } from '../../operator/admin.js';
+import { OperatorServer } from '../../operator/admin.js';
 import { listTokens } from '../../operator/token-actions.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
-import { daemonHandlers, listenForOperator } from '../admin-socket.js';
+import { daemonHandlers, listenForOperator } from '../operator-socket.js';
 import { createAwsServer, listenForAws } from '../aws/endpoint.js';
 import { createKmsService } from '../aws/services.js';
 import type { ServedClusters } from '../clusters/startup.js';
@@ -68,11 +68,11 @@ export async function startFollower(
   const status = async (): Promise<InstallationStatus> =>
     await completeStatus(await collectStatus(context, hsms), machine);
   const handlers = { ...forwardOperator(machine), ...daemonHandlers(context, status) };
-  const admin = new AdminServer({ handlers, metrics: events.metrics, log });
-  admin.add(auditHandlers(config.home, machine));
+  const operator = new OperatorServer({ handlers, metrics: events.metrics, log });
+  operator.add(auditHandlers(config.home, machine));
   events.metrics.addSource(() => machineMetrics(machine));
-  await listenForOperator(context, admin, clusters);
-  const pkcs11 = await serveApplications(context, hsms, admin);
+  await listenForOperator(context, operator, clusters);
+  const pkcs11 = await serveApplications(context, hsms, operator);
 
   const keyStores = new CloudHsmOpener(() => hsms.control.present());
   const { kms, callers } = await openKms(context, hsms, keyStores, forwardKms(machine));
@@ -89,7 +89,7 @@ export async function startFollower(
   );
   await listenForAws(aws, { ...context, callers, store: local });
   enis.admit({ kms, callers }, pkcs11);
-  const shown = { ...context, kms, hsms, admin, status };
+  const shown = { ...context, kms, hsms, operator, status };
   await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) });
   return { hsms, status, open: () => openListeners(enis, xks) };
 }
@@ -160,13 +160,16 @@ async function followClusters(
 async function serveApplications(
   context: DaemonContext,
   { clusters }: ServedClusters,
-  admin: AdminServer,
+  operator: OperatorServer,
 ): Promise<P11Endpoint> {
   const tracing = createTracing(clusters, context.log);
   context.cleanup.use(tracing.tracer);
   const { endpoint, handlers } = await openPkcs11(context, clusters, tracing.tracer);
-  admin.add({ ...tracing.handlers, TokenList: async () => ({ tokens: listTokens(clusters.all) }) });
+  operator.add({
+    ...tracing.handlers,
+    TokenList: async () => ({ tokens: listTokens(clusters.all) }),
+  });
   // the leader has applied the seed, and remembers its token
-  if (context.config.pkcs11Profile !== 'softhsm') admin.add(handlers);
+  if (context.config.pkcs11Profile !== 'softhsm') operator.add(handlers);
   return endpoint;
 }

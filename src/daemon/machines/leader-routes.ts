@@ -104,9 +104,9 @@ export class LeaderRoutes {
     });
     this.#route(
       calls.OPERATOR,
-      ({ action, params, file }, { admin }) => {
+      ({ action, params, file }, { operator }) => {
         const path = file && this.#machine.shared?.locate(file);
-        return admin.run(action, path === undefined ? params : { ...params, path });
+        return operator.run(action, path === undefined ? params : { ...params, path });
       },
       // the status must answer quickly while a machine is failing
       ({ action }) => action !== 'Status',

@@ -124,7 +124,7 @@ async function takeOver(
   const admission = new Admission({ store: term.store, roster, authority, shared, leader, real });
   const placement = { term, roster, clusters, log };
   void tendMachines(placement);
-  services.admin.add({
+  services.operator.add({
     ...snapshotHandlers(refuseSnapshots),
     FaultAdd: refuseFaults,
     FaultList: refuseFaults,

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../core/errors.js';
 import type { DataPlane } from '../hsm-users/data-plane.js';
-import { AdminServer, type AdminHandlers } from '../operator/admin.js';
+import { OperatorServer, type AdminHandlers } from '../operator/admin.js';
 import { tokenHandlers } from '../operator/token-actions.js';
 import { backupHandlers } from '../operator/backup-actions.js';
 import { certificateHandlers, csrHandlers } from '../operator/certificate-actions.js';
@@ -37,7 +37,7 @@ type ServiceAction =
 /** The actions that `prepareConsole` adds. */
 type ConsoleAction = 'ConsoleOpen' | 'ConsoleClose' | 'LoadStart' | 'LoadStop';
 
-interface AdminParts {
+interface OperatorParts {
   readonly hsms: HsmServices;
   readonly dataPlane: DataPlane;
   readonly xks: XksEndpoint;
@@ -45,11 +45,11 @@ interface AdminParts {
   readonly status: () => Promise<InstallationStatus>;
 }
 
-/** Opens the operator's socket and the metrics port early, so that they can report on startup. */
-export async function openAdminSocket(
+/** Opens the operator socket and the metrics port early, so that they can report on startup. */
+export async function openOperatorSocket(
   context: DaemonContext,
-  { hsms, dataPlane, xks, tracing, status }: AdminParts,
-): Promise<AdminServer> {
+  { hsms, dataPlane, xks, tracing, status }: OperatorParts,
+): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
   const { clusters, backups, account } = hsms;
   const handlers: Omit<
@@ -70,9 +70,9 @@ export async function openAdminSocket(
     ...daemonHandlers(context, status),
     ...SINGLE_MACHINE_HANDLERS,
   };
-  const admin = new AdminServer({ handlers, metrics: events.metrics, log });
-  if (!context.isUnlisted) await listenForOperator(context, admin, clusters);
-  return admin;
+  const operator = new OperatorServer({ handlers, metrics: events.metrics, log });
+  if (!context.isUnlisted) await listenForOperator(context, operator, clusters);
+  return operator;
 }
 
 function refuseMachines(): never {
@@ -91,7 +91,7 @@ const SINGLE_MACHINE_HANDLERS: Pick<AdminHandlers, keyof MachineResults> = {
 /** The actions that concern this process, not the installation. */
 export const daemonHandlers = (
   { events, ending }: DaemonContext,
-  status: AdminParts['status'],
+  status: OperatorParts['status'],
 ): Pick<AdminHandlers, 'Status' | 'AuditHead' | 'Shutdown'> => ({
   Status: status,
   AuditHead: async () => events.auditHead,
@@ -103,14 +103,14 @@ export const daemonHandlers = (
 
 export async function listenForOperator(
   { config, events: { metrics }, log, cleanup, endpoints }: DaemonContext,
-  admin: AdminServer,
+  operator: OperatorServer,
   clusters: ServedClusters['clusters'],
 ): Promise<void> {
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  await admin.listen(config.home.adminSocket);
-  cleanup.use(admin);
+  await operator.listen(config.home.adminSocket);
+  cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);
     endpoints.push({ urls: { metrics: await server.listen(config.metricsPort) } });
