@@ -107,7 +107,11 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\//] } },
     passWithNoTests: Boolean(process.env['TESTS_SINCE']),
     globalSetup: ['test/support/runner/compile.ts'],
-    setupFiles: ['test/support/runner/byte-equality.ts', 'test/support/runner/in-memory.ts'],
+    setupFiles: [
+      'test/support/runner/byte-equality.ts',
+      'test/support/runner/coverage.ts',
+      'test/support/runner/in-memory.ts',
+    ],
     // for HSM processes; tests in which the time of a hash matters set the default again
     env: { KEYSPAN_PASSWORD_COST: '4' },
     experimental: { fsModuleCache: true },

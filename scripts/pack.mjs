@@ -6,25 +6,11 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
-import { PROLOGUE } from '../dist/core/node-flags.js';
 import { writeSources } from '../dist/pkcs11/module/sources.js';
 import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
+import { PROGRAMS } from './pack-programs.mjs';
 
-/**
- * Each entry has the folder, the entry module, the bundle name and an optional prologue. A bundle
- * stays in its module's folder because it locates other files relative to itself.
- */
-const PROGRAMS = [
-  ['dist/daemon', 'main.js', 'program', PROLOGUE],
-  ['dist/daemon/home', 'move-store.js', 'move-store'],
-  ['dist/hsm', 'program.js', 'program', PROLOGUE],
-  ['dist/hsm', 'install-worker.js', 'install-worker'],
-  ['dist/hsm', 'heartbeat-worker.js', 'heartbeat-worker'],
-  ['dist/store/sqlite', 'sqlite-worker.js', 'sqlite-worker'],
-  ['dist/cli', 'main.js', 'keyspan'],
-  ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
-];
 /**
  * gRPC, which finds files relative to itself, native packages, and one that loads them. ws uses the
  * last two if they are installed.
