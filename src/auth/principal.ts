@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { parseArn, rootArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 
@@ -95,3 +96,7 @@ export const isFederatedUser = (arn: string): boolean => FEDERATED_USER.test(arn
 export function withoutPath(arn: string): string {
   return arn.replace(/^(arn:[a-z-]+:iam::\d{12}:role\/).*\/([^/]+)$/, '$1$2');
 }
+
+/** The canonical user id by which S3 knows an account. */
+export const toCanonicalId = (account: string): string =>
+  createHash('sha256').update(account).digest('hex');

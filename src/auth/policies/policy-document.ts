@@ -12,10 +12,10 @@ import type { PatternMatch, PrincipalMatch, Statement } from './statement.js';
 import { hasWildcard } from './wildcard.js';
 
 /**
- * Key policies, other resource policies and the trust policies of roles name principals. Identity
- * policies, permissions boundaries and session policies do not.
+ * Key policies, bucket policies, other resource policies and the trust policies of roles name
+ * principals. Identity policies, permissions boundaries and session policies do not.
  */
-export type PolicyKind = 'key' | 'resource' | 'identity' | 'trust';
+export type PolicyKind = 'key' | 'bucket' | 'resource' | 'identity' | 'trust';
 
 export interface PolicyDocument {
   readonly statements: readonly Statement[];
@@ -37,6 +37,10 @@ const RESOURCE = /^(\*|arn:.+)$/;
 const SERVICE = /^[a-z0-9-]+(\.[a-z0-9-]+)*\.(amazonaws|amazon|aws)\.[a-z]+(\.cn)?$/;
 /** the principal types other than AWS accounts */
 const OTHER_PRINCIPALS = ['Service', 'Federated', 'CanonicalUser'];
+/** the id of an account, or the longer one of a CloudFront origin access identity */
+const CANONICAL_ID = /^[0-9a-f]{64}([0-9a-f]{32})?$/;
+const CLOUDFRONT_IDENTITY =
+  /^arn:aws:iam::cloudfront:user\/CloudFront Origin Access Identity [A-Z0-9]+$/;
 
 /**
  * Parses and validates a new policy as AWS does.
@@ -129,8 +133,10 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
   for (const { principals, conditions } of statements) {
     for (const principal of principals?.texts ?? []) {
       const [type, name = ''] = principal.split(' ');
-      if (type === 'CanonicalUser') throw invalidPrincipals();
       if (type === 'Service' && !SERVICE.test(name)) throw invalidPrincipals();
+    }
+    for (const id of principals?.canonicalIds ?? []) {
+      if (kind !== 'bucket' || !CANONICAL_ID.test(id)) throw invalidPrincipals();
     }
     for (const { operator, key, quantifier, isReadable } of conditions) {
       if (!isReadable) throw malformed(`The condition operator ${operator} has an invalid value.`);
@@ -273,19 +279,22 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
   const texts: string[] = [];
   const arns = new Set<string>();
   const roots = new Set<string>();
+  let canonicalIds: Set<string> | undefined;
   for (const [type, value] of byType) {
     const named = strings(value, 'Principal');
-    // other principal types are valid, but match nobody here
+    if (type === 'CanonicalUser') canonicalIds = new Set(named);
+    // services and identity providers are valid, but match nobody here
     if (type !== 'AWS' && !OTHER_PRINCIPALS.includes(type)) throw invalidPrincipals();
     for (const name of named) {
       texts.push(type === 'AWS' ? name : `${type} ${name}`);
       if (type !== 'AWS' || name === '*' || addPrincipal(name, arns, roots)) continue;
+      if (kind === 'bucket' && CLOUDFRONT_IDENTITY.test(name)) continue;
       if (kind !== 'trust') throw invalidPrincipals();
       throw malformed(`Invalid principal in policy: "AWS":"${name}"`);
     }
   }
   const pathless = new Set([...arns].map(withoutPath));
-  return { texts, everyone: texts.includes('*'), arns, pathless, roots, negated };
+  return { texts, everyone: texts.includes('*'), arns, pathless, roots, canonicalIds, negated };
 }
 
 /** @returns false for an invalid principal */

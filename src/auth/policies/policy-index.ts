@@ -6,7 +6,7 @@ import { matchesElement, type Statement } from './statement.js';
 class Candidates {
   /** statements that name principals, by ARN; accounts by their root's ARN */
   readonly #byName = new Map<string, Statement[]>();
-  /** statements for everyone, or with NotPrincipal */
+  /** statements for everyone or for canonical users, or with NotPrincipal */
   readonly #others: Statement[] = [];
   /** `#others` filtered by resource, cached */
   readonly #byResource = new Memo(
@@ -50,6 +50,7 @@ const NONE: readonly Statement[] = [];
 
 function listPrincipalArns({ principals }: Statement): readonly string[] | undefined {
   if (!principals || principals.negated || principals.everyone) return undefined;
+  if (principals.canonicalIds) return undefined;
   return [...new Set([...principals.arns, ...principals.pathless, ...principals.roots])];
 }
 

@@ -1,6 +1,6 @@
 import type { Condition } from './condition.js';
 import { resolve, type ConditionContext, type Template } from './policy-variables.js';
-import type { Principal } from '../principal.js';
+import { toCanonicalId, type Principal } from '../principal.js';
 import { matchesPattern } from './wildcard.js';
 
 /** A parsed statement of a policy. */
@@ -42,6 +42,8 @@ export interface PrincipalMatch {
   readonly pathless: ReadonlySet<string>;
   /** accounts, by the ARN of their root */
   readonly roots: ReadonlySet<string>;
+  /** accounts, by their canonical user id in S3 */
+  readonly canonicalIds?: ReadonlySet<string> | undefined;
   /** true for NotPrincipal */
   readonly negated: boolean;
 }
@@ -72,13 +74,16 @@ export function matchLevel(statement: Statement, subject: PolicySubject): Princi
   if (!principals) return 'direct';
   const { principal } = subject;
   if (principals.negated) return isExcepted(principals, subject) ? 'none' : 'named';
-  if (principals.roots.has(principal.root) && principal.type === 'Account') return 'direct';
+  if (principal.type === 'Account' && namesAccount(principals, principal)) return 'direct';
   if (principals.arns.has(principal.arn)) return principal.type === 'Role' ? 'named' : 'direct';
   if (principals.everyone) return 'direct';
   const arns = comparable(principals, subject);
   for (const name of subject.names) if (arns.has(name)) return 'named';
-  return principals.roots.has(principal.root) ? 'account' : 'none';
+  return namesAccount(principals, principal) ? 'account' : 'none';
 }
+
+const namesAccount = ({ roots, canonicalIds }: PrincipalMatch, principal: Principal): boolean =>
+  roots.has(principal.root) || canonicalIds?.has(toCanonicalId(principal.account)) === true;
 
 const comparable = (
   { arns, pathless }: PrincipalMatch,
@@ -92,7 +97,7 @@ const comparable = (
 function isExcepted(principals: PrincipalMatch, subject: PolicySubject): boolean {
   const { principal, names, isBounded } = subject;
   if (principals.everyone) return true;
-  if (isBounded || !principals.roots.has(principal.root)) return false;
+  if (isBounded || !namesAccount(principals, principal)) return false;
   if (principal.type === 'Account') return true;
   const arns = comparable(principals, subject);
   return names.every((name) => arns.has(name));

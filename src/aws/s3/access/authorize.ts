@@ -80,7 +80,7 @@ export function buildCheck(
 
 function findPolicy(bucket: Bucket, principal: Principal, action: string): PolicyDocument {
   if (bucket.policy === undefined) return NO_POLICY;
-  const document = cachedPolicy(bucket.policy, 'resource');
+  const document = cachedPolicy(bucket.policy, 'bucket');
   const isIgnored =
     bucket.account === principal.account
       ? principal.type === 'Account' && POLICY_ACTION.test(action)

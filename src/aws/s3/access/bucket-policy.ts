@@ -46,7 +46,7 @@ export const normalizePolicy = (text: string): string => JSON.stringify(JSON.par
 
 function parse(text: string): PolicyDocument {
   try {
-    return parsePolicy(text, 'resource');
+    return parsePolicy(text, 'bucket');
   } catch (error) {
     throw isKeyspanError(error) ? malformed(error.message) : error;
   }

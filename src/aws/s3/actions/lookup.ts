@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
 import { isAccount } from '../../../core/arn.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
+import { toCanonicalId } from '../../../auth/principal.js';
 import { authorize } from '../access/authorize.js';
 import { describeExistingTags, toConditions } from '../access/conditions.js';
 import type { S3Context } from '../context.js';
@@ -149,6 +149,4 @@ export const formatHttpDate = (ms: number): string => new Date(ms).toUTCString()
 export const currentSecond = (s3: S3Context): number => Math.floor(s3.simulated() / 1_000) * 1_000;
 
 /** An account's canonical user id. */
-export const formatOwner = (account: string): XmlFields => ({
-  ID: createHash('sha256').update(account).digest('hex'),
-});
+export const formatOwner = (account: string): XmlFields => ({ ID: toCanonicalId(account) });

@@ -70,7 +70,10 @@ function readStep(action: XmlElement): Step | undefined {
   return { ...step, label, rank: CLASSES.indexOf(target) };
 }
 
-/** Only a transition can happen on the first day. */
+/**
+ * Only a transition can happen on the first day. That includes STANDARD_IA and ONEZONE_IA: older
+ * guides require 30 days for them, but S3's model in AWS CLI 2.36 does not.
+ */
 export function readDays(action: XmlElement, { name, integer: days }: XmlElement): number {
   if (days >= 2 ** 31) throw malformedXml(`${name} is too large`);
   const mayBeZero = action.name.endsWith('Transition');
