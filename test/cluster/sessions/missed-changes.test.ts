@@ -169,6 +169,11 @@ test('an HSM that missed a quorum value cannot change users on its own (needs ea
   });
 });
 
+test('such an HSM gets no change that the others already have', async () => {
+  const deleting = scene.asAdmin('UserDelete', { username: ALICE.username, role: ALICE.role });
+  await expect(deleting).rejects.toThrow(MISSED);
+});
+
 test('such an HSM gets no change for which the others require approvals (needs earlier tests)', async () => {
   const lowering = scene.asAdmin('QuorumSetValue', { service: 'quorum', value: 1 });
   await expect(lowering).rejects.toMatchObject({ code: 'HsmQuorumRequired' });
