@@ -337,7 +337,11 @@ export class ControlPlane implements AsyncDisposable {
     const staying = cluster.members.filter((one) => one.record.leaveMs === null);
     if (staying.length === 1) this.#checkLast(cluster);
     const leaveMs = dueAt('deleteHsm', simulated(), timeScale);
-    member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({ ...hsm, leaveMs }));
+    member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({
+      ...hsm,
+      removalRefusal: undefined,
+      leaveMs,
+    }));
     this.#beginRemoval(cluster, id);
   }
 
@@ -347,8 +351,8 @@ export class ControlPlane implements AsyncDisposable {
     if (record.restoreFrom !== null && isActivated(record) && !isEmpty) {
       throw refused(`Cluster '${record.id}' is being restored: its HSM cannot be deleted yet.`);
     }
-    if (!backsKms(cluster)) return;
-    throw refused(`Cluster '${record.id}' backs KMS keys: its last HSM cannot be deleted.`);
+    const use = findUse(cluster);
+    if (use) throw refused(`Cluster '${record.id}' ${use}: its last HSM cannot be deleted.`);
   }
 
   /** @throws KeyspanError CloudHsmInvalidRequestException while the cluster has HSMs */
@@ -359,9 +363,8 @@ export class ControlPlane implements AsyncDisposable {
   async #delete(cluster: RunningCluster): Promise<void> {
     const { simulated, timeScale } = this.#options;
     const { record, members } = cluster;
-    if (backsKms(cluster)) {
-      throw refused(`Cluster '${record.id}' backs KMS keys and cannot be deleted.`);
-    }
+    const use = findUse(cluster);
+    if (use) throw refused(`Cluster '${record.id}' ${use} and cannot be deleted.`);
     if (members.length > 0) {
       throw refused(`Cluster '${record.id}' still contains HSMs. Delete them first.`);
     }
@@ -397,6 +400,14 @@ export class ControlPlane implements AsyncDisposable {
     this.#closing.abort();
     await Promise.all([this.#turns.drain(), ...this.#work.values()]);
   }
+}
+
+/** Says how Keyspan itself depends on the cluster, if it does. */
+function findUse(cluster: RunningCluster): string | undefined {
+  if (backsKms(cluster)) return 'backs KMS keys';
+  const hasTokens =
+    cluster.record.origin === 'installation' && cluster.partitions.list().length > 0;
+  return hasTokens ? 'holds tokens of the softhsm profile' : undefined;
 }
 
 /** Whether the cluster holds live keys for KMS. */

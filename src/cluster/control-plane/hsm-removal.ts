@@ -1,4 +1,5 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
 import type { BackupId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
@@ -39,6 +40,9 @@ export async function removeHsmWhenDue(
       return await removeNow(cluster, id, options);
     } catch (error) {
       if (!cluster.members.some((member) => member.id === id)) return;
+      await noteRefusal(cluster, id, error).catch((err: unknown) => {
+        log.warn({ err, hsm: id }, 'the reason why an HSM stays could not be stored');
+      });
       // retry until the deadline, because other HSMs may be restarting or still missing keys
       if (hasPassed(deadline)) {
         log.warn({ err: error, hsm: id }, 'an HSM could not be deleted and remains in the cluster');
@@ -62,6 +66,15 @@ async function removeNow(
   const isEmpty = !cluster.member(id).record.joined;
   const save = (): Promise<BackupId> => options.jobs.takeComplete(cluster);
   await membership.retire(id, isEmpty && restoreFrom ? async () => restoreFrom : save);
+}
+
+/** Stores the reason for the HSM's StateMessage. */
+async function noteRefusal(cluster: RunningCluster, id: HsmId, error: unknown): Promise<void> {
+  const why = isKeyspanError(error, 'KeyspanRefused') ? error.message : 'See keyspan logs.';
+  const removalRefusal = why.slice(0, LIMITS.hsm_state_message_max_chars);
+  const member = cluster.member(id);
+  if (member.record.removalRefusal === removalRefusal) return;
+  member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({ ...hsm, removalRefusal }));
 }
 
 async function cancelRemoval(cluster: RunningCluster, id: HsmId): Promise<void> {

@@ -73,6 +73,7 @@ export function describeHsm(
 ): CloudHsmHsm {
   const { record } = member;
   const state = computeHsmState(cluster, member, nowMs);
+  const message = getHsmStateMessage(member, state);
   return {
     AvailabilityZone: record.az,
     ClusterId: cluster.id,
@@ -82,9 +83,17 @@ export function describeHsm(
     HsmId: record.id,
     HsmType: cluster.hsmType,
     State: state,
-    ...(state === 'ACTIVE' && { StateMessage: 'HSM created.' }),
-    ...(state === 'DEGRADED' && { StateMessage: `The HSM is ${member.state}.` }),
+    ...(message !== undefined && { StateMessage: message }),
   };
+}
+
+function getHsmStateMessage(member: MemberView, state: CloudHsmHsm['State']): string | undefined {
+  const { removalRefusal: why } = member.record;
+  if (state === 'DEGRADED') return `The HSM is ${member.state}.`;
+  if (state === 'ACTIVE') return why ? `The HSM was not deleted. ${why}` : 'HSM created.';
+  return state === 'DELETE_IN_PROGRESS' && why
+    ? `The HSM cannot be deleted yet. ${why}`
+    : undefined;
 }
 
 /**

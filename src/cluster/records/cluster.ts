@@ -12,6 +12,7 @@ import {
   type Infer,
 } from '../../protocol/schema.js';
 import type { BackupId, ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
 /** The records of a cluster and its HSMs in the store. */
@@ -110,6 +111,8 @@ const hsmSchema = object({
   readyMs: orElse(moment, null),
   /** when the HSM will be removed; set by DeleteHsm */
   leaveMs: orElse(moment, null),
+  /** why the last attempt to carry out DeleteHsm failed */
+  removalRefusal: optional(text({ max: LIMITS.hsm_state_message_max_chars })),
 });
 export type HsmRecord = Omit<Infer<typeof hsmSchema>, 'v'>;
 

@@ -8,6 +8,7 @@ export const CLUSTER_LIMITS = {
   repair_pause_ms: 250,
   status_timeout_ms: 500,
   check_keys_listed_max: 100,
+  hsm_state_message_max_chars: 1_000,
   discard_keys_max: 1_000,
   backup_batch_keys_max: 32,
   /** an HSM closes a batch of keys when it reaches this size */
