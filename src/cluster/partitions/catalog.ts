@@ -32,6 +32,17 @@ export function formatPurpose(serial: string, file: string, info: TokenInfo): st
   return `${base}/${info.flags.toString(16)}/${Buffer.from(info.label).toString('hex')}`;
 }
 
+/** @returns undefined for other purposes; `info` only for the token file */
+export function parsePurpose(
+  purpose: string,
+): { serial: string; file: string; info: TokenInfo | undefined } | undefined {
+  if (!isPartitionPurpose(purpose)) return undefined;
+  const [serial = '', file = '', flags = '', label = ''] = purpose.slice(PREFIX.length).split('/');
+  if (file !== TOKEN_FILE) return { serial, file, info: undefined };
+  const info = { flags: parseInt(flags, 16), label: Buffer.from(label, 'hex').toString() };
+  return { serial, file, info };
+}
+
 interface Entry {
   readonly serial: string;
   readonly files: Map<string, HsmKeyId>;
@@ -67,17 +78,14 @@ export class PartitionCatalog {
   #update(id: HsmKeyId): string | undefined {
     const found = this.#ledger.get(id);
     if (found?.state !== 'live') return this.#remove(id);
-    if (!isPartitionPurpose(found.purpose) || this.#places.has(id)) return undefined;
-    const [serial = '', file = '', flags = '', label = ''] = found.purpose
-      .slice(PREFIX.length)
-      .split('/');
+    const parsed = parsePurpose(found.purpose);
+    if (!parsed || this.#places.has(id)) return undefined;
+    const { serial, file, info } = parsed;
     const entry = this.#partitions.get(serial) ?? { serial, files: new Map(), info: undefined };
     this.#partitions.set(serial, entry);
     this.#places.set(id, { entry, file });
     entry.files.set(file, id);
-    if (file === TOKEN_FILE) {
-      entry.info = { flags: parseInt(flags, 16), label: Buffer.from(label, 'hex').toString() };
-    }
+    if (info) entry.info = info;
     return serial;
   }
 

@@ -4,6 +4,7 @@ import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/admin.js';
 import { isPartitionPurpose } from '../partitions/catalog.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import { countCopies, type Placed } from '../records/member.js';
+import { describeLost, findLost } from './lost-keys.js';
 import type { Difference, Differences } from './reconcile.js';
 
 /** The state of one HSM. `held` and `differences` are undefined if it did not respond. */
@@ -74,7 +75,9 @@ export function summarize(
   const hsms = examined.map((one) => hsmCheck(one));
   const clean =
     counts.scarce + counts.lost + counts.buried === 0 && hsms.every((hsm) => isClean(hsm));
-  return { clean, ...counts, hsms };
+  const lost = [...findLost(examined.map(({ differences }) => differences))];
+  const lostKeys = describeLost(lost.slice(0, LIMITS.check_keys_listed_max), ledger);
+  return { clean, ...counts, hsms, ...(lost.length > 0 && { lostKeys }) };
 }
 
 function hsmCheck({ id, state, held, differences, damage = [] }: MemberInspection): HsmCheck {

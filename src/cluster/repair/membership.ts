@@ -16,6 +16,7 @@ import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
+import { examineForLost } from './lost-keys.js';
 import type { MemberStartup } from './member-startup.js';
 import type { TokenRepair } from './token-repair.js';
 
@@ -265,11 +266,12 @@ export class Membership {
   }
 
   /**
-   * Proves that the remaining HSMs hold all live keys. Keys created from now on need no check,
-   * because the departing HSM does not count towards their availability.
+   * Proves that the remaining HSMs hold all live keys, except those that are lost already. Keys
+   * created from now on need no check, because the departing HSM does not count towards their
+   * availability.
    */
   async #proveAllHeld(staying: readonly Member[], sound: readonly Member[]): Promise<void> {
-    const { startup, ledger, record } = this.#options;
+    const { startup, ledger, record, members } = this.#options;
     await ledger.refresh();
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';
     const keys = [...ledger.all()].flatMap(([key]) => (isLive(key) ? key : []));
@@ -281,9 +283,14 @@ export class Membership {
         sound.filter((_, at) => holdings[at]?.has(key)),
         staying,
       ) < needed;
-    const short = keys.filter((key) => isShort(key) && isLive(key)).length;
+    const scarce = keys.filter((key) => isShort(key) && isLive(key));
+    if (scarce.length === 0) return;
+    const lost = await examineForLost(members(), startup);
+    const short = scarce.filter((key) => !lost.has(key)).length;
     if (short === 0) return;
-    const message = `The other HSMs have too few copies of ${short} live keys.`;
+    const absent = members().flatMap(({ id, channel }) => (channel ? [] : id));
+    const advice = absent.length > 0 ? `Start ${absent.join(', ')}` : 'Run keyspan cluster check';
+    const message = `The other HSMs have too few copies of ${short} live keys. ${advice}.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
 

@@ -177,6 +177,14 @@ export interface HsmCheck {
   readonly tokenDamage?: readonly string[];
 }
 
+/** A live key of which no HSM has a copy. */
+export interface LostKey {
+  readonly key: string;
+  /** `token` is the file with a token's label and PINs, and `key` any other key or object */
+  readonly kind: 'kms-material' | 'token' | 'token-object' | 'key';
+  readonly token?: { readonly serial: string; readonly label: string };
+}
+
 export interface ClusterCheck {
   /** whether the HSMs that responded need no repair */
   readonly clean: boolean;
@@ -189,6 +197,8 @@ export interface ClusterCheck {
   readonly scarce: number;
   /** live keys on none of the HSMs that responded */
   readonly lost: number;
+  /** the first of the keys that are lost, if there are any and every HSM responded */
+  readonly lostKeys?: readonly LostKey[];
   readonly hsms: readonly HsmCheck[];
 }
 

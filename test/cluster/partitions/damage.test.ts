@@ -190,6 +190,16 @@ test('an object that no HSM has leaves the others working', async () => {
   await fixture.operate('HsmStart', { id });
 });
 
+test('it blocks the removal of an HSM only while an HSM that may have it is down', async () => {
+  needsOneMachine('the previous test loses the object');
+  const [first, second] = await fixture.daemon.allActive();
+  await fixture.operate('HsmStop', { id: first?.id });
+  await expect(fixture.operate('HsmReplace', { id: first?.id })).rejects.toThrow('too few copies');
+  await fixture.operate('HsmStart', { id: first?.id });
+  await fixture.daemon.allActive();
+  await fixture.operate('HsmReplace', { id: second?.id });
+});
+
 test('a store from before a PIN change loses only that token', async () => {
   const [changed, other] = [await prepare(), await prepare()];
   await forgetChange(async () => {
