@@ -49,7 +49,12 @@ function describeEndpoints(
   return { region, websocket, trustAnchor: origin === 'caller' ? trustAnchor : undefined };
 }
 
-type ClusterAction = 'ClusterCheck' | 'ClusterDiscardUnknown' | 'ClusterEndpoints' | 'StoreAdopt';
+type ClusterAction =
+  | 'ClusterCheck'
+  | 'ClusterDiscardLost'
+  | 'ClusterDiscardUnknown'
+  | 'ClusterEndpoints'
+  | 'StoreAdopt';
 
 /** The actions of `keyspan cluster` and `keyspan store`. */
 export function clusterHandlers(
@@ -71,6 +76,13 @@ export function clusterHandlers(
       const target = keys?.length === 1 ? keys[0] : undefined;
       events.operatorEvent({ action: 'cluster discard-unknown', target });
       return outcome;
+    },
+    ClusterDiscardLost: async ({ cluster }) => {
+      const discarded = await selectCluster(clusters, cluster).membership.discardLost();
+      for (const { key } of discarded) {
+        events.operatorEvent({ action: 'cluster discard-lost', target: key });
+      }
+      return { discarded };
     },
     StoreAdopt: async ({ cluster }) => {
       await selectCluster(clusters, cluster).adoptStore();

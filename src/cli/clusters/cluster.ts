@@ -8,6 +8,7 @@ import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
+import { advise, nameLostKey } from './check-advice.js';
 import { printClusters } from './cluster-list.js';
 
 export function define(program: Command): void {
@@ -27,6 +28,10 @@ export function define(program: Command): void {
     .option('--all', 'all unknown copies')
     .addOption(clusterOption())
     .handle(discardUnknown);
+  cluster
+    .add('discard-lost', 'give up the keys, objects and tokens that no HSM has')
+    .addOption(clusterOption())
+    .handle(discardLost);
 }
 
 /** Shows which keys each HSM has or is missing. The exit code is 1 if anything needs repair. */
@@ -57,6 +62,14 @@ async function discardUnknown(
   return printResult(options, outcome, discardedText(outcome));
 }
 
+async function discardLost(options: ClusterOptions): Promise<number> {
+  const params = { cluster: options.cluster };
+  const home = findHome(options.home);
+  const outcome = await callAdmin(home, 'ClusterDiscardLost', params, LIMITS.join_timeout_ms);
+  const lines = outcome.discarded.map((one) => `discarded ${nameLostKey(one)}`);
+  return printResult(options, outcome, lines.join('\n') || 'Nothing was discarded.');
+}
+
 function discardedText({ discarded, unasked }: DiscardedCopies): string {
   const lines = discarded.map(({ hsm, key }) => line`destroyed ${key} on ${hsm}`);
   if (lines.length === 0) lines.push('No active HSM has an unknown copy.');
@@ -78,7 +91,6 @@ const COLUMNS = [
 ];
 
 function checkText(check: ClusterCheck, cluster: string | undefined): string {
-  const repair = `keyspan cluster check --repair${cluster ? line` --cluster ${cluster}` : ''}`;
   const rows = check.hsms.map((hsm) => {
     const counts = [
       hsm.held,
@@ -104,6 +116,6 @@ function checkText(check: ClusterCheck, cluster: string | undefined): string {
     ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
       tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
     ),
-    clean ? 'All HSMs match the ledger.' : `Repair is needed: ${repair}`,
+    ...(clean ? ['All HSMs match the ledger.'] : advise(check, cluster)),
   ].join('\n');
 }

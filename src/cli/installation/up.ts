@@ -87,8 +87,7 @@ async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
   const count = ({ made, present }: typeof keys): string =>
     `${made} created, ${present} already present.`;
   note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
-  const { warnOfOtherPins } = await import('../softhsm/create-tokens.js');
-  warnOfOtherPins(tokens?.withOtherPin ?? []);
+  if (tokens) (await import('../softhsm/create-tokens.js')).warnOfTokens(tokens);
 }
 
 /**

@@ -1,5 +1,7 @@
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { LostKey } from '../../protocol/keyspan/admin.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import { KMS_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import { parsePurpose } from '../partitions/catalog.js';
 import type { Member } from '../records/member.js';
@@ -41,4 +43,41 @@ export function describeLost(
     const token = { serial: file.serial, label: labels.get(file.serial) ?? '' };
     return { key, kind: file.info ? 'token' : 'token-object', token };
   });
+}
+
+/**
+ * Removes the lost keys from the ledger, and the whole token if its token file is lost. KMS's
+ * material and the cluster's own key stay, because other records refer to them.
+ * @throws KeyspanError KeyspanRefused if an HSM is not in service or the store is an old copy
+ */
+export async function discardLost(
+  cluster: ClusterState & { readonly startup: MemberStartup },
+): Promise<LostKey[]> {
+  const { age, members, startup, ledger, store, record } = cluster;
+  await age.settled();
+  age.requireCurrent();
+  const absent = members().find(({ channel }) => !channel);
+  if (absent) {
+    const message = `${absent.id} is not in service, and may have the keys. Start it first.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  const found = [...(await examineForLost(members(), startup))];
+  const lost = describeLost(found, ledger.all()).filter(
+    ({ key, kind }) => kind !== 'kms-material' && key !== record().clusterKey,
+  );
+  const serials = new Set(
+    lost.flatMap(({ kind, token }) => (kind === 'token' ? token?.serial : [])),
+  );
+  const keys = new Set(lost.map(({ key }) => key));
+  // token files go last, so that repeating the command finishes an interrupted deletion
+  const objects = [...ledger.all()].flatMap(([id, { purpose }]) => {
+    const file = parsePurpose(purpose);
+    return file && !file.info && serials.has(file.serial) ? id : [];
+  });
+  for (const id of [...objects, ...found.filter((key) => keys.has(key))]) {
+    if (ledger.get(id)?.state !== 'live') continue;
+    await store.commit(ledger.tombstone(id));
+    await ledger.refresh();
+  }
+  return lost;
 }

@@ -8,6 +8,7 @@ import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 
+import type { LostKey } from '../../protocol/keyspan/admin.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
 import { newSubnetId } from '../records/new-cluster.js';
@@ -16,7 +17,7 @@ import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
-import { examineForLost } from './lost-keys.js';
+import { discardLost, examineForLost } from './lost-keys.js';
 import type { MemberStartup } from './member-startup.js';
 import type { TokenRepair } from './token-repair.js';
 
@@ -202,6 +203,11 @@ export class Membership {
     this.#turns
       .run(() => this.#raiseAvailability())
       .catch((err: unknown) => log.warn({ err }, 'one copy of a new key still counts as enough'));
+  }
+
+  /** Runs between changes, because a key is lost only if none of the members has it. */
+  discardLost(): Promise<LostKey[]> {
+    return this.#turns.run(() => discardLost(this.#options));
   }
 
   /** Deletes the leftover directories of HSMs that were removed just before a daemon crash. */

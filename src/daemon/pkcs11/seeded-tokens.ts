@@ -1,7 +1,7 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import type { Partition } from '../../cluster/partitions/partition.js';
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { createToken } from '../../operator/token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/admin.js';
@@ -25,7 +25,8 @@ export class SeededTokens {
   }
 
   /**
-   * Creates the tokens whose labels do not exist yet, and leaves existing tokens unchanged.
+   * Creates the tokens whose labels do not exist yet, and leaves existing tokens unchanged. A token
+   * that no HSM can serve is only reported, because the remedies need a running daemon.
    * @throws KeyspanError KeyspanUsage unless the profile is `softhsm`
    */
   async apply(specs: readonly TokenSpec[]): Promise<TokenSeedResult> {
@@ -38,16 +39,22 @@ export class SeededTokens {
     }
     return await this.#lock.exclusive(async () => {
       const result = { made: 0, present: 0, withOtherPin: [] as string[] };
+      const unavailable: string[] = [];
       for (const spec of specs) {
         if (ending.signal.aborted) break;
         const existing = this.#list().find(({ info }) => info?.label === spec.label);
+        if (!existing && findTokenCluster(this.#clusters.all)?.members.length === 0) {
+          unavailable.push(spec.label);
+          continue;
+        }
         const { serial } = existing ?? (await this.#create(spec));
         const hasPin = !existing || (await this.#hasPin(existing, spec.pin));
         result[existing ? 'present' : 'made'] += 1;
-        if (!hasPin) result.withOtherPin.push(spec.label);
+        if (hasPin === undefined) unavailable.push(spec.label);
+        if (hasPin === false) result.withOtherPin.push(spec.label);
         if (spec === specs[0]) this.#named = { serial, pin: hasPin ? spec.pin : '' };
       }
-      return result;
+      return { ...result, ...(unavailable.length > 0 && { unavailable }) };
     });
   }
 
@@ -73,9 +80,16 @@ export class SeededTokens {
     return await createToken(options, { label, pin, soPin });
   }
 
-  async #hasPin(token: Partition, pin: string): Promise<boolean> {
+  /** @returns undefined if no HSM can serve the token */
+  async #hasPin(token: Partition, pin: string): Promise<boolean | undefined> {
     const { isUserPin } = await import('../../pkcs11/softhsm/check-pin.js');
-    if (await isUserPin(token, Buffer.from(pin))) return true;
+    try {
+      if (await isUserPin(token, Buffer.from(pin))) return true;
+    } catch (error) {
+      if (!isKeyspanError(error, 'VaultUnavailable')) throw error;
+      this.#context.log.warn({ err: error, serial: token.serial }, 'a seeded token is unavailable');
+      return undefined;
+    }
     this.#context.log.warn({ serial: token.serial }, 'a seeded token exists with another PIN');
     return false;
   }

@@ -268,6 +268,8 @@ export interface TokenSeedResult {
   readonly present: number;
   /** the labels of the tokens that were present with another PIN */
   readonly withOtherPin: readonly string[];
+  /** the labels of the tokens that no HSM can serve; absent if there are none */
+  readonly unavailable?: readonly string[];
 }
 
 export interface BackupStatus {
@@ -348,6 +350,7 @@ export const ADMIN_ACTIONS = {
     cluster,
     keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
   }),
+  ClusterDiscardLost: object({ cluster }),
   BackupList: empty,
   BackupExport: object({ id: text({ max: 64 }), path, passphrase }),
   BackupImport: object({
@@ -442,6 +445,7 @@ export interface AdminResults
   ClusterEndpoints: ClusterEndpoints;
   ClusterCheck: ClusterCheck;
   ClusterDiscardUnknown: DiscardedCopies;
+  ClusterDiscardLost: { readonly discarded: readonly LostKey[] };
   BackupList: { readonly backups: readonly BackupStatus[] };
   BackupExport: BackupStatus;
   BackupImport: BackupStatus;

@@ -96,6 +96,21 @@ describe('cluster check', () => {
     expect(stdout.toString()).toContain(`damage on ${ID}: user alice is missing\n`);
   });
 
+  test('names what is lost, and advises no repair for it', async () => {
+    const token = { serial: '0123456789abcdef', label: 'test' };
+    const lostKeys = [
+      { key: 'a1', kind: 'token-object', token },
+      { key: 'b2', kind: 'token', token },
+    ];
+    const hsms = [{ ...check.hsms[0], missing: 2 }];
+    installation.admin = () => ({ ...check, clean: false, lost: 2, lostKeys, hsms });
+    const text = (await run('cluster', 'check')).stdout.toString();
+    expect(text).toContain('lost: a1, an object of the token test\n');
+    expect(text).toContain('keyspan cluster discard-lost\n');
+    expect(text).toContain('delete the token test with all its objects');
+    expect(text).not.toContain('--repair');
+  });
+
   test('exits with 1 and gives advice if repair is needed', async () => {
     const away = { id: 'hsm-b', state: 'KILLED', answered: false, held: 0, ...counts } as const;
     const torn = { ...check.hsms[0], missing: 2, unknownKeys: ['a'.repeat(32)] };

@@ -195,19 +195,34 @@ test('it blocks the removal of an HSM only while an HSM that may have it is down
   const [first, second] = await fixture.daemon.allActive();
   await fixture.operate('HsmStop', { id: first?.id });
   await expect(fixture.operate('HsmReplace', { id: first?.id })).rejects.toThrow('too few copies');
+  await expect(fixture.operate('ClusterDiscardLost')).rejects.toThrow('not in service');
   await fixture.operate('HsmStart', { id: first?.id });
   await fixture.daemon.allActive();
   await fixture.operate('HsmReplace', { id: second?.id });
 });
 
 test('a store from before a PIN change loses only that token', async () => {
-  const [changed, other] = [await prepare(), await prepare()];
+  const [changed, other] = [await fixture.createToken('changed'), await prepare()];
   await forgetChange(async () => {
     const { client, session } = await fixture.open(changed.slot);
     await client.call('C_SetPIN', [session, Buffer.from(PIN), Buffer.from('4321')]);
   });
   await expect(fixture.open(changed.slot)).rejects.toThrow('DEVICE_REMOVED');
   await fixture.operate('StoreAdopt');
+  expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
+
+  const { label = '', serial } = (await fixture.findToken(changed.slot)) ?? {};
+  const tokens = [{ label, pin: PIN }];
+  expect(await fixture.operate('TokenSeed', { tokens })).toMatchObject({ unavailable: [label] });
+  await fixture.daemon.allActive();
+  const { lostKeys } = await fixture.operate('ClusterCheck');
+  expect(lostKeys).toContainEqual(
+    expect.objectContaining({ kind: 'token', token: { label, serial } }),
+  );
+  expect(await fixture.operate('ClusterDiscardLost')).toEqual({ discarded: lostKeys });
+  await fixture.operate('ClusterDiscardUnknown');
+  expect(await fixture.operate('ClusterCheck', { repair: true })).toMatchObject({ clean: true });
+  expect(await fixture.operate('TokenSeed', { tokens })).toMatchObject({ made: 1 });
   expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
 });
 
