@@ -3,7 +3,9 @@ import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
+import { divideWrites } from '../store/conditional-commit.js';
 import { KEYSPACE } from '../store/keyspace.js';
+import { readAll } from '../store/scan.js';
 import type { ClusterView } from './records/api-description.js';
 import { listClusters } from './records/cluster-records.js';
 import { freeEni, type Block, type Eni } from './records/eni-addresses.js';
@@ -163,14 +165,11 @@ async function eraseRecords(store: RunningClusterOptions['store'], id: ClusterId
     KEYSPACE.userSecrets(id),
   ];
   const erase = async (keys: readonly string[]): Promise<void> => {
-    await store.commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });
+    const writes = keys.map((key) => ({ op: 'delete' as const, key }));
+    for (const part of divideWrites(writes)) await store.commit(part);
   };
   for (const prefix of prefixes) {
-    for (let more = true; more;) {
-      const page = await store.range(prefix, { limit: LIMITS.store_commit_writes_max });
-      await erase(page.entries.map(({ key }) => key));
-      ({ more } = page);
-    }
+    await erase((await readAll(store, prefix)).map(({ key }) => key));
   }
   await erase([KEYSPACE.userTable(id), KEYSPACE.resourceTags(id), KEYSPACE.cluster(id)]);
 }

@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { Condition } from '../../core/tasks/condition.js';
 import { KEYSPACE } from '../../store/keyspace.js';
+import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
 import { encodeValue } from '../../store/value.js';
 import type { ClusterRecord } from '../records/cluster.js';
@@ -61,7 +62,7 @@ export class StoreAge {
 
   /** The current watermark. */
   async now(): Promise<number> {
-    const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
+    const revision = await currentRevision(this.#store);
     return this.watermarkAt(this.#store.lastCommit?.() ?? revision);
   }
 

@@ -8,6 +8,7 @@ import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
+import { retryOnConflict } from '../../store/change.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { requestFromAnyHsm, countCopies, type Member } from '../records/member.js';
 import { sendRecord } from './record-repair.js';
@@ -78,20 +79,18 @@ export class RecordChanges {
   async revertRecord(id: HsmKeyId, masked: Uint8Array, call: Call): Promise<number> {
     const { ledger, age } = this.#options;
     let revision = 0;
-    await this.inTurn(id, async () => {
-      for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
-        const from = await ledger.liveEntry(id);
-        revision = from.entry.revision + 1;
-        const fields = { masked, revision, stamp: age.watermarkAt(ledger.revision + 1) };
-        const { record } = await requestFromAnyHsm(this.#options.members(), 'key-renew', fields);
-        if (!(await ledger.updateRecord(from, record))) continue;
-        return await this.#distribute(id, record, call).catch((error: unknown) => {
-          // offline HSMs get the record when they come back
-          if (!isKeyspanError(error, 'VaultNotDurable')) throw error;
-        });
-      }
-      throw new KeyspanError('StoreConflict');
-    });
+    const revert = async (): Promise<void> => {
+      const from = await ledger.liveEntry(id);
+      revision = from.entry.revision + 1;
+      const fields = { masked, revision, stamp: age.watermarkAt(ledger.revision + 1) };
+      const { record } = await requestFromAnyHsm(this.#options.members(), 'key-renew', fields);
+      if (!(await ledger.updateRecord(from, record))) throw new KeyspanError('StoreConflict');
+      await this.#distribute(id, record, call).catch((error: unknown) => {
+        // offline HSMs get the record when they come back
+        if (!isKeyspanError(error, 'VaultNotDurable')) throw error;
+      });
+    };
+    await this.inTurn(id, () => retryOnConflict(revert));
     return revision;
   }
 
@@ -116,7 +115,7 @@ export class RecordChanges {
   ): Promise<void> {
     const { ledger, replicator, age, step } = this.#options;
     await age.settled();
-    for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
+    await retryOnConflict(async () => {
       if (hasPassed(call.deadline)) throw new KeyspanError('VaultTimeout');
       age.requireCurrent();
       await replicator.waitForEnough(call);
@@ -133,8 +132,8 @@ export class RecordChanges {
         await step?.('change.spread');
         return;
       }
-    }
-    throw new KeyspanError('StoreConflict');
+      throw new KeyspanError('StoreConflict');
+    });
   }
 
   /** Repairs an HSM whose record differs from the ledger's. */
