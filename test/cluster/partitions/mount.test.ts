@@ -29,9 +29,9 @@ async function callInSession<N extends P11CallName>(
   timeoutMs?: number,
 ): Promise<CallOutcome> {
   const { instance } = await mount.ask('partition-attach', { mount: mount.id });
-  const send = (frame: Buffer, session: number, ms?: number): Promise<CallOutcome> => {
+  const send = (frame: Buffer, session: number, timeoutMs?: number): Promise<CallOutcome> => {
     const body = frame.subarray(FRAME_HEAD_BYTES);
-    return mount.call({ instance, version: P11_DIALECT, body, handles: [session] }, ms);
+    return mount.call({ instance, version: P11_DIALECT, body, handles: [session] }, { timeoutMs });
   };
   const opened = await send(
     writeRequest(1, 'C_OpenSession', [0, CKF.SERIAL_SESSION], P11_DIALECT),
