@@ -67,10 +67,11 @@ static bool find_registered(uid_t user, struct installation *found) {
   char newest[NAME_MAX + 1] = "";
   for (struct dirent *entry; (entry = readdir(folder)) != NULL;) {
     const char *name = entry->d_name;
-    if (strncmp(name, ENTRY_PREFIX, strlen(ENTRY_PREFIX)) != 0 || strcmp(name, newest) < 0) continue;
+    if (strncmp(name, ENTRY_PREFIX, strlen(ENTRY_PREFIX)) != 0) continue;
+    if (strcmp(name, newest) < 0) continue;
     struct sockaddr_un endpoint = {.sun_family = AF_UNIX};
-    if (readlinkat(dirfd(folder), name, endpoint.sun_path, sizeof endpoint.sun_path - 1) < 0) continue;
-    if (!is_listening(&endpoint)) continue;
+    ssize_t got = readlinkat(dirfd(folder), name, endpoint.sun_path, sizeof endpoint.sun_path - 1);
+    if (got < 0 || !is_listening(&endpoint)) continue;
     *found = (struct installation){endpoint, user};
     strcpy(newest, name);
   }
@@ -97,6 +98,10 @@ static bool find_installation(struct installation *found) {
 #define DECLARE(name, parameters) static CK_RV (*chosen_##name)(WORDS);
 FUNCTIONS(DECLARE)
 
+#define USE_SOCKET "keyspan_use_socket"
+
+static CK_RV without_function = CKR_GENERAL_ERROR;
+
 static void choose(void) {
   struct installation found;
   bool is_running = find_installation(&found);
@@ -105,8 +110,9 @@ static void choose(void) {
     fprintf(stderr, "keyspan: %s\n", dlerror());
     return;
   }
-  void (*use_socket)(const char *, uid_t) = is_running ? dlsym(library, "keyspan_use_socket") : NULL;
+  void (*use_socket)(const char *, uid_t) = is_running ? dlsym(library, USE_SOCKET) : NULL;
   if (use_socket != NULL) use_socket(found.endpoint.sun_path, found.owner);
+  without_function = CKR_FUNCTION_NOT_SUPPORTED;
 #define LOOK_UP(name, parameters) chosen_##name = dlsym(library, #name);
   FUNCTIONS(LOOK_UP)
 }
@@ -117,6 +123,6 @@ static pthread_once_t choice = PTHREAD_ONCE_INIT;
   __attribute__((visibility("default"))) CK_RV forward_##name(WORDS) __asm__(#name); \
   CK_RV forward_##name(WORDS) { \
     pthread_once(&choice, choose); \
-    return chosen_##name == NULL ? CKR_GENERAL_ERROR : chosen_##name(a, b, c, d, e, f, g, h); \
+    return chosen_##name == NULL ? without_function : chosen_##name(a, b, c, d, e, f, g, h); \
   }
 FUNCTIONS(FORWARD)

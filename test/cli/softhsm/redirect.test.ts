@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, linkSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { digest } from '../../../src/cli/cloudhsm-client/installed-files.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
@@ -76,7 +77,7 @@ function buildSanitized(): string {
 }
 
 function buildGo(): string {
-  const built = installOnce('go-loader', (folder) => {
+  const built = installOnce(`go-loader-${digest(GO).slice(0, 12)}`, (folder) => {
     const env = { CGO_ENABLED: '1', CC: 'cc', GOCACHE: temporaryDirectory(), GOTOOLCHAIN: 'local' };
     execFileSync(
       join(condaPackages('go-nocgo'), 'bin/go'),
@@ -136,6 +137,12 @@ describe('with startKeyspan({ softhsm: true })', () => {
   test("so do softhsm2-util and p11-kit's registry", async () => {
     expect(await callers(['softhsm2-util', '--show-slots'])).toEqual(['softhsm2-util']);
     expect(await callers(['p11tool', '--list-token-urls'])).toEqual(['p11tool']);
+  });
+
+  test('a program that clears its environment still gets Keyspan', async () => {
+    const clear = `
+      for (const name in process.env) if (name !== 'SOFTHSM2_CONF') delete process.env[name];`;
+    expect(await callers([process.execPath, '-e', clear + NODE, LIBRARY])).toEqual(['node']);
   });
 
   test('the audit library loads no other library', () => {
