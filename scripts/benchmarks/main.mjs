@@ -17,6 +17,7 @@ import { http, https, manyKeys, policies } from './kms.mjs';
 import { keyStores } from './key-stores.mjs';
 import { pkcs11 } from './pkcs11.mjs';
 import { firstEncrypt, runs } from './run.mjs';
+import { redirect } from './redirect.mjs';
 import { s3, s3Listing, s3Memory } from './s3.mjs';
 import { scale } from './scale.mjs';
 import { signatures } from './sign.mjs';
@@ -191,6 +192,7 @@ BENCHMARKS.https = () => https({ env, ca: join(home, 'public', 'customerCA.crt')
 BENCHMARKS.policies = () => policies({ root, cli, env });
 BENCHMARKS.pkcs11 = () => pkcs11({ root, status, credentials });
 BENCHMARKS.softhsm = () => softhsm({ root, cli: cliAt, program: CLI });
+BENCHMARKS.redirect = () => redirect({ root, cli: cliAt });
 BENCHMARKS['key-stores'] = () =>
   keyStores({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate });
 BENCHMARKS.xks = () => xks({ root, cli: cliAt, client: (at) => connect(undefined, at) });

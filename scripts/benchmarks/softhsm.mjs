@@ -30,7 +30,7 @@ async function ask(variables, mode, amount = ROUND_MS) {
 }
 
 /** Initializes a token of SoftHSM2 itself. */
-function bareToken(directory) {
+export function bareToken(directory) {
   mkdirSync(join(directory, 'tokens'), { recursive: true });
   const variables = {
     SOFTHSM2_CONF: join(directory, 'softhsm2.conf'),
@@ -44,7 +44,7 @@ function bareToken(directory) {
 }
 
 /** Takes each measurement once per round. The order alternates, so that none is always first. */
-async function measure(measurements, count = ROUNDS) {
+export async function measure(measurements, count = ROUNDS) {
   const rounds = [];
   for (let at = 0; at < count; at += 1) {
     const entries = Object.entries(measurements);
@@ -56,7 +56,7 @@ async function measure(measurements, count = ROUNDS) {
 }
 
 /** The median ratio of two of the rounds' measurements. */
-function compare(name, unit, rounds, [measured, against]) {
+export function compare(name, unit, rounds, [measured, against]) {
   const pairs = rounds.map(({ [measured]: value, [against]: reference }) => ({
     value,
     reference,

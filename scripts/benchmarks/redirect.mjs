@@ -1,0 +1,55 @@
+// Measures what `--softhsm` costs a suite of short processes, against SoftHSM2 itself.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execFileSync } from './deadlines.mjs';
+import { bareToken, compare, measure } from './softhsm.mjs';
+
+const TOOL_RUNS = 200;
+const IDLE_RUNS = 1_000;
+const ROUNDS = 3;
+
+const TOOL = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE"';
+const LOGGED_IN = `${TOOL} --token-label bare --login --pin "$KEYSPAN_P11_PIN"`;
+const SUITE = [
+  `${TOOL} --list-slots`,
+  `${LOGGED_IN} --keygen --key-type AES:32 --id 02`,
+  `${LOGGED_IN} --list-objects`,
+  `${LOGGED_IN} --sign --mechanism ECDSA --id 01 --input-file digest`,
+  `${LOGGED_IN} --delete-object --type secrkey --id 02`,
+];
+
+/** @param context `root`: a directory; `cli(home, ...words)` */
+export async function redirect({ root, cli }) {
+  const [home, cwd] = [join(root, 'redirect'), join(root, 'redirect-suite')];
+  const bare = { ...process.env, ...bareToken(cwd) };
+  const repeat = (count, commands, env) => () => {
+    const script = `for ((at = 0; at < ${count}; at++)); do ${commands.join('; ')}; done`;
+    const begin = performance.now();
+    execFileSync('bash', ['-ec', script], { cwd, env, stdio: 'ignore' });
+    return performance.now() - begin;
+  };
+  writeFileSync(join(cwd, 'digest'), Buffer.alloc(32, 7));
+  repeat(1, [`${LOGGED_IN} --keypairgen --key-type EC:prime256v1 --id 01`], bare)();
+  cli(home, 'up', '--detach', '--ephemeral', '--port', '0', '--softhsm');
+  try {
+    // the path of the library and the PIN stay those of SoftHSM2
+    const redirected = { ...JSON.parse(cli(home, 'env', '--json')), ...bare };
+    const both = (count, commands) =>
+      measure(
+        { keyspan: repeat(count, commands, redirected), bare: repeat(count, commands, bare) },
+        ROUNDS,
+      );
+    const suite = await both(TOOL_RUNS / SUITE.length, SUITE);
+    const starts = (await both(IDLE_RUNS, ['/bin/true'])).map((round) => ({
+      keyspan: round.keyspan / IDLE_RUNS,
+      bare: round.bare / IDLE_RUNS,
+    }));
+    const start = compare('audit library', 'ms', starts, ['keyspan', 'bare']);
+    return [
+      compare('short programs', 'ms', suite, ['keyspan', 'bare']),
+      { ...start, above: start.value - start.reference },
+    ];
+  } finally {
+    cli(home, 'down');
+  }
+}
