@@ -6,23 +6,23 @@ import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-const PAGE = 'docs/softhsm.md';
+const PROFILE_PAGE = 'docs/softhsm-profile.md';
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
-test('a script moves from SoftHSM2 to Keyspan as the page describes', async () => {
+test('a script moves from SoftHSM2 to Keyspan as the pages describe', async () => {
   using installed = new InstalledPackage();
   const project = installed.project();
   // the first run goes through the real npx, which changes the PATH
   const npx = `npx() { unset -f npx; PATH=\${PATH#*:} npx --no --offline -- "$@"; }\n`;
   const env = { ...installed.withoutNpm, npm_config_update_notifier: 'false' };
-  await expectWalkthrough([PAGE], (printed) => {
+  await expectWalkthrough(['docs/softhsm.md', PROFILE_PAGE], (printed) => {
     const script = npx + printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
     return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], env);
   });
 }, 180_000);
 
-test('the page states the limits that apply', () => {
-  const [, table = ''] = readFileSync(packageFile(PAGE), 'utf8').split('| limit | value |');
+test('the profile page states the limits that apply', () => {
+  const [, table = ''] = readFileSync(packageFile(PROFILE_PAGE), 'utf8').split('| limit | value |');
   const values = [...table.matchAll(/\| ([\d,]+)[ \w]* \|$/gm)];
   expect(values.map(([, value = '']) => Number(value.replace(',', '')))).toEqual([
     LIMITS.partitions_max,
