@@ -34,7 +34,7 @@ const source = everything
   .filter(typescript);
 const tests = everything.filter(({ path }) => path.startsWith('test/')).filter(typescript);
 const scripts = everything.filter(({ path }) => path.startsWith('scripts/'));
-const pages = ['README.md', 'CHANGELOG.md', 'package.json'].map((path) => ({
+const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'package.json'].map((path) => ({
   path,
   text: readFileSync(join(root, path), 'utf8'),
 }));
@@ -101,6 +101,8 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   testing: rule('core protocol client cli'),
 };
 
+/** A comment about a whole file is written with `//`, at its top. */
+const DETACHED_COMMENT = /^\/\*\*(?:(?!\*\/).)*\*\/\n(?:\n|\/\*\*|import )/ms;
 const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
 const PLACES = /\.\.\/shared(?![\w-])|(?<![\w.])\/(?:work|root|Users|home\/(?!runner))\b\/?/;
 
@@ -171,6 +173,11 @@ describe('the project', () => {
     expect(code(/(?::|<|\bas)\s*any\b/)).toEqual([]);
     expect(code(/^export default\b/)).toEqual([]);
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);
+  });
+
+  test('has no doc comment that is attached to nothing', () => {
+    const detached = [...source, ...tests].filter(({ text }) => DETACHED_COMMENT.test(text));
+    expect(detached.map(({ path }) => path)).toEqual([]);
   });
 
   test('has nothing in its source that only tests use', () => {

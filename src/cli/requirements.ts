@@ -1,3 +1,5 @@
+// Checks the machine and the location of the home before anything is created, so that problems are
+// reported at once.
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -8,11 +10,6 @@ import { listUnrelatedEntries, isHome } from '../core/system/home-contents.js';
 import { hasBuiltInSqlite } from '../core/system/built-in-sqlite.js';
 import { LIMITS } from '../core/limits.js';
 import { findModuleLibrary } from '../core/system/module-profile.js';
-
-/**
- * Checks the machine and the location of the home before anything is created, so that problems are
- * reported at once.
- */
 
 /** SQLite's limit for paths, minus the bytes that Keyspan appends: `/store/store.db-journal`. */
 const HOME_PATH_MAX_BYTES = 512 - 23;

@@ -1,4 +1,4 @@
-/** The variables that tell AWS's SDKs and CLI which services to send to Keyspan. */
+// The variables that tell AWS's SDKs and CLI which services to send to Keyspan.
 
 const GLOBAL = 'AWS_ENDPOINT_URL';
 

@@ -1,3 +1,5 @@
+// An HSM's `EniIp` is an address of its subnet, which may belong to another host on this machine's
+// network. Clients therefore ask the installation where the HSM listens, and never dial `EniIp`.
 import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../core/errors.js';
 import { isLoopback, isWildcardAddress } from '../core/system/server.js';
@@ -8,11 +10,6 @@ import {
   type AddressSources,
   type KnownAddresses,
 } from './address-sources.js';
-
-/**
- * An HSM's `EniIp` is an address of its subnet, which may belong to another host on this machine's
- * network. Clients therefore ask the installation where the HSM listens, and never dial `EniIp`.
- */
 
 export interface LookupOptions extends AddressSources {
   /** the cluster that is meant, if HSMs of several clusters have the same address */

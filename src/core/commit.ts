@@ -1,8 +1,6 @@
-/**
- * The parts of a conditional commit (src/ARCHITECTURE.md, "Promises"). These types are in core
- * because a vault returns a part that its caller adds to, so that a single commit makes an HSM key
- * live and stores the KMS key that refers to it.
- */
+// The parts of a conditional commit (src/ARCHITECTURE.md, "Promises"). These types are in core
+// because a vault returns a part that its caller adds to, so that a single commit makes an HSM key
+// live and stores the KMS key that refers to it.
 
 /** A precondition: the key still has this mod-revision, or is still absent (`null`). */
 export interface Compare {

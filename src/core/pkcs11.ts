@@ -1,8 +1,6 @@
-/**
- * The constants of PKCS#11 2.40 that Keyspan uses, those of 3.0 for Edwards and Montgomery curves,
- * key wrapping and key derivation, and those of 3.2 for ML-DSA and ML-KEM. Names are the standard's
- * without the prefix: CKA_LABEL is `CKA.LABEL`.
- */
+// The constants of PKCS#11 2.40 that Keyspan uses, those of 3.0 for Edwards and Montgomery curves,
+// key wrapping and key derivation, and those of 3.2 for ML-DSA and ML-KEM. Names are the standard's
+// without the prefix: CKA_LABEL is `CKA.LABEL`.
 
 /** Object classes. */
 export const CKO = {

@@ -1,3 +1,5 @@
+// A worker thread that writes token objects. Each write takes milliseconds, during which the main
+// thread keeps handling requests. The worker shares the process's login, so it needs no PIN.
 import { parentPort, workerData } from 'node:worker_threads';
 import { monotonicOfProcess } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
@@ -9,11 +11,6 @@ import type { GenerateRsa } from './state/machine.js';
 import type { MaskingContext } from './state/masking.js';
 import { writeCopy } from './state/write-copy.js';
 import { generateWrappedRsa } from '../token/keys/key-generation.js';
-
-/**
- * A worker thread that writes token objects. Each write takes milliseconds, during which the main
- * thread keeps handling requests. The worker shares the process's login, so it needs no PIN.
- */
 
 const { directory, cluster } = workerData as Settings;
 const token = Token.attach({ profile: loadModuleProfile(), directory });

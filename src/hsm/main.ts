@@ -1,3 +1,4 @@
+// The main module of an HSM process, loaded by `program.ts`. No other process uses its token.
 import { rmSync, writeSync } from 'node:fs';
 import { systemClock } from '../core/clock.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
@@ -27,8 +28,6 @@ import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
 import { HAS_PROCESS_STATES, waitedMs } from './supervision/process-state.js';
 import { Service } from './service.js';
-
-/** The main module of an HSM process, loaded by `program.ts`. No other process uses its token. */
 
 /** Writes to a pipe that the daemon reads. */
 function writeToDaemon(fd: number, text: string): void {

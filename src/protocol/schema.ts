@@ -1,11 +1,8 @@
+// Schemas for everything that is sent between processes or kept on a token or in the store. This is
+// a small library of our own, because loading a third-party one would take longer than loading
+// everything else, at every start of the daemon and of each HSM. It also reads a store with
+// thousands of keys in half the time.
 import { parseBase64 } from '../core/bytes.js';
-
-/**
- * Schemas for everything that is sent between processes or kept on a token or in the store. This is
- * a small library of our own, because loading a third-party one would take longer than loading
- * everything else, at every start of the daemon and of each HSM. It also reads a store with
- * thousands of keys in half the time.
- */
 
 /**
  * Validates a value and gives it a type.

@@ -1,14 +1,11 @@
+// Checks what the table in docs/pkcs11.md says about Java, with Keyspan's module and with p11-kit's
+// client.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clientVersion } from '../../src/cli/pkcs11/module.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { RecipeFolder } from '../support/manual/recipes.js';
-
-/**
- * Checks what the table in docs/pkcs11.md says about Java, with Keyspan's module and with p11-kit's
- * client.
- */
 
 let daemon: DaemonFixture;
 let folder: RecipeFolder;

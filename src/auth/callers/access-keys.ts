@@ -22,7 +22,7 @@ export interface AccessKeyPair {
   readonly secretAccessKey: string;
 }
 
-/** The customary credentials of emulators, so that copied examples work. */
+// The customary credentials of emulators, so that copied examples work.
 /** The well-known access key of a new installation. */
 export const KNOWN_ACCESS_KEY: AccessKeyPair = { accessKeyId: 'test', secretAccessKey: 'test' };
 

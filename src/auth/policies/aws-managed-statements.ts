@@ -1,7 +1,5 @@
-/**
- * The statements of the AWS managed policies that Keyspan knows, as AWS publishes them: those for
- * Keyspan's own services, and those that configurations attach to the clients of a cluster.
- */
+// The statements of the AWS managed policies that Keyspan knows, as AWS publishes them: those for
+// Keyspan's own services, and those that configurations attach to the clients of a cluster.
 
 /** @param actions separated by white space */
 const allow = (actions: string, more: object = {}): object => ({

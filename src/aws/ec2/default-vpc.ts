@@ -1,3 +1,5 @@
+// Configurations written for AWS count on the default VPC that every account has there. Keyspan
+// creates it when a request asks for it, so that accounts that do not use it stay empty.
 import { KeyspanError } from '../../core/errors.js';
 import type { ValueOf } from '../../protocol/aws/shapes.js';
 import type { Vpc } from '../../cluster/vpc/records.js';
@@ -7,11 +9,6 @@ import type { FILTERS } from './filters.js';
 import { createInternetGateway } from './internet-gateways.js';
 import { createSubnet } from './subnets.js';
 import { createVpc, describeVpc, findDefaultVpc } from './vpcs.js';
-
-/**
- * Configurations written for AWS count on the default VPC that every account has there. Keyspan
- * creates it when a request asks for it, so that accounts that do not use it stay empty.
- */
 
 const DEFAULT_FILTERS = new Set(['is-default', 'isDefault', 'default-for-az', 'defaultForAz']);
 

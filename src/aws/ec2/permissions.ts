@@ -1,3 +1,4 @@
+// Reads EC2's permissions, each of which stands for one rule per peer.
 import { KeyspanError } from '../../core/errors.js';
 import { missingParameter } from '../../protocol/aws/ec2-query.js';
 import { list, structure, type ParamsOf } from '../../protocol/aws/shapes.js';
@@ -8,8 +9,6 @@ import { findGroupByName, type NewRule } from '../../cluster/vpc/security-groups
 import { ID, TEXT } from './action.js';
 import { DESCRIPTION } from './security-groups.js';
 import { PORT, readIpv6Block, readPorts } from './traffic.js';
-
-/** Reads EC2's permissions, each of which stands for one rule per peer. */
 
 const PEER_GROUP = { GroupId: TEXT, GroupName: TEXT, UserId: TEXT, VpcId: TEXT };
 const PERMISSION = {

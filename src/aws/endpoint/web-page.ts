@@ -1,12 +1,9 @@
+// Handles requests from web pages (Fetch Standard, CORS). AWS accepts any page, because the page
+// must present credentials. Keyspan's default credentials are well known, so only pages served from
+// this machine are accepted; otherwise any website that the user visits could use the keys.
 import type { ServerResponse } from 'node:http';
 import { KeyspanError } from '../../core/errors.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
-
-/**
- * Handles requests from web pages (Fetch Standard, CORS). AWS accepts any page, because the page
- * must present credentials. Keyspan's default credentials are well known, so only pages served from
- * this machine are accepted; otherwise any website that the user visits could use the keys.
- */
 
 const LOCAL = /^https?:\/\/(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/;
 /** seconds */

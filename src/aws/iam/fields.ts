@@ -1,3 +1,4 @@
+// The request fields that IAM's actions share (IAM API, 2010-05-08).
 import {
   integer,
   list,
@@ -7,8 +8,6 @@ import {
   structure,
   type ParamsOf,
 } from '../../protocol/aws/shapes.js';
-
-/** The request fields that IAM's actions share (IAM API, 2010-05-08). */
 
 export const NAME = pattern(
   '[\\w+=,.@-]+',

@@ -1,10 +1,9 @@
+// Applies the options of a configure tool to one cluster of its file.
 import { usageError } from '../cloudhsm/context.js';
 import { toServers, type ClusterConfig } from './config-file.js';
 import type { ConfigureOptions } from './configure-options.js';
 import { InstallationLink } from './installation-link.js';
 import type { Layout } from './layout.js';
-
-/** Applies the options of a configure tool to one cluster of its file. */
 
 /** AWS's own API, which a script may name and which knows nothing about Keyspan's clusters. */
 const isAws = (endpoint: string): boolean =>

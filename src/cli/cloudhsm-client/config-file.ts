@@ -1,3 +1,4 @@
+// The `.cfg` files of AWS's Client SDK 5, which its tools write and users also edit by hand.
 import { writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -14,8 +15,6 @@ import {
   type Infer,
 } from '../../protocol/schema.js';
 import type { Component, Layout } from './layout.js';
-
-/** The `.cfg` files of AWS's Client SDK 5, which its tools write and users also edit by hand. */
 
 /** The address in a file that nobody has configured yet. */
 export const PLACEHOLDER = '%%HSM_IP_ADDRESS%%';

@@ -1,3 +1,4 @@
+// The files of the client on disk, and which of them are Keyspan's to replace or remove.
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -13,8 +14,6 @@ import {
 import { tryOr } from '../../core/fallback.js';
 import { withFile } from '../../core/text/input-file.js';
 import { RECORD_FILE, type InstallRecord, type Layout } from './layout.js';
-
-/** The files of the client on disk, and which of them are Keyspan's to replace or remove. */
 
 const FOLDERS = ['bin', 'lib', 'libexec', 'etc', 'run'];
 

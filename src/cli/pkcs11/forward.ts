@@ -1,3 +1,4 @@
+// Connects PKCS #11 applications on this machine to a remote cluster.
 import { once } from 'node:events';
 import { lstatSync, rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
@@ -8,8 +9,6 @@ import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/system/environment.js';
 import { printError } from '../terminal/output.js';
 import { pump, remoteCluster, type RemoteOptions } from './stdio.js';
-
-/** Connects PKCS #11 applications on this machine to a remote cluster. */
 
 export type ForwardOptions = RemoteOptions & {
   /** the path of the socket */

@@ -1,3 +1,4 @@
+// Commands that examine any PKCS #11 module.
 import { resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId } from '../../core/ids.js';
@@ -12,8 +13,6 @@ import { applicationSocket } from './module.js';
 import { applicationModule } from './own-module.js';
 import { probe, type ProbeOptions } from './probe.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
-
-/** Commands that examine any PKCS #11 module. */
 
 export async function pkcs11Show(
   options: SharedOptions & {

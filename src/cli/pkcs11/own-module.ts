@@ -1,3 +1,4 @@
+// Keyspan's PKCS #11 module, which is compiled on the machine where it is installed.
 import { accessSync, constants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
@@ -13,8 +14,6 @@ import {
 } from '../../pkcs11/module/compile.js';
 import { compileAuditLibrary, findAuditLibrary } from '../../pkcs11/module/redirect-libraries.js';
 import { clientModule, findClientModule } from './module.js';
-
-/** Keyspan's PKCS #11 module, which is compiled on the machine where it is installed. */
 
 /** The module that applications should load. */
 export interface ApplicationModule {

@@ -1,3 +1,4 @@
+// Connects a PKCS #11 application on standard input and output to a daemon.
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import type { Duplex, Readable, Writable } from 'node:stream';
@@ -8,8 +9,6 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
-
-/** Connects a PKCS #11 application on standard input and output to a daemon. */
 
 export interface RemoteOptions {
   /** `wss://…` URLs of ENIs from `keyspan status`, separated by commas */

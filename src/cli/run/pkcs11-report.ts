@@ -1,3 +1,4 @@
+// What `keyspan run` says about its command's PKCS #11 calls.
 import { accessSync, constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
@@ -10,8 +11,6 @@ import type { ExitStatus } from '../child.js';
 import { findOutput, writeOutputFile } from '../files/file-target.js';
 import { formatCall, formatCaller, formatOutcome } from '../pkcs11/trace-text.js';
 import { EXIT, note, printError } from '../terminal/output.js';
-
-/** What `keyspan run` says about its command's PKCS #11 calls. */
 
 export interface CheckOptions {
   readonly check?: 'cloudhsm' | undefined;

@@ -1,3 +1,4 @@
+// At every step of both commands, the library's path has a working library.
 import { spawnSync } from 'node:child_process';
 import {
   accessSync,
@@ -21,8 +22,6 @@ import { compileSwitchLibrary } from '../../pkcs11/module/redirect-libraries.js'
 import { replaceFile } from '../cloudhsm-client/installed-files.js';
 import { softHsmModule } from '../pkcs11/own-module.js';
 import { printResult } from '../terminal/output.js';
-
-/** At every step of both commands, the library's path has a working library. */
 
 interface InstallOptions {
   readonly prefix?: string;

@@ -1,6 +1,5 @@
+// Parsers for option values. Each throws an error with a message for the user.
 import { InvalidArgumentError } from 'commander';
-
-/** Parsers for option values. Each throws an error with a message for the user. */
 
 export const integer =
   (min: number, max: number) =>

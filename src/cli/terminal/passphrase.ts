@@ -1,10 +1,9 @@
+// Reads backup passphrases from a prompt, a pipe or the first line of a file.
 import { KeyspanError } from '../../core/errors.js';
 import { readInputFile, readInputBytes } from '../../core/text/input-file.js';
 import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
 import { Terminal } from './terminal.js';
-
-/** Reads backup passphrases from a prompt, a pipe or the first line of a file. */
 
 const MAX_BYTES = LIMITS.passphrase_file_max_bytes;
 const isInteractive = (): boolean => process.stdin.isTTY && process.stderr.isTTY;

@@ -1,3 +1,5 @@
+// Derives PKCS #11 object attributes from the HSM's description of an object (PKCS #11 2.40,
+// section 4).
 import { asBuffer } from '../../core/bytes.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { octetString } from '../../core/cryptography/der.js';
@@ -12,11 +14,6 @@ import { attributeKind, type P11Attribute, type P11Value } from '../../protocol/
 import type { KeyObject } from '../../protocol/hsm/key-frames.js';
 import { FLAGS, hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
 import type { KnownObject, Unreadable } from './known-object.js';
-
-/**
- * Derives PKCS #11 object attributes from the HSM's description of an object (PKCS #11 2.40,
- * section 4).
- */
 
 const CLASSES: Readonly<Record<KeyObject['class'], number>> = {
   'secret-key': CKO.SECRET_KEY,

@@ -1,3 +1,4 @@
+// The store's record of a cluster's users and policies, and of what each HSM has missed.
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
@@ -17,8 +18,6 @@ import {
 } from '../../protocol/schema.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { Member } from '../records/member.js';
-
-/** The store's record of a cluster's users and policies, and of what each HSM has missed. */
 
 /** Version 1 lacks `mtls` and `missedPolicies`. */
 const VERSION = 2;

@@ -1,3 +1,4 @@
+// Maps KMS key specs to HSM key specs.
 import type { HsmKeyId } from '../../core/ids.js';
 import {
   PARAMETER_SETS,
@@ -10,8 +11,6 @@ import type { EcSpec, HmacSpec, KeyPurpose, PairSpec, VaultKeySpec } from '../..
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { AnyPairSpec, SecretSpec } from '../../protocol/hsm/mechanisms.js';
 import type { FlagName } from '../../protocol/hsm/objects.js';
-
-/** Maps KMS key specs to HSM key specs. */
 
 const rsa = (bits: number): AnyPairSpec => ({ type: 'rsa', bits });
 const ec = (spec: EcSpec): AnyPairSpec => ({ type: 'ec', curve: EC_CURVES[spec] });

@@ -1,3 +1,4 @@
+// Changes second factors and approval keys on each HSM, in the same way as user-changes.ts.
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { readPublicKey } from '../../core/text/input-keys.js';
@@ -8,8 +9,6 @@ import type { CliUser, UnsignedToken } from '../../protocol/hsm/session-results.
 import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
 import { queryAllHsms, type QueriedMember } from '../sessions/hsm-queries.js';
 import { isDone, checkOutcomes, deleteUnusedTokens, type UserSession } from './user-changes.js';
-
-/** Changes second factors and approval keys on each HSM, in the same way as user-changes.ts. */
 
 /**
  * Converts a public key to SubjectPublicKeyInfo. Refuses private keys.

@@ -1,10 +1,9 @@
+// What CloudHSM clusters keep in their VPCs, and what their key stores need there.
 import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import { countFreeAddresses, createInterface } from './interfaces.js';
 import type { Network } from './network.js';
 import type { GroupRule, NetworkInterface, SecurityGroup } from './records.js';
 import { addRule, createGroup, deleteGroup, listGroupUsers, listRules } from './security-groups.js';
-
-/** What CloudHSM clusters keep in their VPCs, and what their key stores need there. */
 
 const HSM_TRAFFIC = { protocol: 'tcp', fromPort: 2223, toPort: 2225 } as const;
 const HSM_PORTS = [2223, 2224, 2225];

@@ -1,13 +1,11 @@
-/**
- * The subset of CBOR (RFC 8949) that messages, records and stored values need: numbers, strings,
- * bytes, arrays, maps with string keys, true, false, null and undefined. Integer keys can be
- * written from a Map and are read back as strings.
- *
- * A peer cannot make the decoder do work out of proportion to the input: there are no shared values
- * or classes, tags are accepted only on maps and short integers, and nesting is limited. Full CBOR
- * libraries support tags that let a short message take minutes to decode, so each message had to be
- * checked first, and checking plus decoding took a quarter of a request's time.
- */
+// The subset of CBOR (RFC 8949) that messages, records and stored values need: numbers, strings,
+// bytes, arrays, maps with string keys, true, false, null and undefined. Integer keys can be
+// written from a Map and are read back as strings.
+//
+// A peer cannot make the decoder do work out of proportion to the input: there are no shared values
+// or classes, tags are accepted only on maps and short integers, and nesting is limited. Full CBOR
+// libraries support tags that let a short message take minutes to decode, so each message had to be
+// checked first, and checking plus decoding took a quarter of a request's time.
 
 /** Maximum nesting of arrays and maps; Keyspan's own messages need five levels. */
 export const DEPTH_MAX = 64;

@@ -1,9 +1,6 @@
+// AES key wrap with padding (RFC 5649) using OpenSSL, for keys that this process holds in memory.
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { wipe } from '../bytes.js';
-
-/**
- * AES key wrap with padding (RFC 5649) using OpenSSL, for keys that this process holds in memory.
- */
 
 /** The alternative initial value of RFC 5649. */
 const IV = Buffer.from('a65959a6', 'hex');

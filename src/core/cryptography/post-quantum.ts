@@ -1,11 +1,8 @@
+// ML-DSA (FIPS 204) and ML-KEM (FIPS 203) keys, their encodings, and the message representative
+// that ML-DSA signs.
 import { createHash, type Hash } from 'node:crypto';
 import { bitString, der, octetString, sequence } from './der.js';
 import { getHashOid, type HashName } from './hashes.js';
-
-/**
- * ML-DSA (FIPS 204) and ML-KEM (FIPS 203) keys, their encodings, and the message representative
- * that ML-DSA signs.
- */
 
 export type MlDsaSet = 'ML_DSA_44' | 'ML_DSA_65' | 'ML_DSA_87';
 export type MlKemSet = 'ML_KEM_512' | 'ML_KEM_768' | 'ML_KEM_1024';

@@ -1,3 +1,4 @@
+// Reads a SubjectPublicKeyInfo in DER (RFC 5280) as OpenSSL writes it.
 import { createHash, createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import { asBuffer } from '../bytes.js';
 import { valueStart } from './der.js';
@@ -5,8 +6,6 @@ import { curveNamed, type Curve } from './curves.js';
 import { tryOr } from '../fallback.js';
 import { setOfSpki } from './post-quantum.js';
 import type { EcSpec, PairSpec } from '../vault.js';
-
-/** Reads a SubjectPublicKeyInfo in DER (RFC 5280) as OpenSSL writes it. */
 
 /**
  * Extracts the content of the BIT STRING: the point of an EC key, or the 32 bytes of an Ed25519

@@ -1,12 +1,9 @@
+// AES-256-GCM in chunks (the STREAM construction), for encrypted files and S3 objects. Each chunk
+// can be decrypted by itself, but only at its own position. A key must encrypt only one stream,
+// because nonces start at zero. The format is specified in docs/formats.md.
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { wipe } from '../bytes.js';
 import { KeyspanError } from '../errors.js';
-
-/**
- * AES-256-GCM in chunks (the STREAM construction), for encrypted files and S3 objects. Each chunk
- * can be decrypted by itself, but only at its own position. A key must encrypt only one stream,
- * because nonces start at zero. The format is specified in docs/formats.md.
- */
 
 /** plaintext bytes per chunk, except for the last */
 export const CHUNK_BYTES = 64 * 1024;

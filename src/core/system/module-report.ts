@@ -1,4 +1,4 @@
-/** The requests to, and reports from, the process that examines a PKCS #11 module. */
+// The requests to, and reports from, the process that examines a PKCS #11 module.
 
 export type ModuleQuestion = ShowQuestion | ProbeQuestion;
 

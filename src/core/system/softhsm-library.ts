@@ -1,10 +1,9 @@
+// The places that `--softhsm` and `keyspan softhsm install` agree on.
 import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import type { Home } from './home.js';
-
-/** The places that `--softhsm` and `keyspan softhsm install` agree on. */
 
 /** The files at SoftHSM2's place. All but `path` exist only while Keyspan is installed there. */
 export interface SoftHsmFiles {

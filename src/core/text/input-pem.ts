@@ -1,7 +1,6 @@
+// The wrappers in which tools write binary values: PEM (RFC 7468), base64 and hex.
 import { asBuffer } from '../bytes.js';
 import { decodeText, InputError } from './input-text.js';
-
-/** The wrappers in which tools write binary values: PEM (RFC 7468), base64 and hex. */
 
 export interface PemBlock {
   readonly label: string;

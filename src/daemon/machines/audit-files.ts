@@ -1,3 +1,4 @@
+// Each machine keeps its own audit logs. This lets the operator read those of the others.
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
@@ -7,8 +8,6 @@ import type { AdminHandlers } from '../../operator/admin.js';
 import type { Method } from '../../machines/peers/messages.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
 import type { Machine } from './machine.js';
-
-/** Each machine keeps its own audit logs. This lets the operator read those of the others. */
 
 type Chunk = Omit<AuditChunk, 'machine'>;
 

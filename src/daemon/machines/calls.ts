@@ -1,3 +1,4 @@
+// What a follower forwards to the leader.
 import { X509Certificate } from 'node:crypto';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import type { Call } from '../../core/call.js';
@@ -10,8 +11,6 @@ import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import type { AdminAction, SeedResult } from '../../protocol/keyspan/admin.js';
 import type { ServiceViews } from '../console/console-parts.js';
 import type { Seed } from '../seed/seed-file.js';
-
-/** What a follower forwards to the leader. */
 
 /** A `Call` on its way to another machine. */
 export interface SentCall extends Pick<Call, 'requestId' | 'entry' | 'identity'> {

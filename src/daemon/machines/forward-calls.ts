@@ -1,3 +1,4 @@
+// Forwards the requests that a follower has already authenticated.
 import type { Call } from '../../core/call.js';
 import { remainingMs } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -6,8 +7,6 @@ import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { translateFor } from '../../machines/peers/leader-link.js';
 import { KMS, type Answer, type SentCall } from './calls.js';
 import type { Machine } from './machine.js';
-
-/** Forwards the requests that a follower has already authenticated. */
 
 export function sendCall({ requestId, deadline, entry, identity }: Call): SentCall {
   return { requestId, timeoutMs: remainingMs(deadline), entry, identity };

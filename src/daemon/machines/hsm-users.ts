@@ -1,3 +1,4 @@
+// HSM users on several machines (src/machines/DESIGN.md, "Logins").
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -13,8 +14,6 @@ import type { DaemonContext } from '../context.js';
 import { HSM_USER, sendChain } from './calls.js';
 import { receiveAnswer, sendCall } from './forward-calls.js';
 import type { Machine } from './machine.js';
-
-/** HSM users on several machines (src/machines/DESIGN.md, "Logins"). */
 
 type Request = Parameters<EniDataPlane['perform']>;
 

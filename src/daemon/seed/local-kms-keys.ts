@@ -1,3 +1,4 @@
+// The kinds of keys in a seed file of local-kms.
 import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { deriveSpki, detectPairSpec } from '../../core/cryptography/spki.js';
@@ -21,8 +22,6 @@ import {
 import { materialSchema } from './key-material.js';
 import { refuseDuplicates, type SeededKey } from './seed-keys.js';
 import { checked, strictObject, withSchemaErrors } from './seed-schemas.js';
-
-/** The kinds of keys in a seed file of local-kms. */
 
 const ROTATION_DAYS = 365;
 

@@ -1,9 +1,8 @@
+// Schemas that several parts of a seed share.
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { SchemaError, mapOf, object, text, type Schema } from '../../protocol/schema.js';
-
-/** Schemas that several parts of a seed share. */
 
 /**
  * A string that passes a check.

@@ -1,3 +1,6 @@
+// The HSM's authorization rules for operations and users; those for keys are in `key-authority`.
+// The functions are pure: their callers read the token, hash passwords and store results. No
+// operation reaches the token without being authorized in this folder.
 import type { ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -8,12 +11,6 @@ import {
 } from '../../protocol/hsm/frames.js';
 import type { UserRecord } from './records.js';
 import type { Refusal } from './refusal.js';
-
-/**
- * The HSM's authorization rules for operations and users; those for keys are in `key-authority`.
- * The functions are pure: their callers read the token, hash passwords and store results. No
- * operation reaches the token without being authorized in this folder.
- */
 
 /** A user's login on one connection. */
 export interface Session {

@@ -1,3 +1,5 @@
+// Rules for setting the attributes in a key's record, at creation and later. The functions are
+// pure.
 import { equalConstantTime } from '../../core/bytes.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NewKeyAttributes, RecordChange } from '../../protocol/hsm/key-frames.js';
@@ -26,11 +28,6 @@ import {
   type UserRecord,
 } from './records.js';
 import type { Refusal } from './refusal.js';
-
-/**
- * Rules for setting the attributes in a key's record, at creation and later. The functions are
- * pure.
- */
 
 /** What determines a new object's flags, besides the attributes that its creator specifies. */
 export interface ObjectTraits {

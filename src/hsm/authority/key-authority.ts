@@ -1,3 +1,6 @@
+// Decides what a session may do with a key. Records that have an `object` are governed by its
+// attributes (AWS CloudHSM User Guide, "Key management"). KMS keys without one are governed by
+// `usage`. The functions are pure, as in `authority`.
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import {
   newKeyFlags,
@@ -9,12 +12,6 @@ import {
 import type { Session } from './authority.js';
 import type { KeyObject, KeyRecord } from './records.js';
 import type { Refusal } from './refusal.js';
-
-/**
- * Decides what a session may do with a key. Records that have an `object` are governed by its
- * attributes (AWS CloudHSM User Guide, "Key management"). KMS keys without one are governed by
- * `usage`. The functions are pure, as in `authority`.
- */
 
 /** Builds the object that users see for a KMS key whose record has no `object`. */
 function kmsObject(record: KeyRecord): KeyObject {

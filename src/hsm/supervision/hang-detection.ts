@@ -1,10 +1,7 @@
+// Decides whether an HSM hangs or the machine is just busy, since both delay heartbeats. Time
+// without heartbeats is attributed to its likely cause, and each cause has its own limit. The
+// functions are pure; `heartbeat-monitor` tracks the times.
 import { LIMITS } from '../../core/limits.js';
-
-/**
- * Decides whether an HSM hangs or the machine is just busy, since both delay heartbeats. Time
- * without heartbeats is attributed to its likely cause, and each cause has its own limit. The
- * functions are pure; `heartbeat-monitor` tracks the times.
- */
 
 /**
  * The state of a process's threads.

@@ -1,8 +1,7 @@
+// Reads the state of a process from /proc (proc(5)). On other systems it is unknown.
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
 import type { ProcessState } from './hang-detection.js';
-
-/** Reads the state of a process from /proc (proc(5)). On other systems it is unknown. */
 
 /** Processor time is in units of USER_HZ, 10 ms on all supported systems. */
 const TICK_MS = 10;

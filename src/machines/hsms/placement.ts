@@ -1,3 +1,4 @@
+// How the leader changes the clusters when machines join and return.
 import type { Clusters } from '../../cluster/clusters.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
@@ -10,8 +11,6 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Term } from '../leases/term.js';
 import { MACHINE, type MachineRecord } from '../records/records.js';
 import type { Roster } from '../records/roster.js';
-
-/** How the leader changes the clusters when machines join and return. */
 
 export interface PlacementOptions {
   readonly term: Term;

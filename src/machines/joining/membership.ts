@@ -1,3 +1,4 @@
+// A machine's own side of becoming a member.
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { KeyAndCertificate } from '../../cluster/trust/certificates.js';
 import { joinParts } from '../../core/commit.js';
@@ -16,8 +17,6 @@ import { Roster } from '../records/roster.js';
 import { describeMachine, JOIN, unknownInvitation, type Application } from './admission.js';
 import type { Invitation } from './invitation.js';
 import type { SharedDirectory } from './shared-directory.js';
-
-/** A machine's own side of becoming a member. */
 
 const AUTHORITY = 'machines';
 

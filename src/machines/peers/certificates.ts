@@ -1,3 +1,4 @@
+// The certificates with which machines authenticate each other.
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
 import {
@@ -14,8 +15,6 @@ import {
   writeCertificate,
   type Issuer,
 } from '../../protocol/x509.js';
-
-/** The certificates with which machines authenticate each other. */
 
 /** The holder of a certificate. One who is invited may do nothing but join. */
 export interface Subject {

@@ -1,12 +1,9 @@
+// What machines say to each other. Each call or tunnel is one HTTP/2 stream. Only daemons of the
+// same version connect, so the values need no schemas and no versions of their own.
 import type { Readable } from 'node:stream';
 import { deserialize, serialize } from 'node:v8';
 import { isErrorCode, isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-
-/**
- * What machines say to each other. Each call or tunnel is one HTTP/2 stream. Only daemons of the
- * same version connect, so the values need no schemas and no versions of their own.
- */
 
 /** A request with one response. The optional field exists only to carry the types. */
 export interface Method<P, R> {

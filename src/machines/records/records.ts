@@ -1,3 +1,4 @@
+// What the machines of an installation keep in the store.
 import { LIMITS } from '../../core/limits.js';
 import { mtlsPolicy, NO_MTLS } from '../../protocol/hsm/mtls-frames.js';
 import {
@@ -13,8 +14,6 @@ import {
 } from '../../protocol/schema.js';
 import type { Entry } from '../../store/store.js';
 import { decodeValue, encodeValue, type Schema } from '../../store/value.js';
-
-/** What the machines of an installation keep in the store. */
 
 const VERSION = 1;
 const v = oneOf(VERSION);

@@ -1,6 +1,5 @@
+// Suggests alternatives to the mechanisms and functions that CloudHSM does not support.
 import type { P11CallName } from '../../protocol/p11/calls.js';
-
-/** Suggests alternatives to the mechanisms and functions that CloudHSM does not support. */
 
 /** The first pattern that matches the mechanism's name applies. */
 const MECHANISMS: readonly (readonly [RegExp, string])[] = [

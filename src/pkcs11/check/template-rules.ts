@@ -1,3 +1,4 @@
+// Applies the `cloudhsm` profile's rules to the templates of new objects, without side effects.
 import { CKA, CKR } from '../../core/pkcs11.js';
 import {
   hasFlag,
@@ -26,8 +27,6 @@ import {
   type Consumed,
 } from '../server/template.js';
 import { attempt, explainFailure, refused, type Problem } from './problem.js';
-
-/** Applies the `cloudhsm` profile's rules to the templates of new objects, without side effects. */
 
 export interface Creation {
   readonly call: P11CallName;

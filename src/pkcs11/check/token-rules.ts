@@ -1,3 +1,4 @@
+// Checks functions, tokens and logins against CloudHSM's rules, without side effects.
 import { LIMITS } from '../../core/limits.js';
 import { CKU } from '../../core/pkcs11.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
@@ -7,8 +8,6 @@ import { CLOUDHSM_LABEL } from '../server/calls/general-calls.js';
 import { readPin } from '../server/calls/session-calls.js';
 import { adviseOnCall } from './advice.js';
 import { attempt, refused, type Problem } from './problem.js';
-
-/** Checks functions, tokens and logins against CloudHSM's rules, without side effects. */
 
 /** Reports a problem if the `cloudhsm` profile does not support the function. */
 export function checkFunction(call: P11CallName): Problem | undefined {

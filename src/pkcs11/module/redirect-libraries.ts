@@ -1,10 +1,9 @@
+// The two small libraries through which programs get Keyspan's module instead of SoftHSM2.
 import { readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { packageFile } from '../../core/package-file.js';
 import { entryPrefix, REGISTRY, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
 import { compileLibrary, defineString, moduleFolder } from './compile.js';
-
-/** The two small libraries through which programs get Keyspan's module instead of SoftHSM2. */
 
 export const AUDIT_LIBRARY_NAME = 'libkeyspan_audit.so';
 

@@ -1,3 +1,5 @@
+// Generates the module's C tables, so that everything both ends of the protocol must know is
+// defined once, in TypeScript.
 import { CKF, CKR } from '../../core/pkcs11.js';
 import { UNANSWERED_OPTION } from '../../protocol/p11/frames.js';
 import { LIMITS } from '../../core/limits.js';
@@ -18,11 +20,6 @@ import {
 import { SOFTHSM_HANDSHAKE } from '../../protocol/p11/softhsm-configuration.js';
 import { NO_POINTER, P11_DIALECT, P11_STRICT_DIALECT } from '../../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
-
-/**
- * Generates the module's C tables, so that everything both ends of the protocol must know is
- * defined once, in TypeScript.
- */
 
 const NOTICE = '/* Written by src/pkcs11/module/tables.ts. */\n';
 const NAMES = Object.keys(P11_CALLS) as P11CallName[];

@@ -1,3 +1,4 @@
+// Converts the key values in templates to the formats that HSMs expect.
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { bitString, octetString, sequence } from '../../core/cryptography/der.js';
@@ -26,8 +27,6 @@ import {
   type Consumed,
   type Template,
 } from './template.js';
-
-/** Converts the key values in templates to the formats that HSMs expect. */
 
 export type Content = HsmFields<'object-create'>['content'];
 

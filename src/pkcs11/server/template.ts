@@ -1,3 +1,4 @@
+// Parses the PKCS #11 templates of new objects.
 import { isDeepStrictEqual } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
@@ -22,8 +23,6 @@ import { nameAttribute, nameClass, nameCurve, nameKeyType } from '../../protocol
 import { encodeExtra } from '../../cluster/objects/attribute-values.js';
 import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
-
-/** Parses the PKCS #11 templates of new objects. */
 
 const FLAG_BY_ATTRIBUTE: ReadonlyMap<number, FlagName> = new Map(
   FLAG_NAMES.map((name) => [FLAGS[name].cka, name]),

@@ -1,13 +1,10 @@
+// Decodes attributes and mechanism parameters. Only the byte strings listed here are shown; all
+// others are reduced to their length, so a new attribute or parameter cannot leak a secret.
 import { LIMITS } from '../../core/limits.js';
 import { CKA } from '../../core/pkcs11.js';
 import type { TraceFields, TraceValue } from '../../protocol/keyspan/pkcs11-trace.js';
 import { attributeKind, type P11Attribute } from '../../protocol/p11/attributes.js';
 import * as names from '../../protocol/p11/names.js';
-
-/**
- * Decodes attributes and mechanism parameters. Only the byte strings listed here are shown; all
- * others are reduced to their length, so a new attribute or parameter cannot leak a secret.
- */
 
 export const describeLength = ({ length }: Uint8Array): TraceValue => ({ bytes: length });
 

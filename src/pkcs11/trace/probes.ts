@@ -1,8 +1,7 @@
+// Tools that list objects ask for every attribute that they know, and ignore the refusals.
 import { CKR } from '../../core/pkcs11.js';
 import type { P11Args } from '../../protocol/p11/calls.js';
 import type { ObservedRequest } from '../server/application.js';
-
-/** Tools that list objects ask for every attribute that they know, and ignore the refusals. */
 
 export const isAttributeProbe = ({ call }: ObservedRequest, rv: number): boolean =>
   call === 'C_GetAttributeValue' && rv === CKR.ATTRIBUTE_TYPE_INVALID;

@@ -1,3 +1,5 @@
+// SoftHSM2 returns only an error code, so this file infers the reason from the call, without side
+// effects.
 import { LIMITS } from '../../core/limits.js';
 import { CKK, CKM, CKO, CKR, CKU } from '../../core/pkcs11.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
@@ -8,11 +10,6 @@ import { MECHANISM_PARAMETERS, type P11Mechanism } from '../../protocol/p11/mech
 import { nameKdf, nameMechanism, nameMgf } from '../../protocol/p11/names.js';
 import type { ObjectSummary } from './softhsm-keys.js';
 import { explainTemplate } from './softhsm-templates.js';
-
-/**
- * SoftHSM2 returns only an error code, so this file infers the reason from the call, without side
- * effects.
- */
 
 export interface SoftHsmRefusal {
   readonly call: P11CallName;

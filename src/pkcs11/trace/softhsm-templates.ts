@@ -1,12 +1,9 @@
+// Works out why SoftHSM2 refused a template. The tables in this file are used only for
+// explanations; SoftHSM2 alone decides what is valid.
 import { CKA, CKK, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import * as names from '../../protocol/p11/names.js';
-
-/**
- * Works out why SoftHSM2 refused a template. The tables in this file are used only for
- * explanations; SoftHSM2 alone decides what is valid.
- */
 
 export interface RefusedTemplate {
   readonly call: P11CallName;

@@ -1,3 +1,5 @@
+// Attestation documents of Nitro enclaves: COSE_Sign1 (RFC 9052) of a CBOR map (AWS Nitro Enclaves
+// User Guide, "Verifying the root of trust", which also has the limits).
 import { decodeCborItem } from '../../core/cbor/decode.js';
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { LIMITS } from '../../core/limits.js';
@@ -13,11 +15,6 @@ import {
   tuple,
   type Infer,
 } from '../schema.js';
-
-/**
- * Attestation documents of Nitro enclaves: COSE_Sign1 (RFC 9052) of a CBOR map (AWS Nitro Enclaves
- * User Guide, "Verifying the root of trust", which also has the limits).
- */
 
 const certificate = bytes({ min: 1, max: 1_024 });
 const register = bytes({ min: 32, max: 64 });

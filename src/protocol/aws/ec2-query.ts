@@ -1,11 +1,8 @@
+// EC2's dialect of the Query protocol. Its lists are written `Filter.1.Value.2`, its errors differ
+// from those of other services, and it rejects unknown parameters.
 import { KeyspanError } from '../../core/errors.js';
 import type { QueryParameters } from './query.js';
 import type { Fields, IntegerShape, Shape, StringShape } from './shapes.js';
-
-/**
- * EC2's dialect of the Query protocol. Its lists are written `Filter.1.Value.2`, its errors differ
- * from those of other services, and it rejects unknown parameters.
- */
 
 /** The parameters, split at the dots in their names. */
 interface Node {

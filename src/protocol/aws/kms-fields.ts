@@ -1,3 +1,5 @@
+// The fields of KMS requests, with their limits, patterns and enums. They come from AWS's model
+// (TrentService 2014-11-01), or from AWS's documentation for newer fields.
 import { LIMITS } from '../../core/limits.js';
 import {
   blob,
@@ -11,11 +13,6 @@ import {
   STRING_MAP,
   structure,
 } from './shapes.js';
-
-/**
- * The fields of KMS requests, with their limits, patterns and enums. They come from AWS's model
- * (TrentService 2014-11-01), or from AWS's documentation for newer fields.
- */
 
 const RSA_SPECS = ['RSA_2048', 'RSA_3072', 'RSA_4096'] as const;
 const ECC_SPECS = ['ECC_NIST_P256', 'ECC_NIST_P384', 'ECC_NIST_P521', 'ECC_SECG_P256K1'] as const;

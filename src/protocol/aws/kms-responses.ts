@@ -1,3 +1,5 @@
+// The parts of KMS responses in AWS's model. Those that clients rely on are marked as required,
+// although the model requires almost none.
 import { CONNECTION_ERRORS } from '../../core/key-stores/connection-failure.js';
 import * as field from './kms-fields.js';
 import {
@@ -11,11 +13,6 @@ import {
   structure,
   TIMESTAMP,
 } from './shapes.js';
-
-/**
- * The parts of KMS responses in AWS's model. Those that clients rely on are marked as required,
- * although the model requires almost none.
- */
 
 export const TEXT = string();
 export const BLOB = blob();

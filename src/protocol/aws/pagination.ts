@@ -1,4 +1,4 @@
-/** Pagination, and its tokens: AWS's NextToken, Marker and NextMarker. */
+// Pagination, and its tokens: AWS's NextToken, Marker and NextMarker.
 
 /** the version of the token format */
 const VERSION = '1:';

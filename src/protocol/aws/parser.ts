@@ -1,3 +1,5 @@
+// Parses requests according to the shapes of their fields. Errors have AWS's own messages, on every
+// endpoint.
 import { parseBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import type {
@@ -13,11 +15,6 @@ import type {
   StructureShape,
 } from './shapes.js';
 import { countFields } from '../schema.js';
-
-/**
- * Parses requests according to the shapes of their fields. Errors have AWS's own messages, on every
- * endpoint.
- */
 
 /** Blobs are standard base64 in JSON, and bytes or base64 in CBOR. */
 export type Encoding = 'json' | 'cbor';

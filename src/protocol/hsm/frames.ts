@@ -1,3 +1,7 @@
+// The protocol between the daemon and an HSM (src/hsm/DESIGN.md, "Frames"). After a `hello` from
+// each side, a request is `[id, timeoutMs, epoch, operation, session, fields]`, and a response is
+// `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
+// client's request id as a seventh element, for the HSM's log.
 import type { HsmKeyId } from '../../core/ids.js';
 import type { ListedFault } from '../../core/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
@@ -31,13 +35,6 @@ import { MTLS_FIELDS, type MtlsResults } from './mtls-frames.js';
 import { username, role } from './user-schemas.js';
 import type { ReplicationResults } from './replication-frames.js';
 import { vaultFields, type VaultResults } from './vault-frames.js';
-
-/**
- * The protocol between the daemon and an HSM (src/hsm/DESIGN.md, "Frames"). After a `hello` from
- * each side, a request is `[id, timeoutMs, epoch, operation, session, fields]`, and a response is
- * `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
- * client's request id as a seventh element, for the HSM's log.
- */
 
 export const HSM_ROLES = ['unactivated-admin', 'admin', 'crypto-user', 'appliance-user'] as const;
 export type HsmRole = (typeof HSM_ROLES)[number];

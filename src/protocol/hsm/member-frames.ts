@@ -1,3 +1,4 @@
+// The frames by which an HSM becomes a member, and by which a damaged token is repaired.
 import {
   isHsmId,
   type ClusterId,
@@ -10,8 +11,6 @@ import { bytes, flag, id, int, list, object, optional, text } from '../schema.js
 import { maskingKeyId } from './key-schemas.js';
 import { hsmPassword, sealedUsers } from './quorum-frames.js';
 import { username } from './user-schemas.js';
-
-/** The frames by which an HSM becomes a member, and by which a damaged token is repaired. */
 
 const wrappedKey = bytes({ min: 64, max: 1_024 });
 const wrapped = object({ wrap: wrappedKey, seal: wrappedKey, auth: wrappedKey });

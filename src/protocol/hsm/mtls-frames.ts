@@ -1,8 +1,7 @@
+// The HSM's frames for mutual TLS between clients and the cluster.
 import { LIMITS } from '../../core/limits.js';
 import { bytes, flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
 import { approvalSchema } from './user-schemas.js';
-
-/** The HSM's frames for mutual TLS between clients and the cluster. */
 
 export const MTLS_LEVELS = ['none', 'cluster'] as const;
 export type MtlsLevel = (typeof MTLS_LEVELS)[number];

@@ -1,9 +1,8 @@
+// The HSM operations for partitions (see src/cluster/partitions/DESIGN.md).
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { bytes, int, list, nullable, object, oneOf, optional, text } from '../schema.js';
 import { keyId, stamp } from './key-schemas.js';
-
-/** The HSM operations for partitions (see src/cluster/partitions/DESIGN.md). */
 
 /**
  * The name of the token file, which holds a partition's label and PINs. Every other file holds one

@@ -1,3 +1,4 @@
+// The HSM's frames for second factors, approvals, and copies of users.
 import { LIMITS } from '../../core/limits.js';
 import type { MtlsPolicy } from './mtls-frames.js';
 import { TOKEN_KEY_MAX_CHARS } from './quorum-token.js';
@@ -15,8 +16,6 @@ import {
   type AdminService,
   type QuorumService,
 } from './user-schemas.js';
-
-/** The HSM's frames for second factors, approvals, and copies of users. */
 
 /** A password that an HSM user chooses. */
 export const hsmPassword = newPassword({

@@ -1,3 +1,6 @@
+// The data plane: the actions of HSM users, over the WebSocket and the operator socket.
+// `UserLogin` returns a session id, which the user's other actions need. Blobs are bytes in CBOR
+// and base64 in JSON.
 import { LIMITS } from '../../core/limits.js';
 import { parseBase64 } from '../../core/bytes.js';
 import {
@@ -43,12 +46,6 @@ export type {
   QuorumService,
   SignedToken,
 } from './user-schemas.js';
-
-/**
- * The data plane: the actions of HSM users, over the WebSocket and the operator socket.
- * `UserLogin` returns a session id, which the user's other actions need. Blobs are bytes in CBOR
- * and base64 in JSON.
- */
 
 /** Bytes, or standard base64. */
 export function blob({ min = 0, max }: { min?: number; max: number }): Schema<Uint8Array> {

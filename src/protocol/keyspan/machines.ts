@@ -1,7 +1,6 @@
+// The operator's view of an installation on several machines.
 import { isHsmId } from '../../core/ids.js';
 import { flag, id, int, mapOf, object, optional, orElse, text, type Infer } from '../schema.js';
-
-/** The operator's view of an installation on several machines. */
 
 export interface MachineStatus {
   readonly name: string;

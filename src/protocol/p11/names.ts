@@ -1,7 +1,6 @@
+// The names of PKCS #11 constants, for messages.
 import { CURVES, CURVE_NAMES } from '../../core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../core/pkcs11.js';
-
-/** The names of PKCS #11 constants, for messages. */
 
 type Constants = Readonly<Record<string, number>>;
 

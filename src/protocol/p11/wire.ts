@@ -1,7 +1,5 @@
-/**
- * The primitives of p11-kit's RPC protocol: big-endian integers and length-prefixed byte arrays. No
- * memory is allocated for data that is announced but not present.
- */
+// The primitives of p11-kit's RPC protocol: big-endian integers and length-prefixed byte arrays. No
+// memory is allocated for data that is announced but not present.
 
 /** Malformed data, after which the connection cannot be read further. */
 export class P11WireError extends Error {

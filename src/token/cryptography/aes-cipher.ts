@@ -1,3 +1,4 @@
+// Single-part AES encryption and decryption with users' keys, in all modes of PKCS #11.
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKM } from '../../core/pkcs11.js';
@@ -5,8 +6,6 @@ import { PARAMS, type Mechanism } from '../cryptoki.js';
 import { GCM_IV_BYTES } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import { DECRYPTION_FAILURES, decryptWith, encryptWith } from './cipher.js';
-
-/** Single-part AES encryption and decryption with users' keys, in all modes of PKCS #11. */
 
 const BLOCK = 16;
 /** enough for the padding of AES-CBC-PAD and the tag of AES-GCM */

@@ -1,11 +1,10 @@
+// Single-part triple DES encryption and decryption with users' keys.
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKM } from '../../core/pkcs11.js';
 import type { Mechanism } from '../cryptoki.js';
 import type { Handle, Token } from '../token.js';
 import { DECRYPTION_FAILURES, decryptWith, encryptWith } from './cipher.js';
-
-/** Single-part triple DES encryption and decryption with users' keys. */
 
 const BLOCK = 8;
 

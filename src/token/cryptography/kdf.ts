@@ -1,9 +1,8 @@
+// Key derivation functions, none of which the token provides. Callers wipe the results.
 import { createHash, createHmac } from 'node:crypto';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
-
-/** Key derivation functions, none of which the token provides. Callers wipe the results. */
 
 const NOTHING = new Uint8Array(0);
 

@@ -1,12 +1,9 @@
+// ML-KEM (FIPS 203) in JavaScript. The code does not run in constant time, and numbers derived from
+// the seed stay in memory until they are garbage collected.
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { MlKemSet } from '../../core/cryptography/post-quantum.js';
 import { mlKemModule } from './noble-post-quantum.js';
-
-/**
- * ML-KEM (FIPS 203) in JavaScript. The code does not run in constant time, and numbers derived from
- * the seed stay in memory until they are garbage collected.
- */
 
 const KEMS = {
   ML_KEM_512: { name: 'ml_kem512', ciphertextBytes: 768 },

@@ -1,3 +1,4 @@
+// The mechanisms of signatures and MACs, and how each maps to a mechanism of the token.
 import { hash } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -6,8 +7,6 @@ import { CKM } from '../../core/pkcs11.js';
 import { extractRsaParts } from '../../core/cryptography/spki.js';
 import { PARAMS, type Mechanism } from '../cryptoki.js';
 import { rawBlock } from './rsa-cipher.js';
-
-/** The mechanisms of signatures and MACs, and how each maps to a mechanism of the token. */
 
 /** A mechanism with its parameter, using PKCS #11's constants. */
 export interface SignatureMechanism {

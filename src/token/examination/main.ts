@@ -1,3 +1,5 @@
+// A separate process that examines a PKCS #11 module, because the module may crash or hang. It
+// reads a request from standard input and writes messages to descriptor 3.
 import { readFileSync, writeSync } from 'node:fs';
 import type { ModuleMessage, ModuleQuestion } from '../../core/system/module-report.js';
 import { ckrName } from '../../core/pkcs11.js';
@@ -5,11 +7,6 @@ import { extractCkr } from '../ckr.js';
 import { loadCryptoki, type Cryptoki } from '../cryptoki.js';
 import { readModule } from './contents.js';
 import { probeModule } from './suitability.js';
-
-/**
- * A separate process that examines a PKCS #11 module, because the module may crash or hang. It
- * reads a request from standard input and writes messages to descriptor 3.
- */
 
 const MESSAGES = 3;
 

@@ -1,3 +1,4 @@
+// Tests on a new token whether a PKCS #11 module has what HSMs need (src/token/DESIGN.md).
 import { randomBytes } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -6,8 +7,6 @@ import type { ProbeQuestion, ProbeReport } from '../../core/system/module-report
 import { extractCkr } from '../ckr.js';
 import { PARAMS, type Cryptoki, type Handle, type Template } from '../cryptoki.js';
 import { initialize } from './contents.js';
-
-/** Tests on a new token whether a PKCS #11 module has what HSMs need (src/token/DESIGN.md). */
 
 /** the PIN that opencryptoki requires for a new token; other modules accept any */
 const SO_PIN = '87654321';

@@ -1,3 +1,7 @@
+// Wraps masking keys for a receiver, so that they never leave a token in plaintext. A joining HSM
+// and a backup each have a P-256 key. The sender generates an ephemeral key pair, derives an AES
+// key (ECDH), and sends its public key followed by the wrapped masking key (RFC 5649). Older homes
+// have an RSA backup key, which uses OAEP instead.
 import { type KeyObject } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -15,13 +19,6 @@ import { PARAMS, type Mechanism, type Template } from '../cryptoki.js';
 import { AES_KWP, RSA_OAEP_SHA1 } from '../mechanism.js';
 import { withAes256Length } from '../template.js';
 import type { Handle, Token } from '../token.js';
-
-/**
- * Wraps masking keys for a receiver, so that they never leave a token in plaintext. A joining HSM
- * and a backup each have a P-256 key. The sender generates an ephemeral key pair, derives an AES
- * key (ECDH), and sends its public key followed by the wrapped masking key (RFC 5649). Older homes
- * have an RSA backup key, which uses OAEP instead.
- */
 
 /**
  * The key pair with which a joining HSM receives the masking keys. Both are public session objects,

@@ -1,3 +1,4 @@
+// Tests every kind of key on a real HSM. OpenSSL checks the results independently.
 import { ed25519ph } from '@noble/curves/ed25519';
 import {
   constants,
@@ -17,8 +18,6 @@ import type { VaultDirectory } from '../../../src/core/vault.js';
 import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../../src/protocol/aws/kms-fields.js';
 import type { KmsFixture } from '../../support/kms/kms-fixture.js';
 import { useKmsOnHsm } from '../../support/kms/kms-on-hsm.js';
-
-/** Tests every kind of key on a real HSM. OpenSSL checks the results independently. */
 
 let at: KmsFixture<VaultDirectory>;
 useKmsOnHsm((made) => ({ at } = made));

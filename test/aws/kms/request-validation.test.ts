@@ -1,3 +1,5 @@
+// Tests every parameter of every action with each kind of invalid value that its shape defines. The
+// cases are generated from the action table, which other tests compare with AWS's models.
 import { describe, expect, test } from 'vitest';
 import { isKeyspanError } from '../../../src/core/errors.js';
 import type { Encoding } from '../../../src/protocol/aws/parser.js';
@@ -5,11 +7,6 @@ import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import { KmsFixture, newCall, ROOT } from '../../support/kms/kms-fixture.js';
 import { minimalParams, minimalValue } from '../../support/aws/minimal-params.js';
-
-/**
- * Tests every parameter of every action with each kind of invalid value that its shape defines. The
- * cases are generated from the action table, which other tests compare with AWS's models.
- */
 
 type Value = unknown;
 interface Case {

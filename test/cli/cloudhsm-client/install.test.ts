@@ -1,3 +1,4 @@
+// These tests follow one installed client.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,8 +10,6 @@ import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
 import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
-
-/** These tests follow one installed client. */
 
 const ROOT_KEY = { accessKeyId: 'rootkey', secretAccessKey: 'not-the-default' };
 let daemon: DaemonFixture;

@@ -1,3 +1,4 @@
+// These tests follow one cluster, in which one HSM misses changes.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { decodeTable } from '../../../src/cluster/sessions/stored-users.js';
@@ -10,8 +11,6 @@ import { encodeValue } from '../../../src/store/value.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
-
-/** These tests follow one cluster, in which one HSM misses changes. */
 
 const ALICE = { username: 'alice', role: 'crypto-user', password: 'alice-password' } as const;
 const SECOND = { username: 'second', role: 'admin', password: ADMIN_PASSWORD } as const;

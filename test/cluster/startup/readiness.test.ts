@@ -1,3 +1,4 @@
+// A new leader finds HSMs that were started long ago. Changes wait for as long as it does.
 import { Duplex } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Member } from '../../../src/cluster/records/member.js';
@@ -7,8 +8,6 @@ import { Condition } from '../../../src/core/tasks/condition.js';
 import { LeadingHost } from '../../../src/machines/hsms/leading-host.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
-
-/** A new leader finds HSMs that were started long ago. Changes wait for as long as it does. */
 
 const FOREVER = { timeoutMs: 3_600_000, settleMs: 3_600_000, signal: new AbortController().signal };
 const record = clusterRecord({ availability: 2, clusterKey: 'a'.repeat(32) });

@@ -1,3 +1,4 @@
+// These tests follow one cluster with two HSMs.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { CKR } from '../../../src/core/pkcs11.js';
@@ -10,8 +11,6 @@ import { QuorumClient } from '../../support/cluster/quorum-client.js';
 import { refused } from '../../support/refusal.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { XksCaller } from '../../support/xks/xks-caller.js';
-
-/** These tests follow one cluster with two HSMs. */
 
 const ADMIN = { username: 'admin', role: 'admin', password: ADMIN_PASSWORD } as const;
 const SECOND = { ...ADMIN, username: 'second' } as const;

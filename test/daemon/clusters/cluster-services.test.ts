@@ -1,3 +1,4 @@
+// These tests follow one home that begins without the default cluster.
 import { CreateKeyCommand, KMSClient } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
@@ -6,8 +7,6 @@ import {
 } from '../../../src/cluster/records/cluster-records.js';
 import { openStore } from '../../../src/store/open.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
-
-/** These tests follow one home that begins without the default cluster. */
 
 let account: CloudHsmAccount;
 beforeAll(async () => {

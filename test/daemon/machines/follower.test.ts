@@ -1,3 +1,4 @@
+// Features of a single machine, used through a follower.
 import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -11,8 +12,6 @@ import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { Machines, type Machine } from '../../support/machines/machines.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
-
-/** Features of a single machine, used through a follower. */
 
 const TEXT = Buffer.from('sixteen bytes!!!');
 

@@ -1,11 +1,10 @@
+// The first of two machines, which has most of the HSMs, is lost for good.
 import * as cloudhsm from '@aws-sdk/client-cloudhsm-v2';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { createStoreKey } from '../../support/machines/machine-key-store.js';
 import { Machines, ROOT_KEY, type Machine } from '../../support/machines/machines.js';
-
-/** The first of two machines, which has most of the HSMs, is lost for good. */
 
 const Plaintext = Uint8Array.of(1);
 

@@ -1,3 +1,4 @@
+// Three daemons over one etcd. The tests build on each other, and the last ones end machines.
 import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
@@ -20,8 +21,6 @@ import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
 import { query } from '../../support/aws/query-client.js';
 import { METADATA, XksCaller } from '../../support/xks/xks-caller.js';
-
-/** Three daemons over one etcd. The tests build on each other, and the last ones end machines. */
 
 const TEXT = Buffer.from('sixteen bytes!!!');
 const ECB = { type: CKM.AES_ECB };

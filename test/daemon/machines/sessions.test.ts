@@ -1,3 +1,4 @@
+// What clients keep open on a follower: `softhsm` sessions, HSM users' logins and the console.
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';
@@ -22,8 +23,6 @@ import {
   PIN,
   SO_PIN,
 } from '../../support/pkcs11/softhsm-fixture.js';
-
-/** What clients keep open on a follower: `softhsm` sessions, HSM users' logins and the console. */
 
 const TEXT = Buffer.from('sixteen bytes!!!');
 const ECB = { type: CKM.AES_ECB };

@@ -1,3 +1,4 @@
+// Two machines in the `softhsm` profile, which begin with one HSM, over a small etcd.
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
@@ -8,8 +9,6 @@ import { findHome } from '../../../src/core/system/home.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { Machines, type Machine } from '../../support/machines/machines.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
-
-/** Two machines in the `softhsm` profile, which begin with one HSM, over a small etcd. */
 
 let machines: Machines;
 let [a, b] = [] as unknown as [Machine, Machine];

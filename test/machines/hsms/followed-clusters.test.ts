@@ -1,3 +1,4 @@
+// A leader's cluster and a follower's in one process, over the same store and real HSMs.
 import { createConnection } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { resumeKmsUser } from '../../../src/cluster/key-stores/kms-user.js';
@@ -18,8 +19,6 @@ import { waitForAllCaches } from '../../../src/store/watch-cache.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { silentLog } from '../../support/silent-log.js';
-
-/** A leader's cluster and a follower's in one process, over the same store and real HSMs. */
 
 const log = silentLog();
 let fixture: ClusterFixture;

@@ -1,3 +1,4 @@
+// What an application can still do after a crash, a lost login or a call over a limit.
 import ck from 'pkcs11js';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
@@ -9,8 +10,6 @@ import { refusal } from '../../support/pkcs11/p11-connection.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { PIN, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
-
-/** What an application can still do after a crash, a lost login or a call over a limit. */
 
 const programs = new ModulePrograms();
 const module = new ck.PKCS11();

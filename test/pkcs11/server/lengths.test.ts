@@ -1,3 +1,4 @@
+// Lengths: too long, too short, or queried with a NULL buffer.
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -11,8 +12,6 @@ import {
   template,
   type OpenedSession,
 } from '../../support/pkcs11/p11-fixture.js';
-
-/** Lengths: too long, too short, or queried with a NULL buffer. */
 
 let fixture: P11Fixture;
 let opened: OpenedSession;

@@ -1,14 +1,11 @@
+// Inputs from which a fuzzer builds frames for PKCS #11 cryptography, with valid and invalid
+// mechanisms.
 import { createECDH } from 'node:crypto';
 import { CKM } from '../../../src/core/pkcs11.js';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import type { FrameClient } from './hsm-host.js';
 import { flippedBytes, type Dice, type Members } from '../faults/mutation.js';
-
-/**
- * Inputs from which a fuzzer builds frames for PKCS #11 cryptography, with valid and invalid
- * mechanisms.
- */
 
 export interface CryptoCorpus {
   /** one user's keys, of all kinds */

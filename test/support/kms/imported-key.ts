@@ -1,7 +1,6 @@
+// Helpers that create keys with imported material on software vaults, as a key's owner would.
 import type { KmsFixture } from './kms-fixture.js';
 import { wrapMaterial } from './wrapped-material.js';
-
-/** Helpers that create keys with imported material on software vaults, as a key's owner would. */
 
 const DAY_MS = 86_400_000;
 export const FOREVER = { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' };

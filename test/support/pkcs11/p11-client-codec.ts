@@ -1,3 +1,4 @@
+// The client's half of p11-kit's protocol: it writes requests and reads replies.
 import { asBuffer } from '../../../src/core/bytes.js';
 import { CKR } from '../../../src/core/pkcs11.js';
 import {
@@ -45,8 +46,6 @@ import {
   P11Writer,
   type P11Version,
 } from '../../../src/protocol/p11/wire.js';
-
-/** The client's half of p11-kit's protocol: it writes requests and reads replies. */
 
 /** A decoded reply. `values` are only valid if `rv` is CKR_OK. */
 export interface P11Reply {

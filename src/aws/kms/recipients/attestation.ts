@@ -1,3 +1,4 @@
+// Decides whether an attestation document is genuine.
 import { verify, X509Certificate, type KeyObject } from 'node:crypto';
 import { asBuffer } from '../../../core/bytes.js';
 import { parsePublicKey } from '../../../core/cryptography/spki.js';
@@ -5,8 +6,6 @@ import {
   decodeAttestation,
   type AttestationDocument,
 } from '../../../protocol/aws/attestation-document.js';
-
-/** Decides whether an attestation document is genuine. */
 
 /** An enclave that can receive secrets. */
 export interface AttestedEnclave {

@@ -1,10 +1,9 @@
+// S3's condition keys (Service Authorization Reference), in lower case.
 import { aliasArn, keyArn } from '../../../core/arn.js';
 import type { Conditions, Tag } from '../../../auth/policies/action-conditions.js';
 import { SSE } from '../encryption/customer-key.js';
 import { KMS_KEY_ID } from '../encryption/encryption-headers.js';
 import type { S3Caller, S3Request } from '../request.js';
-
-/** S3's condition keys (Service Authorization Reference), in lower case. */
 
 type Pairs = readonly (readonly [key: string, value: string | undefined])[];
 

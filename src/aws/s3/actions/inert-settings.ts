@@ -1,3 +1,4 @@
+// Settings that most templates of a bucket have. They are validated and stored, but do nothing.
 import { randomUUID } from 'node:crypto';
 import { LIMITS } from '../../../core/limits.js';
 import { action, BODY_PARTS, type S3Actions } from '../action.js';
@@ -12,8 +13,6 @@ import type { Bucket } from '../records/buckets.js';
 import { readChoice, type S3Request } from '../request.js';
 import { resetting } from './bucket-settings.js';
 import { accessBucket } from './lookup.js';
-
-/** Settings that most templates of a bucket have. They are validated and stored, but do nothing. */
 
 const MINIMUM_SIZE = 'x-amz-transition-default-minimum-object-size';
 const MINIMUM_SIZES = ['all_storage_classes_128K', 'varies_by_storage_class'] as const;

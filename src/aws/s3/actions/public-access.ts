@@ -1,3 +1,4 @@
+// Block Public Access, object ownership and ACLs, which most templates of a private bucket set.
 import { action, ACL, BODY_PARTS, VERSION, type S3Actions } from '../action.js';
 import { S3Error, s3Error } from '../errors.js';
 import { requirePrivateAcl } from '../formats/metadata.js';
@@ -9,8 +10,6 @@ import { OWNERSHIPS } from '../records/schemas.js';
 import type { S3Request, S3Response } from '../request.js';
 import { resetting, setting } from './bucket-settings.js';
 import { accessBucket, accessObject, formatOwner } from './lookup.js';
-
-/** Block Public Access, object ownership and ACLs, which most templates of a private bucket set. */
 
 const BLOCK = 'PublicAccessBlockConfiguration';
 

@@ -1,3 +1,4 @@
+// S3's stored records (src/aws/s3/DESIGN.md, "Records"). Times are simulated milliseconds.
 import { LIMITS } from '../../../core/limits.js';
 import {
   bytes,
@@ -15,8 +16,6 @@ import {
   type Schema,
 } from '../../../protocol/schema.js';
 import { ALGORITHMS, CHECKSUM_TYPES } from '../formats/checksums.js';
-
-/** S3's stored records (src/aws/s3/DESIGN.md, "Records"). Times are simulated milliseconds. */
 
 const v = oneOf(1);
 const string = text({ min: 0, max: LIMITS.store_value_max_bytes });

@@ -1,11 +1,10 @@
+// Plans changes to the versions of one key (src/aws/s3/DESIGN.md, "Records"). Pure.
 import { randomBytes } from 'node:crypto';
 import type { Write } from '../../../core/commit.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { entryKey } from './listing.js';
 import { put, remove } from './record-store.js';
 import type { Content, Version } from './schemas.js';
-
-/** Plans changes to the versions of one key (src/aws/s3/DESIGN.md, "Records"). Pure. */
 
 export interface ObjectName {
   readonly bucket: string;

@@ -1,3 +1,4 @@
+// ML-KEM. Both encapsulation and decapsulation require the private key's `derive` attribute.
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { isMlDsa, type MlKemSet } from '../../../core/cryptography/post-quantum.js';
@@ -9,8 +10,6 @@ import type { KeyObject } from '../../authority/records.js';
 import { openSealed } from '../../state/held-keys.js';
 import type { Machine } from '../../state/machine.js';
 import { authorizeKey } from './p11-operations.js';
-
-/** ML-KEM. Both encapsulation and decapsulation require the private key's `derive` attribute. */
 
 /** the length of m in FIPS 203, algorithm 20 */
 const RANDOM_BYTES = 32;

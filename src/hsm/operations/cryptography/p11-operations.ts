@@ -1,3 +1,4 @@
+// PKCS #11 cryptography with users' keys.
 import { equalConstantTime } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKM } from '../../../core/pkcs11.js';
@@ -29,8 +30,6 @@ import type { Machine } from '../../state/machine.js';
 import { signWithSeed, verifySeedSignature, type SeedSignatureInput } from './seed-signature.js';
 import { inputFor, isMechanismFor } from './sign-mechanism.js';
 import type { KeyObject } from '../../authority/records.js';
-
-/** PKCS #11 cryptography with users' keys. */
 
 type Mechanism = HsmFields<'p11-sign'>['mechanism'];
 

@@ -1,3 +1,5 @@
+// Signature algorithms that the token does not support. This process computes them from the key's
+// seed.
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { isMlDsa } from '../../../core/cryptography/post-quantum.js';
@@ -11,11 +13,6 @@ import { signMlDsa, verifyMlDsa } from '../../../token/cryptography/ml-dsa.js';
 import type { KeyObject } from '../../authority/records.js';
 import { openSealed, type HeldKey } from '../../state/held-keys.js';
 import type { Machine } from '../../state/machine.js';
-
-/**
- * Signature algorithms that the token does not support. This process computes them from the key's
- * seed.
- */
 
 /** ML-DSA's random bytes (FIPS 204, section 3.4) */
 const RANDOM_BYTES = 32;

@@ -1,3 +1,4 @@
+// Operations that only KMS uses, other than AES-256-GCM.
 import { wipe } from '../../../core/bytes.js';
 import { deadlineIn, type Deadline } from '../../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
@@ -20,8 +21,6 @@ import { aesKeyFor, seal } from './data-operations.js';
 import { baseKey } from './derive-operations.js';
 import { PUBLIC_EXPONENT, SEED_BYTES } from '../objects/object-creation.js';
 import { cipherData } from './p11-operations.js';
-
-/** Operations that only KMS uses, other than AES-256-GCM. */
 
 const NOTHING = new Uint8Array(0);
 

@@ -1,11 +1,10 @@
+// Tests responses that only an enclave can read. OpenSSL decrypts them.
 import { diffieHellman, generateKeyPairSync, createPublicKey } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { VaultDirectory } from '../../../../src/core/vault.js';
 import { Enclave } from '../../../support/kms/enclave.js';
 import { ALICE, allow, KmsFixture, makePolicy, ROOT } from '../../../support/kms/kms-fixture.js';
 import { useKmsOnHsm } from '../../../support/kms/kms-on-hsm.js';
-
-/** Tests responses that only an enclave can read. OpenSSL decrypts them. */
 
 let at: KmsFixture<VaultDirectory>;
 let enclave: Enclave;

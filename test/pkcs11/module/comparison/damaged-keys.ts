@@ -1,3 +1,4 @@
+// Scenarios with keys whose numbers are empty, zero or cut short. SoftHSM2 never checks them.
 import { CKA, CKK, CKM, CKO } from '../../../../src/core/pkcs11.js';
 import { data, handle, mechanism, named, newHandle, output } from './arguments.js';
 import type { Attribute, Handle, Template } from './arguments.js';
@@ -5,8 +6,6 @@ import { chooseKey, KEY_PAIRS, type KeyPair, type PairFamily } from './keys.js';
 import { createObject, newTemplate, READABLE } from './objects.js';
 import { OPERATIONS, roundTrip } from './operations.js';
 import type { Script } from './script.js';
-
-/** Scenarios with keys whose numbers are empty, zero or cut short. SoftHSM2 never checks them. */
 
 const CKM_DSA = 0x11;
 const DAMAGES: readonly ((bytes: Uint8Array) => Uint8Array)[] = [

@@ -1,3 +1,4 @@
+// Scenarios that generate, wrap and derive keys.
 import { CKA, CKK, CKM, CKO } from '../../../../src/core/pkcs11.js';
 import { buffers, handle, mechanism, named, newHandle, output, result } from './arguments.js';
 import type { Handle, Parameter, Template } from './arguments.js';
@@ -6,8 +7,6 @@ import { createObject, newTemplate, objectHandle, READABLE, readAttributes } fro
 import { fetchResult, oaep, OPERATIONS, roundTrip } from './operations.js';
 import type { Random } from './random.js';
 import type { Script } from './script.js';
-
-/** Scenarios that generate, wrap and derive keys. */
 
 type Scenario = (script: Script) => void;
 

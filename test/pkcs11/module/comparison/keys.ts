@@ -1,9 +1,8 @@
+// Key material that is the same in every run, so that results can be compared byte by byte.
 import { checkPrimeSync, createECDH, createPrivateKey, createPublicKey } from 'node:crypto';
 import { CKK, CKO } from '../../../../src/core/pkcs11.js';
 import { named, type Template } from './arguments.js';
 import { Random } from './random.js';
-
-/** Key material that is the same in every run, so that results can be compared byte by byte. */
 
 export interface KeyPair {
   readonly publicKey: Template;

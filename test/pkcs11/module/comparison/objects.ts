@@ -1,3 +1,4 @@
+// Scenarios that create, read, change and find objects.
 import { CKA, CKK, CKM, CKO } from '../../../../src/core/pkcs11.js';
 import { attributeKind } from '../../../../src/protocol/p11/attributes.js';
 import { buffers, handle, named, newHandle, NULL, oneOf, template, word } from './arguments.js';
@@ -5,8 +6,6 @@ import type { Argument, Attribute, Handle, Template } from './arguments.js';
 import { chooseKey, FAMILIES } from './keys.js';
 import type { Random } from './random.js';
 import type { Script } from './script.js';
-
-/** Scenarios that create, read, change and find objects. */
 
 const ALL_TYPES = [...Object.values(CKA), 0x133, 0x134, 0x7654, 0x8000_0001];
 const FLAGS = ALL_TYPES.filter((type) => attributeKind(type) === 'byte' && type !== CKA.TOKEN);

@@ -1,3 +1,4 @@
+// Scenarios that encrypt, sign and hash.
 import { CKM, CKU } from '../../../../src/core/pkcs11.js';
 import { data, handle, LENGTH_QUERY, mechanism, named, NULL, number } from './arguments.js';
 import { output, result, template, word } from './arguments.js';
@@ -7,8 +8,6 @@ import { createObject, objectHandle, search, touchObject } from './objects.js';
 import type { Random } from './random.js';
 import type { Call, Script } from './script.js';
 import { USER_PIN } from './tokens.js';
-
-/** Scenarios that encrypt, sign and hash. */
 
 export interface Operation {
   readonly type: number;

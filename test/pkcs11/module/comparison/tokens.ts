@@ -1,10 +1,9 @@
+// Scenarios about the library, its slots and tokens, sessions, logins and PINs.
 import { CKM, CKO, CKU } from '../../../../src/core/pkcs11.js';
 import { data, handle, mechanism, named, newHandle, NULL, number } from './arguments.js';
 import { oneOf, output, sized, word, type Argument, type Handle } from './arguments.js';
 import { createObject, search, touchObject } from './objects.js';
 import { READ_ONLY, READ_WRITE, type Script } from './script.js';
-
-/** Scenarios about the library, its slots and tokens, sessions, logins and PINs. */
 
 export const USER_PIN = '1234';
 const SO_PIN = 'officer';
