@@ -6,6 +6,6 @@ export interface SharedOptions {
 
 /** Options of commands that act on one cluster. */
 export interface ClusterOptions extends SharedOptions {
-  /** a cluster's id; by default the installation's own cluster */
+  /** a cluster's id; if absent, the default cluster */
   readonly cluster?: string;
 }

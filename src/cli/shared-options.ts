@@ -11,8 +11,8 @@ export const caller = (): Option =>
       'environment',
   );
 
-/** The `--cluster` option of commands that would otherwise use the installation's own cluster. */
-export const clusterOption = (help = "the cluster; by default the installation's own"): Option =>
+/** The `--cluster` option of commands that would otherwise use the default cluster. */
+export const clusterOption = (help = 'the cluster; otherwise the default cluster'): Option =>
   new Option('--cluster <id>', help);
 
 /** The `--cluster` option of commands that call KMS through a cluster's HSMs. */

@@ -18,7 +18,7 @@ export interface ClustersOptions extends Pick<
   'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host'
 > {
   readonly block: Block;
-  /** clusters other than the installation's own that hold KMS keys */
+  /** clusters other than the default cluster that hold KMS keys */
   readonly regional?: ReadonlySet<string> | undefined;
   /** called when an HSM's state changes; the state is undefined if the HSM left the cluster */
   readonly changed: (cluster: ClusterId, hsm: HsmId, state: HsmState | undefined) => void;
@@ -60,7 +60,7 @@ export abstract class ClusterSet<C extends ServedCluster = ServedCluster> {
     return [...this.#running.values()];
   }
 
-  /** The installation's own cluster, which holds KMS keys, if there is one. */
+  /** The default cluster, which holds KMS keys, if there is one. */
   get own(): C | undefined {
     return this.all.find(({ record }) => record.origin === 'installation');
   }

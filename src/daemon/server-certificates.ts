@@ -45,7 +45,7 @@ export async function loadClusterTls(
 }
 
 /**
- * Signs the certificate of the installation's own cluster. For other clusters, their operators do
+ * Signs the certificate of the default cluster. For other clusters, their operators do
  * this.
  */
 async function certify(

@@ -53,7 +53,7 @@ async function clusterStatus(
   const hsms = await cluster.status();
   const { record } = cluster;
   const status = { id, state: shownState(record, nowMs), region, account, hsms };
-  // the installation initializes and activates its own cluster
+  // the installation initializes and activates the default cluster
   if (record.origin === 'installation') return status;
   const nextStep = findNextStep({
     ...status,

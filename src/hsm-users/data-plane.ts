@@ -41,7 +41,7 @@ export interface EniCaller {
   readonly chain?: ClientChain | undefined;
 }
 
-/** The actions as the operator calls them, where the default cluster is the installation's own. */
+/** The actions as the operator calls them, on the default cluster unless they name another. */
 export type DataPlaneHandlers = {
   readonly [A in HsmSessionAction]: (params: HsmSessionParams<A>) => Promise<HsmSessionResults[A]>;
 };

@@ -185,7 +185,7 @@ interface CreationOptions {
 
 /**
  * CloudHSM's clients refuse to create a key on a single HSM, even if the cluster has only one. The
- * installation's own cluster is exempt, because `up --hsms 1` asks for a single HSM on purpose.
+ * default cluster is exempt, because `up --hsms 1` asks for a single HSM on purpose.
  * @throws KeyspanError VaultNotDurable
  */
 function requireTwoHsms(

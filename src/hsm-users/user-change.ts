@@ -41,7 +41,7 @@ export const userChange =
     return { username: name, role, ...(missedBy.length > 0 && { 'missed-by': missedBy }) };
   };
 
-/** Users of the installation's cluster whose passwords `keyspan credentials` shows. */
+/** Users of the default cluster whose passwords `keyspan credentials` shows. */
 const SHOWN: ReadonlySet<string> = new Set([USERS.admin, USERS.cryptoUser]);
 
 /** Stores a changed password if `keyspan credentials` shows it. */
@@ -56,7 +56,7 @@ export async function storeShownPassword(
 }
 
 /**
- * Refuses changes to the user that KMS logs in as on the installation's cluster, because KMS would
+ * Refuses changes to the user that KMS logs in as on the default cluster, because KMS would
  * lose access to its keys.
  */
 export function refuseKmsUser({ record }: Pick<ServedCluster, 'record'>, username: string): void {

@@ -17,7 +17,7 @@ export function requireOwnCluster<C extends ServedCluster>({ own }: ClusterSet<C
 
 /**
  * The cluster that `--cluster` names, or else the one that backs KMS.
- * @throws KeyspanError KeyspanUsage for an unknown id, KeyspanRefused if there is no own cluster
+ * @throws KeyspanError KeyspanUsage for an unknown id, KeyspanRefused without a default cluster
  */
 export function selectCluster<C extends ServedCluster>(
   clusters: ClusterSet<C>,

@@ -30,7 +30,7 @@ export function credentialHandlers(
   };
 }
 
-/** Shows the root's access key and the HSM users that `up` created on the own cluster. */
+/** Shows the root's access key and the HSM users that `up` created on the default cluster. */
 export function rootCredentialHandlers(
   clusters: Clusters,
   secrets: Secrets,

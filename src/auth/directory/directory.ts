@@ -11,7 +11,7 @@ import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
-import type { Identities, Identity, LinkedService } from '../policies/identities.js';
+import type { Identities, IamIdentity, LinkedService } from '../policies/identities.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 import {
   absent,
@@ -35,7 +35,7 @@ interface CachedPrincipal {
   readonly generation: number;
   /** `AIDA…`, `AROA…`, or an account */
   readonly id: string | undefined;
-  readonly identity: Identity;
+  readonly identity: IamIdentity;
 }
 
 type RecordOfKind<K extends DirectoryEntry['kind']> = Extract<DirectoryEntry, { readonly kind: K }>;
@@ -44,7 +44,7 @@ const isOfKind = <K extends DirectoryEntry['kind']>(
   kind: K,
 ): record is RecordOfKind<K> => record.kind === kind;
 
-const NOBODY: Identity = { policies: [], tags: new Map() };
+const NOBODY: IamIdentity = { policies: [], tags: new Map() };
 const DENY_ALL = JSON.stringify({
   Version: '2012-10-17',
   Statement: [{ Effect: 'Deny', Action: '*', Resource: '*' }],
@@ -99,7 +99,7 @@ export class Directory implements Identities, AsyncDisposable {
   /**
    * @throws KeyspanError while the cache may be stale, because nothing may be allowed on stale data
    */
-  of(principal: Principal): Identity {
+  of(principal: Principal): IamIdentity {
     return this.#lookUp(principal).identity;
   }
 
@@ -244,7 +244,7 @@ export class Directory implements Identities, AsyncDisposable {
     if (!record) return { generation, id: undefined, identity: NOBODY };
     const { session, type, arn } = principal;
     const userId = type === 'AssumedRole' ? `${record.id}:${lastPart(arn)}` : record.id;
-    const identity: Identity = {
+    const identity: IamIdentity = {
       arn: record.arn,
       names: type === 'AssumedRole' ? [arn, record.arn] : [arn],
       userId,
@@ -294,7 +294,7 @@ export class Directory implements Identities, AsyncDisposable {
 }
 
 /** Session tags override the role's tags of the same key (case-insensitively). */
-function mergeTags({ tags }: StoredPrincipal, session: Principal['session']): Identity['tags'] {
+function mergeTags({ tags }: StoredPrincipal, session: Principal['session']): IamIdentity['tags'] {
   const given = session?.tags ?? new Map<string, string>();
   const names = new Set([...given.keys()].map((key) => key.toLowerCase()));
   const own = tags.filter(({ key }) => !names.has(key.toLowerCase()));

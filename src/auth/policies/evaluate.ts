@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { Memo } from '../../core/memo.js';
-import type { Identity } from './identities.js';
+import type { IamIdentity } from './identities.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
@@ -43,7 +43,7 @@ export interface Policies {
   readonly boundary?: PolicyDocument | undefined;
   /** its session policies; if empty or absent, they impose no restriction */
   readonly session?: readonly PolicyDocument[] | undefined;
-  /** see Identity */
+  /** see IamIdentity */
   readonly names?: readonly string[] | undefined;
 }
 
@@ -59,7 +59,7 @@ export const toPolicySubject = (
 });
 
 /** The policies that the principal's own account applies to it. */
-export const ownPolicies = ({ policies, boundary, session, names }: Identity): Policies => ({
+export const ownPolicies = ({ policies, boundary, session, names }: IamIdentity): Policies => ({
   identity: policies,
   boundary,
   session,

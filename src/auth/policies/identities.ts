@@ -3,7 +3,7 @@ import type { PolicyDocument } from './policy-document.js';
 import type { Principal } from '../principal.js';
 
 /** The policies, names and tags that a principal's account defines for it. */
-export interface Identity {
+export interface IamIdentity {
   /** its identity policies and those of its groups; for a session, those of its role */
   readonly policies: readonly PolicyDocument[];
   /** its permissions boundary: identity policies allow nothing beyond it */
@@ -25,7 +25,7 @@ export interface Identity {
 }
 
 /** The value of `aws:PrincipalArn`: the principal's own ARN, or that of a session's role. */
-export const principalArn = (principal: Principal, identity: Identity): string =>
+export const principalArn = (principal: Principal, identity: IamIdentity): string =>
   identity.arn ?? principal.names.at(-1) ?? principal.arn;
 
 /**
@@ -44,7 +44,7 @@ export interface Identities {
   /**
    * An unknown principal has no policies. This runs for every request, so it must not do I/O.
    */
-  of(principal: Principal): Identity;
+  of(principal: Principal): IamIdentity;
   /**
    * Creates a service's role in an account, unless it exists.
    * @param nowMs simulated time

@@ -1,4 +1,4 @@
-import { principalArn, type Identity } from './identities.js';
+import { principalArn, type IamIdentity } from './identities.js';
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
 import type { RequestOrigin } from '../request-origin.js';
@@ -7,7 +7,7 @@ import { lastPart } from '../../core/arn.js';
 /** The properties of a request that are common to all services. */
 export interface RequestAttributes {
   readonly principal: Principal;
-  readonly identity: Identity;
+  readonly identity: IamIdentity;
   readonly region: string;
   readonly origin: RequestOrigin | undefined;
   /** simulated time in milliseconds */

@@ -8,7 +8,7 @@ import {
   type AccessRequest,
   type Policies,
 } from '../../auth/policies/evaluate.js';
-import type { Identities, Identity } from '../../auth/policies/identities.js';
+import type { Identities, IamIdentity } from '../../auth/policies/identities.js';
 import type { ConditionContext } from '../../auth/policies/policy-variables.js';
 import { RequestContext, withConditions } from '../../auth/policies/request-context.js';
 import type { AwsCaller } from './service.js';
@@ -21,9 +21,9 @@ export interface AccessParts {
   readonly simulated: () => number;
 }
 
-const UNKNOWN: Identity = { policies: [], tags: new Map() };
+const UNKNOWN: IamIdentity = { policies: [], tags: new Map() };
 
-const getIdentity = ({ identities }: AccessParts, { principal }: AwsCaller): Identity =>
+const getIdentity = ({ identities }: AccessParts, { principal }: AwsCaller): IamIdentity =>
   identities?.of(principal) ?? UNKNOWN;
 
 /** One permission that a request needs. */

@@ -35,7 +35,7 @@ export const clusterCommand = (parent: Command, name: string, description: strin
     .description(description)
     .option(
       '--cluster-id <id>',
-      "the cluster; by default the configured one, or the installation's own",
+      'the cluster; otherwise the configured one, or the default cluster',
     );
 
 export const roleOption = (): Option =>

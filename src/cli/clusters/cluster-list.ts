@@ -18,7 +18,7 @@ export async function printClusters(options: SharedOptions): Promise<number> {
     `${hsms.filter((hsm) => hsm.state === 'ACTIVE').length}/${hsms.length}`,
     region,
     account,
-    own ? "The installation's own, for KMS." : (nextStep?.text ?? ''),
+    own ? 'The default cluster, for KMS.' : (nextStep?.text ?? ''),
   ]);
   if (options.json) printJson(clusters);
   else if (rows.length === 0) note(EMPTY);

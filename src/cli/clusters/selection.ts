@@ -5,7 +5,7 @@ import type { ClusterStatus, HsmStatus, InstallationStatus } from '../../protoco
 import { findStatus } from '../admin-client.js';
 import type { ClusterOptions } from '../global-options.js';
 
-/** All clusters, the installation's own first. */
+/** All clusters, the default cluster first. */
 export const listClusters = ({ cluster, clusters }: InstallationStatus): ClusterStatus[] => [
   ...(cluster ? [cluster] : []),
   ...clusters,
@@ -20,7 +20,7 @@ export function findCluster(status: InstallationStatus, id: string): ClusterStat
 
 /**
  * Finds the id of the HSM that a user means by a zone, a zone's letter or the start of an id. It
- * looks in the cluster of `--cluster`, or else in the installation's own, or else in all.
+ * looks in the cluster of `--cluster`, or else in the default cluster, or else in all.
  * @returns the name unchanged if nothing matches, so that the command reports it as before
  * @throws KeyspanError KeyspanUsage if several HSMs match, or none in the named cluster
  */

@@ -8,7 +8,7 @@ export interface Observation {
   /** monotonic time in milliseconds */
   readonly at: number;
   readonly status: InstallationStatus;
-  /** the cluster to show instead of the installation's own */
+  /** the cluster to show instead of the default cluster */
   readonly cluster?: ClusterStatus | undefined;
   readonly samples: readonly MetricSample[];
 }

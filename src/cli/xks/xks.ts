@@ -37,7 +37,7 @@ export function define(program: Command): void {
     .add('create', 'print a new credential in the JSON format that the AWS console accepts')
     .option('-o, --out <file>', 'write it to a file that only you can read')
     .option(PREFIX, prefixText)
-    .addOption(clusterOption("the crypto-user's cluster; by default the installation's own"))
+    .addOption(clusterOption("the crypto-user's cluster; otherwise the default cluster"))
     .option('--user <name>', 'the crypto-user; by default the one that `up` created')
     .option(
       '--password-file <file>',

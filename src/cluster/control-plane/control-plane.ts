@@ -138,7 +138,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * Finds a cluster by id. Without an id, returns the installation's own cluster, or else the only
+   * Finds a cluster by id. Without an id, returns the default cluster, or else the only
    * cluster.
    * @throws KeyspanError KeyspanUsage
    */

@@ -8,7 +8,7 @@ import { requestFromAnyHsm, type Member } from '../records/member.js';
 import type { Replicator } from './replicator.js';
 
 /**
- * CloudHSM's CSRs use RSA-2048. The installation signs its own cluster's certificate and uses P-256
+ * CloudHSM's CSRs use RSA-2048. Keyspan signs the default cluster's certificate and uses P-256
  * for it, which is much faster to generate and makes connections cheaper.
  */
 export type ClusterKeyAlgorithm = 'RSA-2048' | 'P-256';

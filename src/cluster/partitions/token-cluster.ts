@@ -2,7 +2,7 @@ import type { ClusterRecord } from '../records/cluster.js';
 import { isActivated } from '../records/cluster-states.js';
 
 /**
- * Finds the cluster whose tokens local applications see: the installation's own cluster, or else
+ * Finds the cluster whose tokens local applications see: the default cluster, or else
  * the first activated one.
  */
 export function findTokenCluster<Cluster extends { readonly record: ClusterRecord }>(

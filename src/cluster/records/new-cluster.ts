@@ -19,7 +19,7 @@ import {
 import { noFreeAddress, unusedEnis, type Block, type Eni } from './eni-addresses.js';
 import type { Secrets } from './secrets.js';
 
-/** The users of the installation's own cluster. */
+/** The users of the default cluster. */
 export const USERS = {
   admin: 'admin',
   /** the name under which the admin's pre-activation password is stored */

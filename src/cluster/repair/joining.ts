@@ -185,7 +185,7 @@ export class Joining {
   }
 
   /**
-   * Activates the installation's own cluster and creates its users. It is safe to repeat after a
+   * Activates the default cluster and creates its users. It is safe to repeat after a
    * crash.
    */
   async finishFounding(member: Member, channel: Channel): Promise<void> {

@@ -47,7 +47,7 @@ export interface ClusterServices {
 }
 
 /**
- * Opens these services. Creates the installation's own cluster if it is
+ * Opens these services. Creates the default cluster if it is
  * configured and missing.
  */
 export async function openClusterServices(

@@ -5,7 +5,7 @@ import type { Store } from '../../store/store.js';
 
 /**
  * Checks the clusters configured to hold a region's KMS keys. It must be possible to copy keys to
- * them from the installation's own cluster.
+ * them from the default cluster.
  * @param regions the setting, which maps regions to cluster ids
  * @throws KeyspanError KeyspanConfig
  */
@@ -33,6 +33,6 @@ function findProblem(
 ): string | undefined {
   if (!cluster) return 'does not exist';
   if (own && getFamily(cluster) === getFamily(own)) return undefined;
-  const whose = own ? `cluster ${own.id}` : 'own cluster, which does not exist';
+  const whose = own ? `cluster ${own.id}` : 'default cluster, which does not exist';
   return `was not created from a backup of the installation's ${whose}`;
 }

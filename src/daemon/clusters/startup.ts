@@ -15,7 +15,7 @@ const SETTLE_MS = 5_000;
 
 /** The clusters and their services, as the other parts of the daemon use them. */
 export interface HsmServices extends ClusterServices {
-  /** those of the installation's own cluster, or else the configured ones */
+  /** those of the default cluster, or else the configured ones */
   readonly account: string;
   readonly region: string;
   readonly changes: EventEmitter<{
@@ -76,7 +76,7 @@ export async function waitForCluster(
 }
 
 /**
- * Only the installation's own cluster can prevent startup. Not even that stops a leader with other
+ * Only the default cluster can prevent startup. Not even that stops a leader with other
  * machines, because without a leader the operator could neither start HSMs nor remove a machine.
  */
 async function completeStartup(
@@ -93,7 +93,7 @@ async function completeStartup(
   }
 }
 
-/** Waits for all clusters but the installation's own. */
+/** Waits for all clusters but the default cluster. */
 export async function waitForOtherClusters(
   context: DaemonContext,
   { all, own }: Clusters,

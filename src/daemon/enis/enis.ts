@@ -11,7 +11,7 @@ import { InstallationEnis } from './installation-enis.js';
 export interface Enis {
   /** Starts accepting clients on the ENIs of all active HSMs, without waiting for the others. */
   admit(served: ClientServices, pkcs11: P11Endpoint): void;
-  /** Waits until the ENIs of the installation's own cluster are open. */
+  /** Waits until the ENIs of the default cluster are open. */
   open(): Promise<void>;
 }
 

@@ -21,7 +21,7 @@ export interface InstallationEnisOptions extends Omit<
 }
 
 /**
- * The ENIs of the installation's own cluster. They open as soon as the first HSM is active, without
+ * The ENIs of the default cluster. They open as soon as the first HSM is active, without
  * waiting for the others.
  */
 export class InstallationEnis implements AsyncDisposable {

@@ -87,7 +87,7 @@ export async function openKmsServices(
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }
 
-/** New keys go to their region's cluster if it has one, or else to the installation's own. */
+/** New keys go to their region's cluster if it has one, or else to the default cluster. */
 function createVaultDirectory(clusters: ClusterSet, { regions }: DaemonConfig): VaultDirectory {
   const byId = (id: string): Vault => {
     const cluster = clusters.get(id);

@@ -23,7 +23,7 @@ import { issueCredentials } from '../../machines/peers/certificates.js';
 import { LeaderLink } from '../../machines/peers/leader-link.js';
 import { PeerServer } from '../../machines/peers/peer-server.js';
 import { Peers } from '../../machines/peers/peers.js';
-import { saveIdentity, type Identity } from '../../machines/records/identity.js';
+import { saveIdentity, type MachineIdentity } from '../../machines/records/identity.js';
 import type { MachineRecord, PresenceRecord } from '../../machines/records/records.js';
 import { Roster } from '../../machines/records/roster.js';
 import type { Store } from '../../store/store.js';
@@ -36,7 +36,7 @@ import { readMachineOptions, type MachineOptions } from './options.js';
 /** The parts that make a daemon one of several machines. They last as long as the process. */
 export interface Machine {
   readonly record: MachineRecord;
-  readonly identity: Identity;
+  readonly identity: MachineIdentity;
   readonly authority: KeyAndCertificate;
   readonly shared: SharedDirectory | undefined;
   /** for everything that the follower serves from; the leader makes its commits */

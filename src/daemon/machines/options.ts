@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { KeyspanError } from '../../core/errors.js';
 import { isWildcardAddress } from '../../core/system/server.js';
 import type { Application } from '../../machines/joining/admission.js';
-import { loadIdentity, type Identity } from '../../machines/records/identity.js';
+import { loadIdentity, type MachineIdentity } from '../../machines/records/identity.js';
 import { parseAddress } from '../../settings/setting-types.js';
 import type { DaemonConfig } from '../config.js';
 
@@ -11,7 +11,7 @@ const HOSTNAME_MAX_CHARS = 56;
 
 /** This machine's settings, completed with those that its home remembers. */
 export interface MachineOptions {
-  readonly identity: Identity;
+  readonly identity: MachineIdentity;
   readonly application: Application;
   /** where it listens for the other machines */
   readonly address: { readonly host: string; readonly port: number };

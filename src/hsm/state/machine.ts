@@ -30,7 +30,7 @@ import { SessionKeys } from './session-keys.js';
 import { Streams } from './streams.js';
 
 /** An HSM's ids and the PINs of its token, from the launch line. */
-export interface Identity {
+export interface HsmIdentity {
   readonly hsm: HsmId;
   readonly cluster: ClusterId;
   readonly boot: BootId;
@@ -92,7 +92,7 @@ export type GenerateRsa = (
 
 /** The state of an HSM: its token, keys, users and sessions. */
 export class Machine {
-  readonly identity: Identity;
+  readonly identity: HsmIdentity;
   readonly token: Token;
   readonly passwords: Passwords;
   /** serializes logins per user name */
@@ -141,7 +141,7 @@ export class Machine {
   #nextSession = 1;
 
   constructor(options: {
-    identity: Identity;
+    identity: HsmIdentity;
     token: Token;
     install: Install;
     generateRsa: GenerateRsa;

@@ -44,7 +44,7 @@ export async function tendMachines(options: PlacementOptions): Promise<void> {
   }
 }
 
-/** Gives a new machine the HSMs of its zone in the installation's own cluster, or a new one. */
+/** Gives a new machine the HSMs of its zone in the default cluster, or a new one. */
 async function equip(machine: MachineRecord, options: PlacementOptions): Promise<void> {
   const { term, roster, clusters } = options;
   if (clusters.own) await moveHsms(clusters.own, machine, roster);

@@ -12,24 +12,27 @@ const schema = object({
 });
 
 /** Which machine a home is, with the options that a restart need not repeat. */
-export type Identity = Infer<typeof schema>;
+export type MachineIdentity = Infer<typeof schema>;
 
 /**
  * Reads the home's identity or creates one, and remembers the options that were given.
  * @throws KeyspanError KeyspanConfig if the file is damaged
  */
-export function loadIdentity(home: Home, given: Pick<Identity, 'advertise' | 'shared'>): Identity {
+export function loadIdentity(
+  home: Home,
+  given: Pick<MachineIdentity, 'advertise' | 'shared'>,
+): MachineIdentity {
   const before = readIdentity(home.machine);
   const { advertise = before?.advertise, shared = before?.shared } = given;
   return { v: 1, id: before?.id ?? randomBytes(16).toString('hex'), advertise, shared };
 }
 
-export function saveIdentity({ machine: path }: Home, identity: Identity): void {
+export function saveIdentity({ machine: path }: Home, identity: MachineIdentity): void {
   writeFileSync(`${path}.new`, `${JSON.stringify(identity)}\n`, { mode: 0o600, flush: true });
   renameSync(`${path}.new`, path);
 }
 
-function readIdentity(path: string): Identity | undefined {
+function readIdentity(path: string): MachineIdentity | undefined {
   if (!existsSync(path)) return undefined;
   try {
     return schema(JSON.parse(readFileSync(path, 'utf8')));

@@ -38,7 +38,7 @@ const machine = object({
   zone: name,
   /** the first machine has the HSMs that the installation had before it moved to etcd */
   isFirst: flag,
-  /** true from its join until it has an HSM of the installation's own cluster */
+  /** true from its join until it has an HSM of the default cluster */
   needsHsm: flag,
 });
 export type MachineRecord = Omit<Infer<typeof machine>, 'v'>;

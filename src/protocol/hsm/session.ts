@@ -57,7 +57,7 @@ export function blob({ min = 0, max }: { min?: number; max: number }): Schema<Ui
   };
 }
 
-/** default: the installation's own cluster */
+/** if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
 /** a session id; each use restarts the idle timeout */
 const session = text({ max: 64 });

@@ -86,11 +86,11 @@ export interface ClusterStatus {
 export interface ClusterEndpoints {
   readonly region: string;
   readonly websocket: readonly string[];
-  /** PEM; absent for the installation's own cluster, whose CA is in the home */
+  /** PEM; absent for the default cluster, whose CA is in the home */
   readonly trustAnchor?: string | undefined;
 }
 
-/** The status of an installation that has its own cluster. */
+/** The status of an installation that has a default cluster. */
 export interface StatusDocument {
   readonly state: 'STARTING' | 'READY' | 'DEGRADED' | 'UNAVAILABLE' | 'STOPPING';
   readonly version: string;
@@ -139,7 +139,7 @@ export interface StatusDocument {
   };
 }
 
-/** The status of any installation, including one without its own cluster (`up --no-cluster`). */
+/** The status of any installation, including one without a default cluster (`up --no-cluster`). */
 export type InstallationStatus = Omit<StatusDocument, 'cluster'> &
   Partial<Pick<StatusDocument, 'cluster'>>;
 
@@ -210,7 +210,7 @@ export interface DiscardedCopies {
 }
 
 export interface CredentialsDocument {
-  /** the users of the installation's own cluster, if it has one */
+  /** the users of the default cluster, if it has one */
   readonly admin?: { readonly username: string; readonly password: string };
   readonly cryptoUser?: { readonly username: string; readonly password: string };
   /** the access key of the account's root, for the AWS endpoint */
@@ -244,7 +244,7 @@ export interface XksTenantStatus {
   readonly path: string;
   /** the crypto-user whose keys it uses */
   readonly user: string;
-  /** the user's cluster, unless it is the installation's own */
+  /** the user's cluster, unless it is the default cluster */
   readonly cluster?: string | undefined;
   /** JSON */
   readonly policy?: string | undefined;
@@ -303,7 +303,7 @@ export interface SnapshotStatus {
 const snapshot = object({ id: text({ max: 64 }) });
 const hsm = object({ id: text({ max: 64 }) });
 const empty = object({});
-/** a cluster's id; by default the installation's own cluster */
+/** a cluster's id; if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
 /** an absolute path that the daemon reads or writes */
 const path = text({ max: 4_096 });

@@ -13,7 +13,7 @@ export interface LiveFrame extends Pick<
   readonly atMs: number;
   /** how far the simulated time is ahead of the machine's */
   readonly offsetMs: number;
-  /** the installation's own cluster comes first */
+  /** the default cluster comes first */
   readonly clusters: readonly LiveCluster[];
   readonly traffic: Traffic;
   /** newest first, like the next two lists */

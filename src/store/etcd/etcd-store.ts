@@ -11,7 +11,7 @@ import type { Entry, Range, RangeOptions, Store, StoreSession, Watch } from '../
 import { compactIfAlone } from './compaction.js';
 import { Connection, type Send } from './connection.js';
 import { Feed } from './feed.js';
-import { IdentityKey, type StoredIdentity } from './identity.js';
+import { IdentityKey, type IdentityEntry } from './identity.js';
 import { Layout, prefixRange, successor, type Transaction } from './layout.js';
 import { Markers } from './markers.js';
 import type { Calls, EtcdEvent } from './protocol.js';
@@ -36,7 +36,7 @@ interface Opened {
   readonly connection: Connection;
   readonly layout: Layout;
   readonly identityKey: IdentityKey;
-  readonly identity: StoredIdentity;
+  readonly identity: IdentityEntry;
   readonly revision: number;
   readonly compactEvery: number;
 }

@@ -8,7 +8,7 @@ import type { Comparison, Operation } from './protocol.js';
 const VERSION = 1;
 
 /** Says which store the records under a name belong to. It is JSON, so that etcdctl can show it. */
-export interface Identity {
+export interface StoreIdentity {
   readonly id: string;
   /** the store's revision when this key was created; a moved store continues its revisions */
   readonly base: number;
@@ -16,13 +16,13 @@ export interface Identity {
   readonly move?: string;
 }
 
-export interface StoredIdentity extends Identity {
+export interface IdentityEntry extends StoreIdentity {
   /** these two are etcd's own revisions */
   readonly createRevision: number;
   readonly modRevision: number;
 }
 
-function decode(value: Buffer, place: string): Identity {
+function decode(value: Buffer, place: string): StoreIdentity {
   const json = tryOr(() => JSON.parse(value.toString('utf8')) as Record<string, unknown>, {});
   const { v, id, base, move } = { ...json };
   if (typeof v === 'number' && v > VERSION) {
@@ -52,7 +52,7 @@ export class IdentityKey {
   }
 
   /** @returns the identity, if there is one, and etcd's current revision */
-  async read(): Promise<{ identity: StoredIdentity | undefined; revision: number }> {
+  async read(): Promise<{ identity: IdentityEntry | undefined; revision: number }> {
     const { kvs, header } = await this.#connection.call('Range', { key: this.#key });
     const identity = kvs[0] && {
       ...decode(kvs[0].value, this.place),
@@ -62,7 +62,7 @@ export class IdentityKey {
     return { identity, revision: Number(header.revision) };
   }
 
-  unchanged(from: StoredIdentity | undefined): Comparison {
+  unchanged(from: IdentityEntry | undefined): Comparison {
     return { key: this.#key, target: 'MOD', modRevision: from?.modRevision ?? 0 };
   }
 
@@ -72,10 +72,10 @@ export class IdentityKey {
    * @throws StoreConflict if somebody else changed it first
    */
   async replace(
-    from: StoredIdentity | undefined,
-    { id, base, move }: Omit<Identity, 'move'> & { readonly move?: string | undefined },
+    from: IdentityEntry | undefined,
+    { id, base, move }: Omit<StoreIdentity, 'move'> & { readonly move?: string | undefined },
     others: readonly Operation[] = [],
-  ): Promise<StoredIdentity> {
+  ): Promise<IdentityEntry> {
     const value = Buffer.from(JSON.stringify({ v: VERSION, id, base, move }));
     const success = [{ put: { key: this.#key, value } }, ...others];
     await this.#connection.call('Txn', { compare: [this.unchanged(from)], success });
@@ -92,7 +92,7 @@ export class IdentityKey {
     readonly id: string;
     readonly create?: boolean;
     readonly move?: string;
-  }): Promise<{ identity: StoredIdentity; revision: number }> {
+  }): Promise<{ identity: IdentityEntry; revision: number }> {
     const { identity: found, revision } = await this.read();
     if (!found && wanted.create) {
       const identity = await this.replace(undefined, { id: wanted.id, base: 0 });
@@ -109,7 +109,7 @@ export class IdentityKey {
   }
 
   /** @throws KeyspanConfig unless `found` is the store with this id */
-  require(found: StoredIdentity | undefined, id: string): StoredIdentity {
+  require(found: IdentityEntry | undefined, id: string): IdentityEntry {
     if (found?.id === id) return found;
     const message = found
       ? `${this.place} holds another installation. Join it with an invitation (--join), or ` +

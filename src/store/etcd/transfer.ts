@@ -4,7 +4,7 @@ import { divideWrites } from '../conditional-commit.js';
 import type { StoreLocation } from '../location.js';
 import type { Entry } from '../store.js';
 import { Connection } from './connection.js';
-import { IdentityKey, type StoredIdentity } from './identity.js';
+import { IdentityKey, type IdentityEntry } from './identity.js';
 import { Layout, prefixRange } from './layout.js';
 import type { KeyRange, Operation } from './protocol.js';
 import { readRecords } from './records.js';
@@ -24,7 +24,7 @@ export class Transfer implements Disposable {
   readonly #connection: Connection;
   readonly #layout: Layout;
   readonly #identityKey: IdentityKey;
-  #held: StoredIdentity | undefined;
+  #held: IdentityEntry | undefined;
 
   constructor(location: StoreLocation) {
     const url = parseStoreUrl(location.url);
@@ -41,7 +41,7 @@ export class Transfer implements Disposable {
   async reserve(): Promise<void> {
     const { identity } = await this.#identityKey.read();
     const { id, move } = this.#location;
-    const isLeftover = async (found: StoredIdentity): Promise<boolean> =>
+    const isLeftover = async (found: IdentityEntry): Promise<boolean> =>
       found.id === id && (found.move !== undefined || !(await this.#has(this.#records)));
     if (identity && !(await isLeftover(identity))) {
       const what = identity.id === id ? 'this installation, from a copy of' : 'an installation of';

@@ -8,7 +8,7 @@ import { sign } from './signature.js';
 import { signatureInput } from './signature-mechanism.js';
 
 /** The key that identifies an HSM. It never leaves the token. */
-export interface Identity {
+export interface IdentityKeyPair {
   /** SubjectPublicKeyInfo, DER */
   readonly publicKey: Uint8Array;
   readonly handle: Handle;
@@ -22,7 +22,7 @@ const SCALAR_BYTES = 32;
  * Generates the HSM's identity, a P-256 key. The public key is stored in the private key's CKA_ID,
  * so that only one object has to be written, once.
  */
-export function createIdentity(token: Token): Identity {
+export function createIdentity(token: Token): IdentityKeyPair {
   const pair = generateP256(token, true, [
     { type: CKA.SIGN, value: true },
     { type: CKA.LABEL, value: LABEL },
@@ -44,13 +44,13 @@ export function createIdentity(token: Token): Identity {
  * It is looked up each time, because a new login invalidates the handles of private objects.
  * @throws KeyspanError HsmDeviceError if the token has several
  */
-export function findIdentity(token: Token): Identity | undefined {
+export function findIdentity(token: Token): IdentityKeyPair | undefined {
   const template = [
     { type: CKA.CLASS, value: CKO.PRIVATE_KEY },
     { type: CKA.KEY_TYPE, value: CKK.EC },
     { type: CKA.TOKEN, value: true },
   ];
-  const found: Identity[] = [];
+  const found: IdentityKeyPair[] = [];
   for (const handle of findObjects(token, template)) {
     const [id] = tryReadAttributes(token, handle, [CKA.ID]) ?? [];
     if (!id?.subarray(0, ID_PREFIX.length).equals(ID_PREFIX)) continue;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Identity } from '../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import type { KmsCaller } from '../../../src/aws/kms/requests/request.js';
@@ -30,7 +30,7 @@ const statement = (Effect: string, Action: string | string[]): object => ({
   Action,
   Resource: '*',
 });
-const identity = (...statements: object[]): Partial<Identity> => ({
+const identity = (...statements: object[]): Partial<IamIdentity> => ({
   policies: [parsePolicy(makePolicy(...statements), 'identity')],
 });
 const EVERYTHING = statement('Allow', 'kms:*');
@@ -38,7 +38,7 @@ const EVERYTHING = statement('Allow', 'kms:*');
 interface Role {
   readonly caller: KmsCaller;
   /** the caller's identity policies and tags; none by default */
-  readonly identity?: Partial<Identity>;
+  readonly identity?: Partial<IamIdentity>;
   /** the policy of the keys under test; the console's by default */
   readonly policy?: string;
 }

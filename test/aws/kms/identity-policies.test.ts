@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Identity } from '../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../src/auth/policies/identities.js';
 import { parsePolicy, type PolicyDocument } from '../../../src/auth/policies/policy-document.js';
 import {
   ACCOUNT,
@@ -31,7 +31,7 @@ const may = (Action: string | string[], rest: object = {}): object => ({
 const mayNot = (Action: string): object => ({ ...may(Action), Effect: 'Deny' });
 const document = (...statements: object[]): PolicyDocument =>
   parsePolicy(makePolicy(...statements), 'identity');
-const buildIdentity = (...statements: object[]): Partial<Identity> => ({
+const buildIdentity = (...statements: object[]): Partial<IamIdentity> => ({
   policies: [document(...statements)],
 });
 
@@ -52,7 +52,7 @@ describe('a key that delegates to its account', () => {
   });
 
   test('is matched by its ARN in identity policies', async () => {
-    const known: Record<string, Partial<Identity>> = {};
+    const known: Record<string, Partial<IamIdentity>> = {};
     await using at = await KmsFixture.withIdentities(known);
     const one = await at.createKey();
     const other = await at.createKey();
@@ -133,7 +133,7 @@ describe("the caller's own policies", () => {
   });
 
   test('are also required for a key of another account', async () => {
-    const known: Record<string, Partial<Identity>> = {};
+    const known: Record<string, Partial<IamIdentity>> = {};
     await using at = await KmsFixture.withIdentities(known);
     const Policy = makePolicy(allow(root), allow(OTHER_ROOT.principal.arn));
     const { Arn: KeyId } = await at.createKey({ Policy });
@@ -231,7 +231,7 @@ describe('actions without a key', () => {
   });
 
   test('an alias needs permission for the alias and its key', async () => {
-    const known: Record<string, Partial<Identity>> = {};
+    const known: Record<string, Partial<IamIdentity>> = {};
     await using at = await KmsFixture.withIdentities(known);
     const { KeyId, Arn } = await at.createKey();
     const request = { AliasName: 'alias/a', TargetKeyId: KeyId };

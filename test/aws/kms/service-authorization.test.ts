@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { Identity } from '../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import type { KmsAction } from '../../../src/protocol/aws/kms.js';
 import { ALICE, KmsFixture, makePolicy } from '../../support/kms/kms-fixture.js';
@@ -88,7 +88,7 @@ const isTagOfNewKey = (action: string, key: string): boolean =>
 test.each(REFERENCE)(
   '$actions are authorized with the same condition keys as in AWS',
   async ({ actions, keys }) => {
-    const known: Record<string, Partial<Identity>> = {};
+    const known: Record<string, Partial<IamIdentity>> = {};
     await using at = await KmsFixture.withIdentities(known);
     const { requests, KeyId } = await scene(at);
     const missing: string[] = [];

@@ -192,7 +192,7 @@ describe('a cluster whose HSMs were all deleted (needs earlier tests)', () => {
   });
 });
 
-test("the operator can add an HSM to the installation's cluster when it has none", async () => {
+test('the operator can add an HSM to the default cluster when it has none', async () => {
   const empty = await PartsFixture.start(['--hsms', '1']);
   try {
     const { own, parts } = empty;

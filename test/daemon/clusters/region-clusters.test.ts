@@ -8,7 +8,7 @@ import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { needsOneMachine, NO_FAULTS, NO_SNAPSHOTS } from '../../support/machines/follower.js';
 
 /**
- * The KMS keys of Ireland are in a cluster that was created from a backup of the installation's own
+ * The KMS keys of Ireland are in a cluster that was created from a backup of the default
  * cluster.
  */
 const IRELAND = 'eu-west-1';
@@ -62,7 +62,7 @@ async function replicated(input: object): Promise<string> {
   });
 }
 
-/** Runs `work` while no HSM of the installation's own cluster is active. */
+/** Runs `work` while no HSM of the default cluster is active. */
 async function withoutOwnHsm(work: () => Promise<void>): Promise<void> {
   const { daemon } = account;
   const [{ id } = expect.unreachable()] = await daemon.hsms();
@@ -194,7 +194,7 @@ test('the cluster keeps its last HSM', async () => {
 test('the daemon does not start with an unrelated or nonexistent cluster', async () => {
   const { ClusterId: other = '' } = await account.create();
   const { id: own } = (await account.daemon.status()).cluster;
-  const related = `was not created from a backup of the installation's cluster ${own}`;
+  const related = `was not created from a backup of the default cluster ${own}`;
   await expect(restart({ [IRELAND]: other })).rejects.toMatchObject({
     code: 'KeyspanConfig',
     message: `The setting regions.${IRELAND}: ${other} ${related}.`,

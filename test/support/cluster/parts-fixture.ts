@@ -106,7 +106,7 @@ export class PartsFixture implements AsyncDisposable {
     }, `${count} HSMs are active`);
   }
 
-  /** Creates a cluster with two HSMs from a backup of the installation's own cluster. */
+  /** Creates a cluster with two HSMs from a backup of the default cluster. */
   async cloneOwnCluster(): Promise<RunningCluster> {
     const { control, backups, jobs } = this.parts;
     const { account, region } = this.own.record;

@@ -10,7 +10,7 @@ import type { Call } from '../../../src/core/call.js';
 import type { Clock } from '../../../src/core/clock.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newRequestId } from '../../../src/core/ids.js';
-import type { Identity } from '../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../src/auth/policies/identities.js';
 import { parsePrincipal } from '../../../src/auth/principal.js';
 import { Kms, type KmsDependencies } from '../../../src/aws/kms/kms.js';
 import type { KmsSettings } from '../../../src/aws/kms/requests/request.js';
@@ -183,8 +183,10 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   }
 
   /** KMS whose principals have the given identities, keyed by ARN. */
-  static withIdentities(known: Readonly<Record<string, Partial<Identity>>>): Promise<KmsFixture> {
-    const nobody: Identity = { policies: [], tags: new Map() };
+  static withIdentities(
+    known: Readonly<Record<string, Partial<IamIdentity>>>,
+  ): Promise<KmsFixture> {
+    const nobody: IamIdentity = { policies: [], tags: new Map() };
     return KmsFixture.open(undefined, undefined, {
       identities: { of: ({ arn }) => ({ ...nobody, ...known[arn] }) },
     });

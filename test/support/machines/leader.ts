@@ -15,7 +15,7 @@ interface Daemon extends AsyncDisposable {
 
 /**
  * The etcd and the second machine that turn a test's daemon into a follower. The leader has no HSM
- * of the installation's own cluster, so the test finds the HSMs that it asked for in its own home,
+ * of the default cluster, so the test finds the HSMs that it asked for in its own home,
  * and each of their ENIs is the follower's.
  */
 export class Leader<D extends Daemon> implements AsyncDisposable {

@@ -2,7 +2,7 @@ import type { Conditions } from '../../../auth/policies/action-conditions.js';
 import { explainDenial, type PermissionCheck } from '../../../auth/policies/denial-advice.js';
 import { formatRefusal } from '../../../auth/policies/denial.js';
 import { evaluate, ownPolicies, type DenyReason } from '../../../auth/policies/evaluate.js';
-import type { Identities, Identity } from '../../../auth/policies/identities.js';
+import type { Identities, IamIdentity } from '../../../auth/policies/identities.js';
 import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { indexStatements } from '../../../auth/policies/policy-index.js';
 import { RequestContext, withConditions } from '../../../auth/policies/request-context.js';
@@ -39,7 +39,7 @@ export interface Permission {
   readonly conditions?: Conditions | undefined;
 }
 
-const NO_IDENTITY: Identity = { policies: [], tags: new Map() };
+const NO_IDENTITY: IamIdentity = { policies: [], tags: new Map() };
 const NO_POLICY: PolicyDocument = { statements: [], index: indexStatements([]) };
 /** The owner's root keeps these, so that no policy can lock it out (API reference). */
 const POLICY_ACTION = /^s3:(?:Get|Put|Delete)BucketPolicy$/;

@@ -26,7 +26,7 @@ const credential = object({
 
 const record = object({
   v: oneOf(VERSION, CLUSTER_VERSION),
-  /** the id of the user's cluster; absent for the installation's own */
+  /** the id of the user's cluster; absent for the default cluster */
   cluster: optional(text({ max: 64 })),
   /** the crypto-user whose keys the tenant uses */
   user: text({ max: LIMITS.hsm_user_name_max_chars }),

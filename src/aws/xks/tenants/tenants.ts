@@ -38,7 +38,7 @@ export interface XksKey extends SigningKey {
 export interface TenantTerms {
   readonly uriPath: string;
   readonly user: string;
-  /** absent for the installation's own cluster */
+  /** absent for the default cluster */
   readonly cluster?: string | undefined;
   /** absent if the password is stored elsewhere */
   readonly password?: Uint8Array | undefined;
@@ -119,9 +119,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
     await this.#change(uriPath, (present) => {
       if (present && (present.user !== user || present.cluster !== cluster)) {
         const where =
-          present.cluster === cluster
-            ? ''
-            : ` of ${present.cluster ?? "the installation's cluster"}`;
+          present.cluster === cluster ? '' : ` of ${present.cluster ?? 'the default cluster'}`;
         const message = `The path ${uriPath} belongs to the user ${present.user}${where}.`;
         throw new KeyspanError('KeyspanRefused', message);
       }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Identity } from '../../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../../src/auth/policies/policy-document.js';
 import { isKmsAction } from '../../../../src/protocol/aws/kms.js';
 import type { PolicyExplanation } from '../../../../src/protocol/aws/policy-explanation.js';
@@ -150,14 +150,14 @@ describe('an explanation', () => {
   });
 
   test('of an alias covers the alias and its key', async () => {
-    const known: Record<string, Partial<Identity>> = {};
+    const known: Record<string, Partial<IamIdentity>> = {};
     await using at = await KmsFixture.withIdentities(known);
     const { KeyId, Arn } = await at.createKey();
     const AliasName = 'alias/a';
     await at.call('CreateAlias', { AliasName, TargetKeyId: KeyId });
     const arn = Arn.replace(/key.*/, AliasName);
     const question = { principal: alice, action: 'kms:DeleteAlias', key: AliasName };
-    const may = (Resource: string | string[]): Partial<Identity> => {
+    const may = (Resource: string | string[]): Partial<IamIdentity> => {
       const statement = { Effect: 'Allow', Action: 'kms:*', Resource };
       return { policies: [parsePolicy(makePolicy(statement), 'identity')] };
     };

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Identity } from '../../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../../src/auth/policies/identities.js';
 import { parsePolicy, type PolicyDocument } from '../../../../src/auth/policies/policy-document.js';
 import { parsePrincipal } from '../../../../src/auth/principal.js';
 import { defaultPolicy } from '../../../../src/aws/kms/actions/policies.js';
@@ -161,7 +161,7 @@ const policyRequiring = (given: ReadonlyMap<string, readonly string[] | null>): 
 test.each(ACTIONS.filter((action) => EXAMPLES[action]?.on !== 'alias'))(
   '%s has the same condition values in a request and its explanation',
   async (action) => {
-    let known: Identity = { policies: [], tags: new Map([['team', 'post']]) };
+    let known: IamIdentity = { policies: [], tags: new Map([['team', 'post']]) };
     await using at = await KmsFixture.open(undefined, undefined, {
       identities: { of: () => known },
     });
@@ -196,7 +196,7 @@ test.each(ACTIONS.filter((action) => EXAMPLES[action]?.on !== 'alias'))(
 );
 
 test('an explanation and the request have the same decision for any condition', async () => {
-  let known: Identity = { policies: [], tags: new Map() };
+  let known: IamIdentity = { policies: [], tags: new Map() };
   const identities = { of: () => known };
   await using at = await KmsFixture.open(undefined, undefined, { identities });
   const outcomes = { allowed: 0, denied: 0 };

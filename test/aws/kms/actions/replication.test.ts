@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Identity } from '../../../../src/auth/policies/identities.js';
+import type { IamIdentity } from '../../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../../src/auth/policies/policy-document.js';
 import {
   ACCOUNT,
@@ -174,7 +174,7 @@ describe('ReplicateKey', () => {
 });
 
 describe('permissions', () => {
-  const policy = (...statements: object[]): Partial<Identity> => ({
+  const policy = (...statements: object[]): Partial<IamIdentity> => ({
     policies: [parsePolicy(makePolicy(...statements), 'identity')],
   });
   const own = (Action: string | string[], Condition?: object): object => ({
