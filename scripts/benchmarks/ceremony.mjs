@@ -3,7 +3,7 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callAdmin } from '../../dist/cli/admin-client.js';
+import { callOperator } from '../../dist/cli/operator-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { execFileSync, waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -66,7 +66,7 @@ export async function ceremony({ client, home, folder }) {
   const signed = sign(folder, Certificates.ClusterCsr);
   const operatorMs = performance.now() - paused;
   await client.send(new sdk.InitializeClusterCommand({ ClusterId, ...signed }));
-  await callAdmin(home, 'ClusterActivate', { cluster: ClusterId, password: ADMIN.password });
+  await callOperator(home, 'ClusterActivate', { cluster: ClusterId, password: ADMIN.password });
   await create('b');
   await create('c');
   const { State } = await until(HSMS);

@@ -3,7 +3,7 @@
 import * as hsm from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { callAdmin } from '../../dist/cli/admin-client.js';
+import { callOperator } from '../../dist/cli/operator-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -20,10 +20,10 @@ const PASSWORD = 'kmsPswd1';
 export async function createKeyStore({ home, folder, account, client }) {
   const { ClusterId, anchor } = await ceremony({ client: account, home, folder });
   account.destroy();
-  const { session } = await callAdmin(home, 'UserLogin', { cluster: ClusterId, ...ADMIN });
+  const { session } = await callOperator(home, 'UserLogin', { cluster: ClusterId, ...ADMIN });
   const user = { username: 'kmsuser', role: 'crypto-user', password: PASSWORD };
-  await callAdmin(home, 'UserCreate', { session, ...user });
-  await callAdmin(home, 'UserLogout', { session });
+  await callOperator(home, 'UserCreate', { session, ...user });
+  await callOperator(home, 'UserLogout', { session });
   const wanted = {
     CustomKeyStoreName: 'bench',
     CloudHsmClusterId: ClusterId,

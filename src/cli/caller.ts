@@ -2,7 +2,7 @@ import type { CredentialSource, Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
-import { callAdmin } from './admin-client.js';
+import { callOperator } from './operator-client.js';
 import type { ClusterOptions } from './global-options.js';
 
 /** Options of commands that act as a principal. The default is the account's root. */
@@ -21,7 +21,7 @@ export const ENVIRONMENT = 'env';
  */
 export function getCredentialSource(home: Home, as: string): CredentialSource {
   if (as === ENVIRONMENT) return environmentCredentials('--as env');
-  return () => callAdmin(home, 'IssueCredentials', { principal: as });
+  return () => callOperator(home, 'IssueCredentials', { principal: as });
 }
 
 /**

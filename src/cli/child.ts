@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { KeyspanError } from '../core/errors.js';
 import { findHome } from '../core/system/home.js';
-import { callAdmin } from './admin-client.js';
+import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
 import {
   CALLER_VARIABLES,
@@ -39,7 +39,7 @@ export async function awsEnvironment({
   as,
 }: CallerOptions): Promise<{ endpoint: string; env: NodeJS.ProcessEnv }> {
   const home = findHome(given);
-  const status = await callAdmin(home, 'Status');
+  const status = await callOperator(home, 'Status');
   const endpoint = status.endpoints.aws;
   const env = { ...process.env, ...endpointVariables(status) };
   // let the AWS CLI resolve credentials in its usual order: access key, profile, ...
@@ -47,8 +47,8 @@ export async function awsEnvironment({
   for (const name of CALLER_VARIABLES) delete env[name];
   const key =
     as === undefined
-      ? (await callAdmin(home, 'Credentials')).rootAccessKey
-      : await callAdmin(home, 'IssueCredentials', { principal: as });
+      ? (await callOperator(home, 'Credentials')).rootAccessKey
+      : await callOperator(home, 'IssueCredentials', { principal: as });
   return { endpoint, env: { ...env, ...credentialVariables(key) } };
 }
 

@@ -7,8 +7,8 @@ import type {
   CredentialsDocument,
   DefaultToken,
   InstallationStatus,
-} from '../protocol/keyspan/admin.js';
-import { callAdmin } from './admin-client.js';
+} from '../protocol/keyspan/operator.js';
+import { callOperator } from './operator-client.js';
 import { formatSocketAddress, applicationSocket } from './pkcs11/module.js';
 import { applicationModule } from './pkcs11/own-module.js';
 import { answersForSoftHsm, redirectVariables } from './pkcs11/redirect-variables.js';
@@ -54,7 +54,7 @@ export const LEFTOVER_VARIABLES = [...CALLER_VARIABLES, 'AWS_IGNORE_CONFIGURED_E
 
 /**
  * Fetches a running installation's status and the environment variables for its clients.
- * @throws the same errors as `callAdmin`
+ * @throws the same errors as `callOperator`
  */
 export async function readVariables(
   home: Home,
@@ -64,8 +64,8 @@ export async function readVariables(
   readonly variables: Readonly<Record<string, string>>;
 }> {
   const [status, credentials, token, module] = await Promise.all([
-    callAdmin(home, 'Status'),
-    callAdmin(home, 'Credentials', { cluster }),
+    callOperator(home, 'Status'),
+    callOperator(home, 'Credentials', { cluster }),
     findDefaultToken(home, cluster),
     // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
@@ -80,7 +80,9 @@ export async function readVariables(
 
 /** The variables that differ between clusters. Clients read a cluster's CA from a file. */
 async function clusterVariables(home: Home, cluster: string): Promise<Record<string, string>> {
-  const { region, websocket, trustAnchor } = await callAdmin(home, 'ClusterEndpoints', { cluster });
+  const { region, websocket, trustAnchor } = await callOperator(home, 'ClusterEndpoints', {
+    cluster,
+  });
   const ca = trustAnchor === undefined ? home.customerCa : join(home.public, `${cluster}.crt`);
   if (trustAnchor !== undefined) writeFileSync(ca, trustAnchor);
   return {
@@ -97,7 +99,7 @@ export async function findDefaultToken(
   cluster?: string,
 ): Promise<DefaultToken | undefined> {
   try {
-    return (await callAdmin(home, 'TokenDefault', { cluster })).token;
+    return (await callOperator(home, 'TokenDefault', { cluster })).token;
   } catch (error) {
     if (error instanceof ServiceError && error.code === 'UnknownOperationException')
       return undefined;

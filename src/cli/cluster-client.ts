@@ -2,16 +2,16 @@ import { readFile } from 'node:fs/promises';
 import type { KeyspanClient, KmsActions } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import { findHome, type Home } from '../core/system/home.js';
-import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
-import { callAdmin } from './admin-client.js';
+import { callOperator } from './operator-client.js';
 import { getCredentialSource, type CallerOptions } from './caller.js';
 import { openInput } from './kms/file-stream.js';
 import { withProgress } from './terminal/progress.js';
 
 /**
  * Connects to a home's cluster, using the home's client certificate or the caller named by `--as`.
- * @throws any error from `callAdmin` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if
+ * @throws any error from `callOperator` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if
  * the certificates cannot be read, KeyspanUsage for an unknown caller
  */
 export async function connectToCluster(
@@ -22,9 +22,9 @@ export async function connectToCluster(
   const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
   const { cluster } = options;
   const [status, { ca, ...certificate }, named, client] = await Promise.all([
-    callAdmin(home, 'Status'),
+    callOperator(home, 'Status'),
     readPems(home),
-    cluster === undefined ? undefined : callAdmin(home, 'ClusterEndpoints', { cluster }),
+    cluster === undefined ? undefined : callOperator(home, 'ClusterEndpoints', { cluster }),
     // the help and completion load this file too, and need neither TLS nor WebSocket
     import('../client/client.js'),
   ]);
@@ -65,7 +65,7 @@ async function readPems(
     return { ca, certificate, privateKey };
   } catch (cause) {
     // if no daemon is running, report that instead
-    await callAdmin(home, 'Status');
+    await callOperator(home, 'Status');
     throw new KeyspanError('KeyspanConfig', `${home.root}: the certificates cannot be read`, {
       cause,
     });

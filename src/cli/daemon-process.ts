@@ -10,7 +10,7 @@ import { isErrorCode, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { isPermanent } from '../core/system/home-contents.js';
 import { LIMITS } from '../core/limits.js';
-import type { StatusDocument } from '../protocol/keyspan/admin.js';
+import type { StatusDocument } from '../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
 import { DaemonFile } from './files/daemon-file.js';
 import { loadModules } from './requirements.js';

@@ -3,7 +3,7 @@ import type {
   HsmStatus,
   InstallationStatus,
   TokenStatus,
-} from '../protocol/keyspan/admin.js';
+} from '../protocol/keyspan/operator.js';
 import { line } from '../core/text/printable-text.js';
 import { table } from './terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';

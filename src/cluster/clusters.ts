@@ -2,7 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
-import type { HsmState } from '../protocol/keyspan/admin.js';
+import type { HsmState } from '../protocol/keyspan/operator.js';
 import { divideWrites } from '../store/conditional-commit.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import { readAll } from '../store/scan.js';

@@ -2,7 +2,7 @@ import { Events } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/system/log.js';
-import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';

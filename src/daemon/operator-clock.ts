@@ -1,7 +1,7 @@
 import { MovableClock } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { ClockStatus } from '../protocol/keyspan/admin.js';
+import type { ClockStatus } from '../protocol/keyspan/operator.js';
 import { int, object, oneOf } from '../protocol/schema.js';
 import { changeValue } from '../store/change.js';
 import { KEYSPACE } from '../store/keyspace.js';

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../core/errors.js';
 import type { DataPlane } from '../hsm-users/data-plane.js';
-import { OperatorServer, type AdminHandlers } from '../operator/admin.js';
+import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
 import { tokenHandlers } from '../operator/token-actions.js';
 import { backupHandlers } from '../operator/backup-actions.js';
 import { certificateHandlers, csrHandlers } from '../operator/certificate-actions.js';
@@ -13,7 +13,7 @@ import { keyHandlers } from '../operator/key-actions.js';
 import { MetricsServer } from '../operator/metrics.js';
 import { policyHandlers } from '../operator/policy-actions.js';
 import { snapshotHandlers, type SnapshotAction } from '../operator/snapshot-actions.js';
-import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
@@ -53,7 +53,7 @@ export async function openOperatorSocket(
   const { config, secrets, clock, events, log } = context;
   const { clusters, backups, account } = hsms;
   const handlers: Omit<
-    AdminHandlers,
+    OperatorHandlers,
     ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault'
   > = {
     ...dataPlane.operator(),
@@ -82,7 +82,7 @@ function refuseMachines(): never {
   throw new KeyspanError('KeyspanRefused', message);
 }
 
-const SINGLE_MACHINE_HANDLERS: Pick<AdminHandlers, keyof MachineResults> = {
+const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof MachineResults> = {
   MachineInvite: refuseMachines,
   MachineRemove: refuseMachines,
   MachineAudit: async () => ({ chunks: [], unreachable: [] }),
@@ -92,7 +92,7 @@ const SINGLE_MACHINE_HANDLERS: Pick<AdminHandlers, keyof MachineResults> = {
 export const daemonHandlers = (
   { events, ending }: DaemonContext,
   status: OperatorParts['status'],
-): Pick<AdminHandlers, 'Status' | 'AuditHead' | 'Shutdown'> => ({
+): Pick<OperatorHandlers, 'Status' | 'AuditHead' | 'Shutdown'> => ({
   Status: status,
   AuditHead: async () => events.auditHead,
   Shutdown: async () => {
@@ -109,7 +109,7 @@ export async function listenForOperator(
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  await operator.listen(config.home.adminSocket);
+  await operator.listen(config.home.operatorSocket);
   cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);
@@ -121,7 +121,7 @@ export async function listenForOperator(
 export function serviceHandlers(
   { config, store, clock, events, cleanup }: DaemonContext,
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget },
-): Pick<AdminHandlers, ServiceAction> {
+): Pick<OperatorHandlers, ServiceAction> {
   const { clusters, control, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };

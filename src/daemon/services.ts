@@ -1,9 +1,9 @@
 import type { AwsServer } from '../aws/endpoint/server.js';
 import { DataPlane } from '../hsm-users/data-plane.js';
 import type { LoginSessions } from '../hsm-users/login-sessions.js';
-import type { OperatorServer } from '../operator/admin.js';
+import type { OperatorServer } from '../operator/server.js';
 import { rootCredentialHandlers } from '../operator/credential-actions.js';
-import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { openOperatorSocket, serviceHandlers } from './operator-socket.js';
 import { openAwsEndpoint } from './aws/endpoint.js';
 import {

@@ -1,7 +1,7 @@
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { listTokens } from '../operator/token-actions.js';
-import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/operator.js';
 import { findNextStep } from '../protocol/keyspan/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { ServedClusters } from './clusters/startup.js';

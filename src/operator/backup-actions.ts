@@ -3,8 +3,8 @@ import type { Events } from '../audit/events.js';
 import { shownBackupState, type BackupRecord } from '../cluster/backups/backup-record.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
 import { KeyspanError } from '../core/errors.js';
-import type { BackupStatus } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { BackupStatus } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 
 export interface BackupActionsOptions {
   readonly backups: BackupRequests;
@@ -19,7 +19,7 @@ export interface BackupActionsOptions {
 /** The operator's actions on backups. The daemon reads and writes the files itself. */
 export function backupHandlers(
   options: BackupActionsOptions,
-): Pick<AdminHandlers, 'BackupList' | 'BackupExport' | 'BackupImport'> {
+): Pick<OperatorHandlers, 'BackupList' | 'BackupExport' | 'BackupImport'> {
   const { backups, events, simulated } = options;
   const toBackupStatus = (record: BackupRecord): BackupStatus => ({
     id: record.id,

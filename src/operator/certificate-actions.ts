@@ -8,14 +8,14 @@ import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { parsePrincipal } from '../auth/principal.js';
 import { basicConstraints, readSubject } from '../protocol/x509.js';
-import type { AdminHandlers } from './admin.js';
+import type { OperatorHandlers } from './server.js';
 
 /** Issues client certificates, for any valid principal. */
 export function certificateHandlers(
   home: Home,
   secrets: Secrets,
   events: Events,
-): Pick<AdminHandlers, 'IssueCertificate'> {
+): Pick<OperatorHandlers, 'IssueCertificate'> {
   return {
     IssueCertificate: async (params) => {
       const { arn } = parsePrincipal(params.principal);
@@ -39,7 +39,7 @@ export function csrHandlers(
   control: Pick<ControlPlane, 'find'>,
   secrets: Secrets,
   events: Events,
-): Pick<AdminHandlers, 'SignClusterCsr'> {
+): Pick<OperatorHandlers, 'SignClusterCsr'> {
   return {
     SignClusterCsr: async ({ cluster }) => {
       const { ceremony } = control.find(cluster).record;

@@ -1,6 +1,6 @@
 import type { Events } from '../audit/events.js';
-import type { ClockStatus } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { ClockStatus } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 
 /** The simulated clock, which the operator can move. */
 export interface AdjustableClock {
@@ -20,7 +20,7 @@ export function clockHandlers(
   clock: AdjustableClock,
   events: Events,
   settled: () => Promise<void>,
-): Pick<AdminHandlers, 'ClockShow' | 'ClockAdvance' | 'ClockReset'> {
+): Pick<OperatorHandlers, 'ClockShow' | 'ClockAdvance' | 'ClockReset'> {
   return {
     ClockShow: async () => clock.status(),
     ClockAdvance: async (by) => {

@@ -3,8 +3,8 @@ import type { Clusters, ClusterSet } from '../cluster/clusters.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import { isWildcardAddress } from '../core/system/server.js';
-import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 
 /**
  * The cluster that backs KMS.
@@ -62,7 +62,7 @@ export function clusterHandlers(
   events: Events,
   status: () => Promise<InstallationStatus>,
   locate?: Locate,
-): Pick<AdminHandlers, ClusterAction> {
+): Pick<OperatorHandlers, ClusterAction> {
   return {
     ClusterCheck: ({ cluster, repair }) => selectCluster(clusters, cluster).check(repair),
     ClusterEndpoints: async ({ cluster }) =>

@@ -3,7 +3,7 @@ import type { Clusters } from '../cluster/clusters.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
-import type { AdminHandlers } from './admin.js';
+import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
 import { findNamedCaller, type CallerParts } from './operator-caller.js';
 
@@ -17,7 +17,7 @@ interface CredentialOptions extends CallerParts {
  */
 export function credentialHandlers(
   parts: CredentialOptions,
-): Pick<AdminHandlers, 'IssueCredentials'> {
+): Pick<OperatorHandlers, 'IssueCredentials'> {
   return {
     IssueCredentials: async ({ principal: given, seconds: durationSeconds }) => {
       const { principal: acting, id: of } = findNamedCaller(parts, given);
@@ -35,7 +35,7 @@ export function rootCredentialHandlers(
   clusters: Clusters,
   secrets: Secrets,
   callers: { rootAccessKey(): AccessKeyPair },
-): Pick<AdminHandlers, 'Credentials'> {
+): Pick<OperatorHandlers, 'Credentials'> {
   return {
     Credentials: async ({ cluster }) => {
       const { own } = clusters;

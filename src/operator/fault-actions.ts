@@ -6,7 +6,7 @@ import type { FaultRule, ListedFault } from '../core/fault-rules.js';
 import type { Principal } from '../auth/principal.js';
 import { faultRule, readFaultRule } from '../protocol/fault.js';
 import { SchemaError, object, text } from '../protocol/schema.js';
-import type { AdminHandlers } from './admin.js';
+import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
 
 /** Fault injection (needs `up --faults`). */
@@ -59,7 +59,7 @@ async function addFault(control: FaultControl, params: unknown): Promise<{ Id: n
 /** The actions of `keyspan fault`. The selected cluster holds those for `daemon` and `next`. */
 export function faultHandlers(
   clusters: Clusters,
-): Pick<AdminHandlers, 'FaultAdd' | 'FaultList' | 'FaultClear'> {
+): Pick<OperatorHandlers, 'FaultAdd' | 'FaultList' | 'FaultClear'> {
   const requireInjector = ({ faults }: RunningCluster): FaultInjector => {
     if (faults) return faults;
     throw new KeyspanError('KeyspanRefused', 'Fault injection needs `keyspan up --faults`.');

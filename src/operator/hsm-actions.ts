@@ -6,8 +6,8 @@ import type { RunningCluster } from '../cluster/running-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import type { HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import type { HsmStatus } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { HsmStatus } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
 
 type ProcessVerb = 'Start' | 'Resume' | 'Stop' | 'Kill' | 'Pause' | 'Crash';
@@ -45,7 +45,7 @@ async function addHsm(
 }
 
 /** The actions of `keyspan hsm`. */
-export function hsmHandlers(parts: HsmParts, events: Events): Pick<AdminHandlers, HsmAction> {
+export function hsmHandlers(parts: HsmParts, events: Events): Pick<OperatorHandlers, HsmAction> {
   const { clusters } = parts;
   const findCluster = (id: string): RunningCluster => clusters.withHsm(id) ?? unknownHsm(id);
   const status = async (id: string): Promise<HsmStatus> =>

@@ -7,7 +7,7 @@ import type { Kms } from '../aws/kms/kms.js';
 import { isSlow } from '../protocol/aws/kms.js';
 import { toKeyReference, type KeyResults } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
-import type { AdminHandlers } from './admin.js';
+import type { OperatorHandlers } from './server.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
 
 interface KeyParts extends CallerParts {
@@ -23,7 +23,7 @@ const ENDPOINT_LABEL = 'operator';
 const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
 
 /** The actions of `keyspan key`. */
-export function keyHandlers(parts: KeyParts): Pick<AdminHandlers, keyof KeyResults> {
+export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyResults> {
   const { kms, clusters } = parts;
   return {
     KeyList: async (query) => kms.inventory.list(query),

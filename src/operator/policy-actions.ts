@@ -2,7 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import { parsePrincipal } from '../auth/principal.js';
 import type { Kms } from '../aws/kms/kms.js';
 import type { S3 } from '../aws/s3/s3.js';
-import type { AdminHandlers } from './admin.js';
+import type { OperatorHandlers } from './server.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
 
@@ -14,7 +14,7 @@ export function policyHandlers(
   { kms, s3 }: { readonly kms: Kms; readonly s3: { load(): Promise<S3> } },
   parts: CallerParts,
   region: string,
-): Pick<AdminHandlers, 'PolicyExplain'> {
+): Pick<OperatorHandlers, 'PolicyExplain'> {
   return {
     PolicyExplain: async (question) => {
       const { principal: given, accessKey } = question;

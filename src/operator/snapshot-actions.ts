@@ -1,17 +1,19 @@
-import type { AdminResults } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { OperatorResults } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 
 export type SnapshotAction = 'SnapshotTake' | 'SnapshotList' | 'SnapshotRestore' | 'SnapshotDelete';
 
 interface Snapshots {
-  take(): Promise<AdminResults['SnapshotTake']>;
-  list(): AdminResults['SnapshotList']['snapshots'];
-  restore(id: string): Promise<AdminResults['SnapshotRestore']>;
+  take(): Promise<OperatorResults['SnapshotTake']>;
+  list(): OperatorResults['SnapshotList']['snapshots'];
+  restore(id: string): Promise<OperatorResults['SnapshotRestore']>;
   delete(id: string): void;
 }
 
 /** The operator's actions on snapshots. */
-export function snapshotHandlers(snapshots: () => Snapshots): Pick<AdminHandlers, SnapshotAction> {
+export function snapshotHandlers(
+  snapshots: () => Snapshots,
+): Pick<OperatorHandlers, SnapshotAction> {
   return {
     SnapshotTake: () => snapshots().take(),
     SnapshotList: async () => ({ snapshots: snapshots().list() }),

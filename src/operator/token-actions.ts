@@ -7,8 +7,8 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF } from '../core/pkcs11.js';
 import { TOKEN_LABEL_BYTES } from '../protocol/hsm/partition-frames.js';
-import type { TokenStatus } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { TokenStatus } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 
 interface TokenActionsOptions<C extends ServedCluster = RunningCluster> {
   readonly clusters: () => readonly C[];
@@ -18,7 +18,7 @@ interface TokenActionsOptions<C extends ServedCluster = RunningCluster> {
 type TokenAction = 'TokenCreate' | 'TokenList' | 'TokenDelete';
 
 /** The operator's actions on the tokens of the `softhsm` profile. */
-export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers, TokenAction> {
+export function tokenHandlers(options: TokenActionsOptions): Pick<OperatorHandlers, TokenAction> {
   const { clusters, events } = options;
   return {
     TokenCreate: (params) => createToken(options, params),
@@ -40,7 +40,7 @@ export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers,
 
 export async function createToken(
   { clusters, events }: TokenActionsOptions<ServedCluster>,
-  { label, pin, soPin }: Parameters<AdminHandlers['TokenCreate']>[0],
+  { label, pin, soPin }: Parameters<OperatorHandlers['TokenCreate']>[0],
 ): Promise<TokenStatus> {
   const settings = {
     label: checkLabel(label),

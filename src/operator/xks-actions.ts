@@ -4,8 +4,8 @@ import type { ServedCluster } from '../cluster/served-cluster.js';
 import { asBuffer, wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import type { XksTenant, XksTenants } from '../aws/xks/tenants/tenants.js';
-import type { XksTenantStatus } from '../protocol/keyspan/admin.js';
-import type { AdminHandlers } from './admin.js';
+import type { XksTenantStatus } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from './server.js';
 
 interface XksActionsOptions {
   readonly tenants: XksTenants;
@@ -18,10 +18,10 @@ interface XksActionsOptions {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-export type XksAction = Extract<keyof AdminHandlers, `Xks${string}`>;
+export type XksAction = Extract<keyof OperatorHandlers, `Xks${string}`>;
 
 /** The operator's actions on the tenants of the XKS proxy. */
-export function xksHandlers(options: XksActionsOptions): Pick<AdminHandlers, XksAction> {
+export function xksHandlers(options: XksActionsOptions): Pick<OperatorHandlers, XksAction> {
   const { tenants, changed, cluster, simulated, events } = options;
   const recordChange = (action: string, target: string): void => {
     changed();

@@ -1,4 +1,4 @@
-import { callAdmin } from '../cli/admin-client.js';
+import { callOperator } from '../cli/operator-client.js';
 import type { Home } from '../core/system/home.js';
 
 /**
@@ -16,7 +16,7 @@ export class InstallationSnapshot implements AsyncDisposable {
 
   /** Deletes the snapshot, which frees its memory in the daemon. */
   async delete(): Promise<void> {
-    await callAdmin(this.#home, 'SnapshotDelete', { id: this.id });
+    await callOperator(this.#home, 'SnapshotDelete', { id: this.id });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -2,14 +2,14 @@ import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { callAdmin, callLongRunning } from '../cli/admin-client.js';
+import { callOperator, callLongRunning } from '../cli/operator-client.js';
 import { orderEndpoints } from '../cli/cluster-client.js';
 import { credentialVariables, readVariables } from '../cli/client-variables.js';
 import { buildFaultRule, type FaultSettings } from '../cli/simulation/fault.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
-import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { TestHsm } from './test-hsm.js';
@@ -76,7 +76,7 @@ export class Keyspan implements AsyncDisposable {
   /**
    * Connects to a running installation.
    * @param end what `stop` does after it has closed the clients
-   * @throws the errors of `callAdmin`
+   * @throws the errors of `callOperator`
    */
   static async at(home: Home, end = async (): Promise<void> => undefined): Promise<Keyspan> {
     const { status, variables } = await readVariables(home);
@@ -95,17 +95,17 @@ export class Keyspan implements AsyncDisposable {
   async fault({ hsm, ...settings }: TestFault): Promise<void> {
     const rule = buildFaultRule({ operation: '*', when: 'before', nth: 1, times: 1, ...settings });
     const place = hsm === 'next' || hsm === 'daemon' ? hsm : (await this.hsm(hsm).status()).id;
-    await callAdmin(this.#home, 'FaultAdd', { hsm: place, rule });
+    await callOperator(this.#home, 'FaultAdd', { hsm: place, rule });
   }
 
   async clearFaults(): Promise<void> {
-    await callAdmin(this.#home, 'FaultClear');
+    await callOperator(this.#home, 'FaultClear');
   }
 
   /** Connects a client, as the account's root or with an access key. `stop` closes it. */
   async client(credentials: Credentials = this.aws.credentials): Promise<KeyspanClient> {
     const client = await KeyspanClient.connect({
-      endpoints: orderEndpoints(await callAdmin(this.#home, 'Status')),
+      endpoints: orderEndpoints(await callOperator(this.#home, 'Status')),
       ca: readFileSync(this.#home.customerCa, 'utf8'),
       credentials,
     });

@@ -1,7 +1,7 @@
-import { callAdmin, callLongRunning } from '../cli/admin-client.js';
+import { callOperator, callLongRunning } from '../cli/operator-client.js';
 import { durationMs } from '../cli/simulation/clock.js';
 import type { Home } from '../core/system/home.js';
-import type { ClockStatus } from '../protocol/keyspan/admin.js';
+import type { ClockStatus } from '../protocol/keyspan/operator.js';
 
 /**
  * The installation's simulated clock, which governs key deletion, rotation and dates in policies.
@@ -15,7 +15,7 @@ export class SimulatedClock {
   }
 
   async now(): Promise<Date> {
-    return new Date((await callAdmin(this.#home, 'ClockShow')).civil);
+    return new Date((await callOperator(this.#home, 'ClockShow')).civil);
   }
 
   /**

@@ -1,9 +1,9 @@
-import { callAdmin } from '../cli/admin-client.js';
+import { callOperator } from '../cli/operator-client.js';
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
-import type { HsmState, HsmStatus } from '../protocol/keyspan/admin.js';
+import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
 
 const POLL_MS = 20;
 
@@ -19,7 +19,7 @@ export class TestHsm {
 
   /** @throws KeyspanError KeyspanUsage when there is no such HSM */
   async status(): Promise<HsmStatus> {
-    const { cluster } = await callAdmin(this.#home, 'Status');
+    const { cluster } = await callOperator(this.#home, 'Status');
     const hsms = cluster?.hsms ?? [];
     const name = this.#name;
     const found =
@@ -47,7 +47,7 @@ export class TestHsm {
 
   /** Kills its process, which then restarts automatically. */
   async crash(): Promise<void> {
-    await callAdmin(this.#home, 'HsmCrash', { id: (await this.status()).id });
+    await callOperator(this.#home, 'HsmCrash', { id: (await this.status()).id });
   }
 
   /** Starts or resumes it, and returns when it is back in service. */
@@ -60,7 +60,7 @@ export class TestHsm {
     wanted: HsmState,
   ): Promise<void> {
     const { id } = await this.status();
-    await callAdmin(this.#home, action, { id });
+    await callOperator(this.#home, action, { id });
     const deadline = deadlineIn(LIMITS.up_timeout_ms);
     for (let state: HsmState | undefined; state !== wanted;) {
       if (hasPassed(deadline)) {

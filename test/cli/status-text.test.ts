@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { hsmTable } from '../../src/cli/status-text.js';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 
 const active: HsmStatus = {
   id: 'hsm-a',

@@ -4,7 +4,7 @@ import { orderEndpoints } from '../../src/cli/cluster-client.js';
 import { clientVariables, formatVariables, VARIABLES } from '../../src/cli/client-variables.js';
 import { formatLine } from '../../src/cli/installation/logs.js';
 import { findHome } from '../../src/core/system/home.js';
-import type { InstallationStatus } from '../../src/protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../src/protocol/keyspan/operator.js';
 import { keyspan } from '../support/daemon/command.js';
 import { progressBar } from '../../src/cli/terminal/progress.js';
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { findCluster, resolveEndpoints } from '../../src/client/address-lookup.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
@@ -86,7 +86,7 @@ test('the library and PKCS #11 applications reach an HSM by its private address'
 });
 
 test('the status shows both addresses', async () => {
-  const { clusters } = await callAdmin(account.daemon.home, 'Status');
+  const { clusters } = await callOperator(account.daemon.home, 'Status');
   expect(clusters[0]?.hsms).toMatchObject([
     { privateIp: PRIVATE, eniIp: expect.stringMatching(/^127\./) as string },
   ]);

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { HsmSession } from '../../src/client/hsm-session.js';
 import { joinTokens } from '../../src/client/hsm-quorum.js';
 import type { SessionOptions } from '../../src/client/hsm-login.js';
@@ -237,7 +237,7 @@ describe('with a daemon', () => {
     expect((await client.users()).map(({ username }) => username)).toContain('kmsuser');
     expect(await client.hsmInfo(id)).toHaveLength(2);
     const { username = '', password = '' } =
-      (await callAdmin(daemon.home, 'Credentials')).admin ?? {};
+      (await callOperator(daemon.home, 'Credentials')).admin ?? {};
     await using admin = await client.session({ username, password, role: 'admin' });
     const user = { username: 'dora', role: 'crypto-user', password: 'password-of-dora' } as const;
     expect(await admin.createUser(user)).toEqual({ username: 'dora', role: 'crypto-user' });
@@ -252,15 +252,15 @@ describe('with a daemon', () => {
   test('survives the loss of an ENI and a restart of the daemon', async () => {
     await using client = await daemon.client({ requestTimeoutMs: 40_000 });
     const { username = '', password = '' } =
-      (await callAdmin(daemon.home, 'Credentials')).cryptoUser ?? {};
+      (await callOperator(daemon.home, 'Credentials')).cryptoUser ?? {};
     await using session = await client.session({ username, password });
     const { endpoint } = client;
     const at = (await daemon.status()).endpoints.websocket.indexOf(endpoint ?? '');
     const id = (await daemon.hsms())[at]?.id ?? '';
-    await callAdmin(daemon.home, 'HsmKill', { id });
+    await callOperator(daemon.home, 'HsmKill', { id });
     expect(await session.listUsers()).toHaveLength(4);
     expect(client.endpoint).not.toBe(endpoint);
-    await callAdmin(daemon.home, 'HsmStart', { id });
+    await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
     await daemon.kill();
     const asked = session.listUsers();

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
 import { CKA, CKM } from '../../src/core/pkcs11.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';
@@ -90,9 +90,9 @@ test('fails over to another ENI when its ENI dies, and closes when the daemon st
         expect(Buffer.from(found)).toEqual(digest);
       }
     })();
-    await callAdmin(fixture.daemon.home, 'HsmKill', { id });
+    await callOperator(fixture.daemon.home, 'HsmKill', { id });
     await signing;
-    await callAdmin(fixture.daemon.home, 'HsmStart', { id });
+    await callOperator(fixture.daemon.home, 'HsmStart', { id });
     await fixture.daemon.hsm(id);
   }
   const over = new Promise((resolve) => client.stream.once('close', resolve));

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';
@@ -48,12 +48,12 @@ test('two nginx workers keep serving under load while each HSM is killed in turn
   try {
     for (const client of clients) await client.says('signed in the cluster');
     for (const { id } of await daemon.allActive()) {
-      await callAdmin(daemon.home, 'HsmKill', { id });
+      await callOperator(daemon.home, 'HsmKill', { id });
       const output = clients.map(({ stdout }) => stdout.length);
       const isServed = (): boolean =>
         clients.every(({ stdout }, at) => stdout.length > (output[at] ?? 0));
       await eventually(async () => isServed() || undefined, 'responses while an HSM is down');
-      await callAdmin(daemon.home, 'HsmStart', { id });
+      await callOperator(daemon.home, 'HsmStart', { id });
       await daemon.hsm(id);
     }
     folder.write('enough', '');

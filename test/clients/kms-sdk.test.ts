@@ -1,7 +1,7 @@
 import * as sdk from '@aws-sdk/client-kms';
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { kmsClient } from '../support/kms/kms-client.js';
 
@@ -350,9 +350,9 @@ test('no call fails when an HSM is killed while the SDK is working', async () =>
   const workers = Promise.all(Array.from({ length: 8 }, worker));
   const killing = (async (): Promise<void> => {
     await until(50);
-    await callAdmin(daemon.home, 'HsmKill', { id });
+    await callOperator(daemon.home, 'HsmKill', { id });
     await until(done + 100);
-    await callAdmin(daemon.home, 'HsmStart', { id });
+    await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.hsm(id);
     await until(done + 50);
   })();

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';
@@ -54,9 +54,9 @@ let folder: RecipeFolder;
 /** Kills each HSM in turn, and waits until it is back. */
 async function killEach(between: () => Promise<void>): Promise<void> {
   for (const { id } of await daemon.allActive()) {
-    await callAdmin(daemon.home, 'HsmKill', { id });
+    await callOperator(daemon.home, 'HsmKill', { id });
     await between();
-    await callAdmin(daemon.home, 'HsmStart', { id });
+    await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.hsm(id);
   }
 }

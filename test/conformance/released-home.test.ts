@@ -2,7 +2,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { CKA, CKO } from '../../src/core/pkcs11.js';
 import { awsRequest } from '../support/aws/aws-request.js';
@@ -165,14 +165,14 @@ test('users from a release without password costs can log in, and keep their key
   onTestFinished(() => older[Symbol.asyncDispose]());
   await start(older);
   const { home } = older;
-  const before = await callAdmin(home, 'UserList');
+  const before = await callOperator(home, 'UserList');
   // bob has a record of version 2, alice of version 1
   expect(before.users.find(({ username }) => username === 'bob')?.quorum).toHaveLength(1);
   for (const username of ['alice', 'bob']) {
     const user = { username, role: 'crypto-user', password: 'password-2' };
-    const { session } = await callAdmin(home, 'UserLogin', { ...user, password: 'password-1' });
-    await callAdmin(home, 'UserChangePassword', { session, ...user });
-    expect(await callAdmin(home, 'UserLogin', user)).toHaveProperty('session');
+    const { session } = await callOperator(home, 'UserLogin', { ...user, password: 'password-1' });
+    await callOperator(home, 'UserChangePassword', { session, ...user });
+    expect(await callOperator(home, 'UserLogin', user)).toHaveProperty('session');
   }
-  expect(await callAdmin(home, 'UserList')).toEqual(before);
+  expect(await callOperator(home, 'UserList')).toEqual(before);
 });

@@ -67,8 +67,8 @@ test('the home is the option, else the variable, else the default', () => {
 test('socket paths are short and distinct, however long the home path is', () => {
   vi.stubEnv('XDG_RUNTIME_DIR', `/${'d'.repeat(90)}`);
   const homes = [`/${'a'.repeat(200)}`, `/${'a'.repeat(201)}`].map((root) => findHome(root));
-  for (const { adminSocket } of homes) expect(adminSocket.length).toBeLessThan(90);
-  expect(homes[0]?.adminSocket).not.toBe(homes[1]?.adminSocket);
+  for (const { operatorSocket } of homes) expect(operatorSocket.length).toBeLessThan(90);
+  expect(homes[0]?.operatorSocket).not.toBe(homes[1]?.operatorSocket);
 });
 
 test('package files are relative to the package root', () => {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
-import type { BackupStatus } from '../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../src/cli/operator-client.js';
+import type { BackupStatus } from '../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 
@@ -24,7 +24,7 @@ async function clock(...args: readonly string[]): Promise<string> {
 }
 
 const backups = async (): Promise<readonly BackupStatus[]> =>
-  (await callAdmin(daemon.home, 'BackupList')).backups;
+  (await callOperator(daemon.home, 'BackupList')).backups;
 
 test('moving the simulated clock takes effect immediately, and persists', async () => {
   await using client = await daemon.client();
@@ -47,7 +47,7 @@ test('moving the simulated clock takes effect immediately, and persists', async 
   await client.close();
   await daemon.down();
   await daemon.up({ hsms: 1, port: 0 });
-  expect((await callAdmin(daemon.home, 'ClockShow')).offsetMs).toBe(91 * DAY_MS);
+  expect((await callOperator(daemon.home, 'ClockShow')).offsetMs).toBe(91 * DAY_MS);
 });
 
 test('the clock moves back only with force, which is audited (needs earlier tests)', async () => {

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
-import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../src/cli/operator-client.js';
+import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import {
   DaemonFixture,
   eventually,
@@ -110,7 +110,7 @@ describe('a permanent home', () => {
     const daemon = await start();
     const [paused] = await daemon.allActive();
     const id = paused?.id ?? '';
-    await callAdmin(daemon.home, 'HsmPause', { id });
+    await callOperator(daemon.home, 'HsmPause', { id });
     await daemon.hsm(id, 'PAUSED');
     await daemon.kill();
     await daemon.up();
@@ -119,7 +119,7 @@ describe('a permanent home', () => {
       'the paused process exits',
     );
     expect((await daemon.hsms())[0]).toMatchObject({ id, state: 'STOPPED', pid: null });
-    await callAdmin(daemon.home, 'HsmResume', { id });
+    await callOperator(daemon.home, 'HsmResume', { id });
     await daemon.hsm(id);
   });
 
@@ -128,19 +128,19 @@ describe('a permanent home', () => {
     const ciphertext = await createTestData(daemon);
     const ids = getHsmIds(await daemon.status());
     const [first = ''] = ids;
-    await callAdmin(daemon.home, 'HsmKill', { id: first });
+    await callOperator(daemon.home, 'HsmKill', { id: first });
     await daemon.hsm(first, 'KILLED');
     await daemon.down();
     const degraded = await daemon.up();
     expect(degraded.state).toBe('DEGRADED');
     expect(degraded.cluster.hsms.map(({ state }) => state)).toEqual(['KILLED', 'ACTIVE', 'ACTIVE']);
     await expectDecrypts(daemon, ciphertext);
-    for (const id of ids.slice(1)) await callAdmin(daemon.home, 'HsmKill', { id });
+    for (const id of ids.slice(1)) await callOperator(daemon.home, 'HsmKill', { id });
     await daemon.down();
     const withoutHsms = await daemon.up();
     expect(withoutHsms.state).toBe('UNAVAILABLE');
     await daemon.noProcesses();
-    await callAdmin(daemon.home, 'HsmStart', { id: first });
+    await callOperator(daemon.home, 'HsmStart', { id: first });
     await daemon.hsm(first);
     await eventually(async () => {
       const { endpoints } = await daemon.status();
@@ -209,7 +209,7 @@ describe('one HSM', () => {
     const daemon = await start({ hsms: 2 });
     expect((await daemon.status()).cluster.keyAvailabilityCheck).toBe(true);
     const [one] = await daemon.allActive();
-    await callAdmin(daemon.home, 'HsmStop', { id: one?.id ?? '' });
+    await callOperator(daemon.home, 'HsmStop', { id: one?.id ?? '' });
     await daemon.hsm(one?.id ?? '', 'STOPPED');
     await using client = await daemon.client();
     await expect(client.kms.createKey({}, { retries: false })).rejects.toThrow(/enough HSMs/);
@@ -282,10 +282,10 @@ async function cancelStart(): Promise<unknown> {
     (error: unknown) => error,
   );
   await eventually(
-    async () => (existsSync(daemon.home.adminSocket) ? true : undefined),
+    async () => (existsSync(daemon.home.operatorSocket) ? true : undefined),
     'the daemon responds to operator requests',
   );
-  await callAdmin(daemon.home, 'Shutdown');
+  await callOperator(daemon.home, 'Shutdown');
   const failure = await starting;
   await daemon.down();
   await daemon.noProcesses();

@@ -1,7 +1,7 @@
 import * as sdk from '@aws-sdk/client-kms';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { KeyspanClient, type CredentialSource } from '../../src/client/client.js';
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
 import { awsRequest, wire } from '../support/aws/aws-request.js';
@@ -314,7 +314,7 @@ describe('over a WebSocket whose upgrade request an IAM user signed', () => {
 
 /** Requests an access key from the operator socket. */
 const issueCredentials = (principal: string, seconds?: number): Promise<Credentials> =>
-  callAdmin(daemon.home, 'IssueCredentials', { principal, ...(seconds && { seconds }) });
+  callOperator(daemon.home, 'IssueCredentials', { principal, ...(seconds && { seconds }) });
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 test.each([

@@ -30,7 +30,7 @@ beforeAll(async () => {
     xks: parse(endpoints.xks),
     metrics: parse(endpoints.metrics),
     eni: parse(eni.href),
-    operator: { path: fixture.daemon.home.adminSocket },
+    operator: { path: fixture.daemon.home.operatorSocket },
     pkcs11: { path: fixture.socket },
   };
 });

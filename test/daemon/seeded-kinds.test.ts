@@ -11,7 +11,7 @@ import {
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import type { KeyspanClient, KmsRequest } from '../../src/client/client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { kmsClient } from '../support/kms/kms-client.js';
@@ -142,14 +142,14 @@ test('a multi-Region key verifies in one region what it signed in another', asyn
 test('a repeated seed finds its keys, and refuses other material under their ids', async () => {
   const [daemon] = fixtures as [DaemonFixture];
   const path = join(daemon.home.root, 'seed.json');
-  expect(await callAdmin(daemon.home, 'Seed', { path })).toEqual({
+  expect(await callOperator(daemon.home, 'Seed', { path })).toEqual({
     made: 0,
     present: KEYS.length,
   });
   const pem = ec('P-256').export({ format: 'pem', type: 'pkcs8' });
   const changed = { ...KEYS[2], material: pem };
   writeFileSync(path, JSON.stringify({ keys: [changed] }));
-  await expect(callAdmin(daemon.home, 'Seed', { path })).rejects.toMatchObject({
+  await expect(callOperator(daemon.home, 'Seed', { path })).rejects.toMatchObject({
     code: 'KeyspanConfig',
     message: expect.stringContaining('exists with other key material') as string,
   });

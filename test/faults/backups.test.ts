@@ -1,8 +1,8 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
-import type { BackupStatus } from '../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../src/cli/operator-client.js';
+import type { BackupStatus } from '../../src/protocol/keyspan/operator.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { FaultScene } from '../support/faults/fault-scene.js';
 import {
@@ -32,7 +32,7 @@ beforeEach(async () => {
 });
 
 const listed = async (): Promise<readonly BackupStatus[]> =>
-  (await callAdmin(scene.daemon.home, 'BackupList')).backups;
+  (await callOperator(scene.daemon.home, 'BackupList')).backups;
 
 const newest = (): Promise<BackupStatus> =>
   eventually(async () => {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
-import type { ClusterStatus } from '../../src/protocol/keyspan/admin.js';
+import type { ClusterStatus } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
 import { eventually, signal } from '../support/daemon/daemon-fixture.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(() => account?.[Symbol.asyncDispose]());
 
 const getClusterStatus = async (id: string): Promise<ClusterStatus | undefined> =>
-  (await callAdmin(account.daemon.home, 'Status')).clusters.find((cluster) => cluster.id === id);
+  (await callOperator(account.daemon.home, 'Status')).clusters.find((cluster) => cluster.id === id);
 
 /** Waits until the HSMs that were deleted are gone. */
 async function waitForDeletions(id: string): Promise<void> {
@@ -50,7 +50,7 @@ async function finishCeremony(id: string): Promise<void> {
   const [first] = await account.active(id, 2);
   await account.deleteHsm(id, { HsmId: first?.HsmId });
   await account.active(id, 1);
-  const { users } = await callAdmin(account.daemon.home, 'UserList', { cluster: id });
+  const { users } = await callOperator(account.daemon.home, 'UserList', { cluster: id });
   expect(users).toContainEqual(
     expect.objectContaining({ username: 'admin', role: 'admin', 'cluster-coverage': 'full' }),
   );

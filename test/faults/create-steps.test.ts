@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import {
   armHsm,

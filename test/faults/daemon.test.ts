@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { pause } from '../../src/core/deadline.js';
 import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';
@@ -134,7 +134,7 @@ describe('the daemon is killed under load', () => {
 
   test('while one of its HSMs is paused by the operator', async () => {
     const { id, pid } = await scene.hsm(2);
-    await callAdmin(daemon.home, 'HsmPause', { id });
+    await callOperator(daemon.home, 'HsmPause', { id });
     await daemon.hsm(id, 'PAUSED');
     await daemon.kill();
     await daemon.up();
@@ -143,7 +143,7 @@ describe('the daemon is killed under load', () => {
       async () => (daemon.processes().includes(pid ?? 0) ? undefined : true),
       'the old process is gone',
     );
-    await callAdmin(daemon.home, 'HsmResume', { id });
+    await callOperator(daemon.home, 'HsmResume', { id });
     await expectNoOrphans();
     await scene.expectHealthy();
   });

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin, callLongRunning } from '../../src/cli/admin-client.js';
+import { callOperator, callLongRunning } from '../../src/cli/operator-client.js';
 import type { HsmSession } from '../../src/client/client.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import { P11_CALLS } from '../../src/protocol/p11/calls.js';
@@ -21,7 +21,7 @@ let owner: HsmSession;
 beforeAll(async () => {
   fixture = await P11Fixture.start({ hsms: 3 });
   const client = await fixture.daemon.client();
-  const users = await callAdmin(fixture.daemon.home, 'Credentials');
+  const users = await callOperator(fixture.daemon.home, 'Credentials');
   admin = await client.session({ username: '', password: '', ...users.admin, role: 'admin' });
   owner = await client.session({ username: '', password: '', ...users.cryptoUser });
 });

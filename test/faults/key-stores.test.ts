@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
 import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
-import type { AdminAction } from '../../src/protocol/keyspan/admin.js';
+import type { OperatorAction } from '../../src/protocol/keyspan/operator.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { KeyStoreScene } from '../support/kms/key-store-scene.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
@@ -122,7 +122,7 @@ async function underLoad(work: () => Promise<unknown>): Promise<unknown[]> {
   return failures;
 }
 
-const FAULTS: readonly AdminAction[] = ['HsmKill', 'HsmPause', 'HsmWipe'];
+const FAULTS: readonly OperatorAction[] = ['HsmKill', 'HsmPause', 'HsmWipe'];
 
 describe('no request fails while one HSM is left (needs earlier tests)', () => {
   test.each(FAULTS)('%s of each HSM in turn', async (action) => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import { expectRecovered, killDaemonAt, operate } from '../support/faults/stepped-fault.js';
 

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { deadlineIn } from '../../src/core/deadline.js';
 import { newHsmKeyId, type HsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
@@ -10,7 +10,7 @@ import { CKO } from '../../src/core/pkcs11.js';
 import type { ClusterSession } from '../../src/cluster/sessions/cluster-session.js';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
 import type { Member } from '../../src/cluster/records/member.js';
-import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
+import type { ClusterCheck } from '../../src/protocol/keyspan/operator.js';
 import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
 import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
 import { eventually, type FixtureOptions } from '../support/daemon/daemon-fixture.js';
@@ -81,11 +81,11 @@ describe('a store that is an older copy', () => {
   });
 
   const check = (): Promise<ClusterCheck> =>
-    callAdmin(scene.daemon.home, 'ClusterCheck', { repair: true }, LIMITS.join_timeout_ms);
+    callOperator(scene.daemon.home, 'ClusterCheck', { repair: true }, LIMITS.join_timeout_ms);
   const isBehind = async (): Promise<boolean> =>
     (await scene.daemon.status()).cluster.storeBehind === true;
   const adopt = async (): Promise<void> => {
-    await callAdmin(scene.daemon.home, 'StoreAdopt', {}, LIMITS.join_timeout_ms);
+    await callOperator(scene.daemon.home, 'StoreAdopt', {}, LIMITS.join_timeout_ms);
   };
   /**
    * the cluster's live keys in the prepared home: the KMS keys, plus the cluster's own key and the
@@ -118,7 +118,9 @@ describe('a store that is an older copy', () => {
     expect(await isBehind()).toBe(true);
     expect(scene.daemon.log()).toContain('the store is behind this token');
     // copies of keys created since then are kept, whatever the operator requests
-    await expect(callAdmin(scene.daemon.home, 'ClusterDiscardUnknown', {})).rejects.toMatchObject({
+    await expect(
+      callOperator(scene.daemon.home, 'ClusterDiscardUnknown', {}),
+    ).rejects.toMatchObject({
       code: 'KeyspanRefused',
     });
     expect(await check()).toMatchObject({ clean: false, live: LIVE });
@@ -156,7 +158,7 @@ describe('a store that is an older copy', () => {
       for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
     }
     await scene.expectDecryptsEverywhere();
-    await callAdmin(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
+    await callOperator(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
     expect(await check()).toMatchObject({ clean: true, live: LIVE });
     await scene.expectDecryptsEverywhere();
     const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { eventually, signal, type DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
 
@@ -39,7 +39,7 @@ describe('no request fails', () => {
   test('while one is crashed on request', async () => {
     const hsm = await now(0);
     await survive('hsm crash', hsm, async () => {
-      await callAdmin(daemon.home, 'HsmCrash', { id: hsm.id });
+      await callOperator(daemon.home, 'HsmCrash', { id: hsm.id });
       await scene.noticed(hsm);
     });
   });
@@ -56,9 +56,9 @@ describe('no request fails', () => {
   test('while one is stopped and started by the operator', async () => {
     const hsm = await now(2);
     await survive('hsm stop', hsm, async () => {
-      await callAdmin(daemon.home, 'HsmStop', { id: hsm.id });
+      await callOperator(daemon.home, 'HsmStop', { id: hsm.id });
       await daemon.hsm(hsm.id, 'STOPPED');
-      await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
+      await callOperator(daemon.home, 'HsmStart', { id: hsm.id });
     });
   });
 });
@@ -91,7 +91,7 @@ test('every acknowledged key is on every HSM, with nothing left over', async () 
   );
   for (const alone of hsms) {
     const others = hsms.filter(({ id }) => id !== alone.id);
-    for (const { id } of others) await callAdmin(daemon.home, 'HsmKill', { id });
+    for (const { id } of others) await callOperator(daemon.home, 'HsmKill', { id });
     const client = await daemon.client({ endpoints: [await daemon.endpoint(alone.id)] });
     for (const { CiphertextBlob } of scene.kept) {
       const { result, hsm } = await client.call('Decrypt', { CiphertextBlob });
@@ -102,7 +102,7 @@ test('every acknowledged key is on every HSM, with nothing left over', async () 
     await expect(client.kms.createKey({}, { retries: false })).rejects.toMatchObject({
       code: 'KMSInternalException',
     });
-    for (const { id } of others) await callAdmin(daemon.home, 'HsmStart', { id });
+    for (const { id } of others) await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
     await client.close();
   }
@@ -111,18 +111,18 @@ test('every acknowledged key is on every HSM, with nothing left over', async () 
 test('keys created while an HSM is down are on it when it becomes active again', async () => {
   const [away, ...others] = await daemon.allActive();
   const id = away?.id ?? '';
-  await callAdmin(daemon.home, 'HsmKill', { id });
+  await callOperator(daemon.home, 'HsmKill', { id });
   const fresh = await daemon.client({ endpoints: [await daemon.endpoint(others[0]?.id ?? '')] });
   const before = scene.kept.length;
   for (let count = 0; count < 5; count += 1) await scene.keep(fresh);
-  await callAdmin(daemon.home, 'HsmStart', { id });
+  await callOperator(daemon.home, 'HsmStart', { id });
   await daemon.hsm(id);
-  for (const other of others) await callAdmin(daemon.home, 'HsmKill', { id: other.id });
+  for (const other of others) await callOperator(daemon.home, 'HsmKill', { id: other.id });
   const client = await daemon.client({ endpoints: [await daemon.endpoint(id)] });
   for (const { CiphertextBlob } of scene.kept.slice(before)) {
     const { hsm } = await client.call('Decrypt', { CiphertextBlob });
     expect(hsm).toBe(id);
   }
-  for (const other of others) await callAdmin(daemon.home, 'HsmStart', { id: other.id });
+  for (const other of others) await callOperator(daemon.home, 'HsmStart', { id: other.id });
   await daemon.allActive();
 });

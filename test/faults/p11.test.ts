@@ -1,6 +1,6 @@
 import { createPublicKey, randomBytes, verify } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
@@ -29,10 +29,10 @@ afterAll(async () => {
 });
 
 const kill = async (id: string): Promise<void> => {
-  await callAdmin(fixture.daemon.home, 'HsmKill', { id });
+  await callOperator(fixture.daemon.home, 'HsmKill', { id });
 };
 const back = async (id: string): Promise<void> => {
-  await callAdmin(fixture.daemon.home, 'HsmStart', { id });
+  await callOperator(fixture.daemon.home, 'HsmStart', { id });
   await fixture.daemon.hsm(id);
 };
 

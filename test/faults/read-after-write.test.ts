@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import type { HsmSession } from '../../src/client/client.js';
 import { CKA, CKM, CKO, CKR } from '../../src/core/pkcs11.js';
 import { P11Fixture, template, type OpenedSession } from '../support/pkcs11/p11-fixture.js';
@@ -14,7 +14,7 @@ let user: HsmSession;
 beforeAll(async () => {
   fixture = await P11Fixture.start({ hsms: 3, faults: true });
   await fixture.daemon.allActive();
-  const { cryptoUser } = await callAdmin(fixture.daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(fixture.daemon.home, 'Credentials');
   const client = await fixture.daemon.client();
   user = await client.session({ username: '', password: '', ...cryptoUser });
 });
@@ -62,12 +62,12 @@ describe('while one HSM lacks a new object', () => {
     const action = { do: 'error', ckr: 'CKR_DEVICE_ERROR' } as const;
     const rule = { operation: 'insert', when: 'before', nth: 1, times: 1_000, action } as const;
     for (const { id: hsm } of await fixture.daemon.hsms()) {
-      await callAdmin(home, 'FaultAdd', { hsm, rule });
+      await callOperator(home, 'FaultAdd', { hsm, rule });
       try {
         await check();
       } finally {
-        await callAdmin(home, 'FaultClear');
-        await callAdmin(home, 'ClusterCheck', { repair: true });
+        await callOperator(home, 'FaultClear');
+        await callOperator(home, 'ClusterCheck', { repair: true });
       }
     }
   }

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { FaultScene } from '../support/faults/fault-scene.js';
 import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/daemon/record-editor.js';

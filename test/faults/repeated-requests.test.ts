@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
@@ -15,7 +15,7 @@ let session = '';
 const bob = { username: 'bob', role: 'crypto-user', password: 'password-of-bob' };
 
 async function logIn(): Promise<void> {
-  const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
   const { username = '', password = '' } = cryptoUser ?? {};
   const user = { username, password, role: 'crypto-user' };
   // on a busy machine, an HSM may be temporarily unavailable
@@ -28,7 +28,7 @@ async function logIn(): Promise<void> {
 beforeAll(async () => {
   daemon = await DaemonFixture.start();
   client = await daemon.client();
-  const { admin } = await callAdmin(daemon.home, 'Credentials');
+  const { admin } = await callOperator(daemon.home, 'Credentials');
   const { result } = await client.call('UserLogin', { ...admin, role: 'admin' });
   await client.call('UserCreate', { session: result['session'], ...bob });
   await logIn();
@@ -111,7 +111,7 @@ test('changes to KMS keys are applied once', async () => {
   const changed = { ...create, params: { Description: 'two' } };
   await expect(sendRequest(changed)).rejects.toMatchObject({ code: 'ValidationException' });
   const principal = 'arn:aws:iam::000000000000:user/alice';
-  const pems = await callAdmin(daemon.home, 'IssueCertificate', { principal });
+  const pems = await callOperator(daemon.home, 'IssueCertificate', { principal });
   const { certificate, privateKey } = pems;
   await using alice = await daemon.client({ certificate, privateKey });
   await expect(sendRequest(create, alice)).rejects.toMatchObject({ code: 'AccessDeniedException' });

@@ -3,12 +3,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { Secrets } from '../../src/cluster/records/secrets.js';
 import { pause } from '../../src/core/deadline.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
-import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import { openStore } from '../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../src/store/sealed.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/daemon/command.js';
@@ -104,7 +104,7 @@ beforeAll(async () => {
   });
   if (code !== 0) throw new Error(stderr);
   watch = new ProcessWatcher();
-  status = (await callAdmin(home, 'Status')) as StatusDocument;
+  status = (await callOperator(home, 'Status')) as StatusDocument;
 });
 afterAll(async () => {
   await watch?.end();
@@ -126,10 +126,10 @@ describe.skipIf(process.platform !== 'linux')('processes', () => {
   test('cannot dump core after a restart either', async () => {
     const [hsm] = status.cluster.hsms;
     const id = hsm?.id ?? '';
-    await callAdmin(home, 'HsmKill', { id });
-    await callAdmin(home, 'HsmStart', { id });
+    await callOperator(home, 'HsmKill', { id });
+    await callOperator(home, 'HsmStart', { id });
     const pid = await eventually(async () => {
-      const { cluster } = (await callAdmin(home, 'Status')) as StatusDocument;
+      const { cluster } = (await callOperator(home, 'Status')) as StatusDocument;
       const one = cluster.hsms.find((other) => other.id === id);
       return one?.state === 'ACTIVE' ? (one.pid ?? undefined) : undefined;
     }, 'the HSM is back');
@@ -150,7 +150,7 @@ test.each([0, 1, 2])('a leaked secret would be found, even in base64', (before) 
  * requests.
  */
 async function work(): Promise<void> {
-  const credentials = await callAdmin(home, 'Credentials');
+  const credentials = await callOperator(home, 'Credentials');
   const { username = '', password = '' } = credentials.admin ?? {};
   mark("the admin's password", password);
   mark("the crypto-user's password", credentials.cryptoUser?.password ?? '');
@@ -218,7 +218,7 @@ test('no password or key is shown, logged or stored in plaintext', async () => {
   await watch.end();
   expect(watch.looks).toBeGreaterThan(50);
   expect([...watch.seen]).toEqual([]);
-  status = (await callAdmin(home, 'Status')) as StatusDocument;
+  status = (await callOperator(home, 'Status')) as StatusDocument;
   // the environments that the daemon and the HSMs were started with
   for (const pid of pids()) {
     expect(found('an environment', readFileSync(`/proc/${pid}/environ`))).toEqual([]);

@@ -1,11 +1,11 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKO } from '../../src/core/pkcs11.js';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { eventually, signal, type DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { FaultScene } from '../support/faults/fault-scene.js';
 import { readOnly, smallDisk, type SmallDisk } from '../support/faults/full-disk.js';
@@ -79,10 +79,10 @@ describe('key files on one HSM are damaged, truncated and deleted', () => {
   test('while it is killed', async () => {
     const hsm = await scene.hsm(1);
     await scene.survive('files damaged while it is killed', hsm, async () => {
-      await callAdmin(daemon.home, 'HsmKill', { id: hsm.id });
+      await callOperator(daemon.home, 'HsmKill', { id: hsm.id });
       await scene.noticed(hsm);
       damage(keyFiles(hsm));
-      await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
+      await callOperator(daemon.home, 'HsmStart', { id: hsm.id });
       await daemon.hsm(hsm.id);
     });
     await scene.expectHealthy();
@@ -109,7 +109,7 @@ test('an HSM whose token does not load is wiped, and a new one takes its place',
       truncate(join(tokenFolder(getDirectory(hsm)), 'token.object'), 0.5);
     });
     expect((await settled(hsm)).state).not.toBe('ACTIVE');
-    await callAdmin(daemon.home, 'HsmWipe', { id: hsm.id }, LIMITS.join_timeout_ms);
+    await callOperator(daemon.home, 'HsmWipe', { id: hsm.id }, LIMITS.join_timeout_ms);
   });
   const fresh = (await daemon.allActive()).find(({ eniIp }) => eniIp === hsm.eniIp);
   expect(fresh?.id).not.toBe(hsm.id);
@@ -132,7 +132,7 @@ test('the directory of one HSM becomes read-only', async () => {
         'the HSM reports why it cannot start',
       );
     }
-    await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
+    await callOperator(daemon.home, 'HsmStart', { id: hsm.id });
     await daemon.hsm(hsm.id);
   });
   await scene.expectHealthy();
@@ -153,7 +153,7 @@ test('the disk of one HSM is full', async () => {
       await scene.noticed(hsm);
       await pause(500);
       disk.free(pid ?? 0);
-      await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
+      await callOperator(daemon.home, 'HsmStart', { id: hsm.id });
       await daemon.hsm(hsm.id);
     });
     await scene.expectHealthy();

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { Dice, fuzzSeed } from '../support/faults/mutation.js';
@@ -87,7 +87,7 @@ test.each(Object.entries(ACTION_GROUPS))(
     expect([...failures, ...logged], `FUZZ_SEED=${seed}`).toEqual([]);
     await scene.reset();
     await expect
-      .poll(() => callAdmin(daemon.home, 'ClusterCheck', { repair: false }))
+      .poll(() => callOperator(daemon.home, 'ClusterCheck', { repair: false }))
       .toMatchObject({ clean: true });
   },
 );
@@ -102,13 +102,13 @@ describe('the loser of a race gets an ordinary error', () => {
     const action = { do: 'delay', ms: 1_500 } as const;
     const rule = { operation, when: 'after', nth: 1, times: 1, action } as const;
     for (const { id } of await daemon.hsms()) {
-      await callAdmin(daemon.home, 'FaultAdd', { hsm: id, rule });
+      await callOperator(daemon.home, 'FaultAdd', { hsm: id, rule });
     }
     const result = outcome(request());
     await pause(300);
     await meanwhile();
     const code = await result;
-    await callAdmin(daemon.home, 'FaultClear');
+    await callOperator(daemon.home, 'FaultClear');
     return code;
   }
 

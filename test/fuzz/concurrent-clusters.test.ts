@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin, callLongRunning } from '../../src/cli/admin-client.js';
+import { callOperator, callLongRunning } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { awsRequest } from '../support/aws/aws-request.js';
 import { REGION } from '../support/aws/cloudhsm-account.js';
@@ -44,7 +44,7 @@ async function race(prepare: () => Promise<readonly Action[]>): Promise<void> {
 async function takeSnapshot(): Promise<void> {
   const { home } = scene.account.daemon;
   const { id } = await callLongRunning(home, 'SnapshotTake', {});
-  await callAdmin(home, 'SnapshotDelete', { id });
+  await callOperator(home, 'SnapshotDelete', { id });
 }
 
 test('concurrent actions on a custom key store give no internal error', async () => {

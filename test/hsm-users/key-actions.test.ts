@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
-import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../src/cli/operator-client.js';
+import type { OperatorAction, OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { OpenSsl, ecdsaDer } from '../support/programs/openssl.js';
@@ -13,8 +13,8 @@ let admin = '';
 let alice = '';
 let bob = '';
 
-const ask = <A extends AdminAction>(action: A, params: object): Promise<AdminResults[A]> =>
-  callAdmin(daemon.home, action, params, 60_000);
+const ask = <A extends OperatorAction>(action: A, params: object): Promise<OperatorResults[A]> =>
+  callOperator(daemon.home, action, params, 60_000);
 const login = async (username: string, role = 'crypto-user'): Promise<string> =>
   (await ask('UserLogin', { username, role, password: `${username}-password` })).session;
 

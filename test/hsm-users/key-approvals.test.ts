@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
-import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../src/cli/operator-client.js';
+import type { OperatorAction, OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { TokenSigner } from '../support/hsm/token-signer.js';
 
@@ -10,8 +10,8 @@ type Name = (typeof NAMES)[number];
 let daemon: DaemonFixture;
 const sessions = {} as Record<Name, string>;
 const signers = {} as Record<Name, TokenSigner>;
-const ask = <A extends AdminAction>(action: A, params: object): Promise<AdminResults[A]> =>
-  callAdmin(daemon.home, action, params, 60_000);
+const ask = <A extends OperatorAction>(action: A, params: object): Promise<OperatorResults[A]> =>
+  callOperator(daemon.home, action, params, 60_000);
 const data = Buffer.from('what is signed').toString('base64');
 const MECHANISM = { name: 'ecdsa', hash: 'sha256' };
 let key = '';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { WEBSOCKET_PORT } from '../../src/protocol/keyspan/client-frames.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
@@ -64,7 +64,7 @@ test('the documented ceremony results in an active cluster', async () => {
   expect(text.trimEnd().endsWith(`# Cluster ${id} is ACTIVE`)).toBe(true);
   const keyIn = (name: string): string => readFileSync(join(cwd, `${id}_${name}.pub`), 'utf8');
   expect(keyIn('HsmCertificate')).toBe(keyIn('ClusterCsr'));
-  const { clusters } = await callAdmin(home, 'Status');
+  const { clusters } = await callOperator(home, 'Status');
   // all HSMs of the first cluster were deleted, and the second cluster was created from its backup
   expect(clusters.map(({ state, hsms }) => [state, hsms.length])).toEqual([
     ['ACTIVE', 1],

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import type { Home } from '../../src/core/system/home.js';
 import { awsCli } from '../support/aws/aws-cli.js';
@@ -57,7 +57,7 @@ describe("the operator's walkthrough", () => {
   test('works on the cluster that `up` created', async () => {
     await using daemon = await DaemonFixture.start({ hsms: 2, port: 0 });
     expectAll(await operate(daemon.home, {}));
-    const { users } = await callAdmin(daemon.home, 'UserList', {});
+    const { users } = await callOperator(daemon.home, 'UserList', {});
     const shown = users.map((user) => `${user.username} ${user['cluster-coverage']}`);
     expect(shown).toContain('erin full');
   }, 120_000);
@@ -71,7 +71,7 @@ describe("the operator's walkthrough", () => {
     await account.active(ClusterId, 1);
     const env = { ADMIN_PASSWORD: 'changeme-please' };
     expectAll(await operate(account.daemon.home, env, ClusterId));
-    const { clusters } = await callAdmin(account.daemon.home, 'Status');
+    const { clusters } = await callOperator(account.daemon.home, 'Status');
     expect(clusters.map(({ hsms }) => hsms.length).sort((a, b) => a - b)).toEqual([2, 3]);
   }, 120_000);
 });

@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
-import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { Installation } from '../support/daemon/installation.js';
@@ -29,7 +29,7 @@ afterAll(async () => {
 });
 
 const hsms = async (): Promise<readonly HsmStatus[]> =>
-  (await callAdmin(findHome(installation.home), 'Status')).cluster?.hsms ?? [];
+  (await callOperator(findHome(installation.home), 'Status')).cluster?.hsms ?? [];
 
 describe('example programs', () => {
   test.each([

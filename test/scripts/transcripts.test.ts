@@ -2,7 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { readdirSync } from 'node:fs';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { buildProgram } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
 import { packageFile } from '../../src/core/package-file.js';
@@ -13,7 +13,7 @@ let daemon: DaemonFixture;
 let known: Record<string, string>;
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 2, port: 0 });
-  const { admin, cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { admin, cryptoUser } = await callOperator(daemon.home, 'Credentials');
   const { account } = await daemon.status();
   known = { admin: admin?.password ?? '', crypto_user: cryptoUser?.password ?? '', account };
 });
@@ -61,7 +61,7 @@ async function cloneCluster(source: string): Promise<string> {
     await client.send(new sdk.CreateHsmCommand(where));
   }
   await eventually(async () => {
-    const { clusters } = await callAdmin(daemon.home, 'Status');
+    const { clusters } = await callOperator(daemon.home, 'Status');
     const hsms = clusters.find(({ id }) => id === ClusterId)?.hsms ?? [];
     return hsms.length === 2 && hsms.every(({ state }) => state === 'ACTIVE') ? true : undefined;
   }, "the cluster's HSMs are active");

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import type { HsmSession, KeyspanClient } from '../../src/client/client.js';
 import { CKA } from '../../src/core/pkcs11.js';
 import { findHome } from '../../src/core/system/home.js';
@@ -35,14 +35,14 @@ const sign = async (session = alice): Promise<boolean> => {
   return await alice.verify({ key: pair.publicKey, mechanism, data: message, signature });
 };
 const isClean = async (): Promise<void> => {
-  const check = () => callAdmin(findHome(keyspan.home), 'ClusterCheck', { repair: false });
+  const check = () => callOperator(findHome(keyspan.home), 'ClusterCheck', { repair: false });
   await expect.poll(check, { timeout: 20_000 }).toMatchObject({ clean: true, buried: 0 });
 };
 
 beforeAll(async () => {
   keyspan = await startKeyspan({ hsms: 2 });
   client = await keyspan.client();
-  const { admin: operator } = await callAdmin(findHome(keyspan.home), 'Credentials');
+  const { admin: operator } = await callOperator(findHome(keyspan.home), 'Credentials');
   admin = await client.session({
     ...(operator as { username: string; password: string }),
     role: 'admin',

@@ -24,7 +24,7 @@ import {
   type CreateKeyCommandInput,
 } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { findHome } from '../../src/core/system/home.js';
 import { LIMITS } from '../../src/core/limits.js';
 import {
@@ -66,7 +66,7 @@ async function destroy(...ids: readonly string[]): Promise<void> {
 /** Waits until the copies of deleted keys are gone and no HSM has a surplus or missing copy. */
 const isClean = (): Promise<void> =>
   expect
-    .poll(() => callAdmin(findHome(keyspan.home), 'ClusterCheck', { repair: false }), {
+    .poll(() => callOperator(findHome(keyspan.home), 'ClusterCheck', { repair: false }), {
       timeout: 20_000,
     })
     .toMatchObject({ clean: true, intents: 0, buried: 0 });

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import type { AdminResults } from '../../src/protocol/keyspan/admin.js';
+import type { OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import type { RawSocket, Message } from '../support/daemon/raw-socket.js';
@@ -10,13 +10,13 @@ import type { RawSocket, Message } from '../support/daemon/raw-socket.js';
 let daemon: DaemonFixture;
 let urls: readonly string[];
 let admin: { username: string; password: string; role: string };
-let credentials: AdminResults['Credentials'];
+let credentials: OperatorResults['Credentials'];
 let socket: RawSocket;
 
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ ephemeral: true, hsms: 2 });
   urls = (await daemon.status()).endpoints.websocket;
-  credentials = await callAdmin(daemon.home, 'Credentials');
+  credentials = await callOperator(daemon.home, 'Credentials');
   const { username = '', password = '' } = credentials.admin ?? {};
   admin = { username, password, role: 'admin' };
   socket = await daemon.socket();
@@ -35,7 +35,7 @@ const carol = { username: 'carol', role: 'crypto-user', password: 'password-of-c
 
 async function stranger(): Promise<RawSocket> {
   const principal = 'arn:aws:iam::000000000000:user/bob';
-  const pems = await callAdmin(daemon.home, 'IssueCertificate', { principal });
+  const pems = await callOperator(daemon.home, 'IssueCertificate', { principal });
   return await daemon.socket({ ...pems, ca: daemon.pems().ca });
 }
 
@@ -85,10 +85,10 @@ describe('the data plane', () => {
     expect(await bob.refusal('UserCreate', { session, ...carol })).toBe(isNone);
     const own = await login(bob);
     expect(await socket.refusal('UserLogout', { session: own })).toBe(isNone);
-    const ofOperator = callAdmin(daemon.home, 'UserLogout', { session });
+    const ofOperator = callOperator(daemon.home, 'UserLogout', { session });
     await expect(ofOperator).rejects.toMatchObject({ code: isNone });
     const user = { ...admin, role: 'admin' as const };
-    const { session: operators } = await callAdmin(daemon.home, 'UserLogin', user);
+    const { session: operators } = await callOperator(daemon.home, 'UserLogin', user);
     expect(await socket.refusal('UserList', { session: operators })).toBe(isNone);
     expect((await second.call('UserLogout', { session })).result).toEqual({});
     expect(await socket.refusal('UserList', { session })).toBe(isNone);

@@ -12,7 +12,7 @@ import {
 import { Secrets } from '../../src/cluster/records/secrets.js';
 import { readConfig } from '../../src/daemon/config.js';
 import { ensureAuthorities, prepareHome } from '../../src/daemon/home/installation.js';
-import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import { openStore } from '../../src/store/open.js';
 import { Sealer, loadInstallationKey } from '../../src/store/sealed.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';

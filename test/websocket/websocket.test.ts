@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
-import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';
 import { refusedUpgrade, type RawSocket, type Message } from '../support/daemon/raw-socket.js';
 
@@ -285,7 +285,7 @@ describe('invalid connections', () => {
 
 describe('principals', () => {
   test('the certificate names the caller, and the key policy decides', async () => {
-    const stranger = await callAdmin(daemon.home, 'IssueCertificate', {
+    const stranger = await callOperator(daemon.home, 'IssueCertificate', {
       principal: 'arn:aws:iam::999999999999:user/mallory',
     });
     await using socket = await daemon.socket({ url, ...stranger, ca: daemon.pems().ca });
@@ -356,13 +356,13 @@ describe('a connection', () => {
     expect((await witness.call('Subscribe', { Events: ['hsm'] })).result).toEqual({
       Events: ['hsm'],
     });
-    await callAdmin(daemon.home, 'HsmKill', { id: hsm });
+    await callOperator(daemon.home, 'HsmKill', { id: hsm });
     expect(await socket.closed()).toBe(1012);
     const event = await witness.until(({ data }) => data?.['id'] === hsm);
     expect(event).toEqual({ event: 'hsm', data: { id: hsm, state: 'KILLED' } });
     expect(await refusedUpgrade({ url, ...daemon.pems() })).toBe('cut');
     expect((await witness.call('ListKeys')).result).toHaveProperty('Keys');
-    await callAdmin(daemon.home, 'HsmStart', { id: hsm });
+    await callOperator(daemon.home, 'HsmStart', { id: hsm });
     await witness.until(({ data }) => data?.['id'] === hsm && data['state'] === 'ACTIVE');
     await eventually(
       async () =>
@@ -376,13 +376,13 @@ describe('a connection', () => {
     const used = client.endpoint as string;
     const index = status.endpoints.websocket.indexOf(used);
     const { id } = status.cluster.hsms[index] as { id: string };
-    await callAdmin(daemon.home, 'HsmStop', { id });
+    await callOperator(daemon.home, 'HsmStop', { id });
     expect(await client.kms.generateRandom(8)).toHaveLength(8);
     await eventually(
       async () => (client.endpoint !== undefined && client.endpoint !== used ? true : undefined),
       'another ENI',
     );
-    await callAdmin(daemon.home, 'HsmStart', { id });
+    await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.hsm(id);
   });
 });

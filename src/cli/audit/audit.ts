@@ -9,7 +9,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { unlessMissing } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { integer } from '../terminal/option-values.js';
@@ -60,7 +60,7 @@ async function verifyAudit(options: SharedOptions): Promise<number> {
 
 async function fetchChainHead(home: Home): Promise<ChainHead | undefined> {
   try {
-    const head = await callAdmin(home, 'AuditHead');
+    const head = await callOperator(home, 'AuditHead');
     return head.sequence > 0 ? head : undefined;
   } catch (error) {
     if (isKeyspanError(error, 'KeyspanNotRunning')) return undefined;

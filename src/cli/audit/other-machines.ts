@@ -3,7 +3,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/system/home.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { note } from '../terminal/output.js';
 
 /** Reads the audit logs of an installation's other machines, through this one's daemon. */
@@ -25,7 +25,7 @@ export class OtherMachines {
   async read(hsm?: string): Promise<readonly AuditChunk[]> {
     if (!existsSync(this.#home.machine)) return [];
     try {
-      const answer = await callAdmin(this.#home, 'MachineAudit', { hsm, from: this.#positions });
+      const answer = await callOperator(this.#home, 'MachineAudit', { hsm, from: this.#positions });
       this.#own = answer.machine;
       for (const name of answer.unreachable) this.#note(`Machine ${name} cannot be reached.`);
       for (const { machine, next } of answer.chunks) this.#positions[machine] = next;

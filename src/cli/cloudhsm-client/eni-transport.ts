@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { homeDirectory } from '../../core/system/home.js';
 import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
 import { isKeyCreation, type HsmSessionAction } from '../../protocol/hsm/session.js';
-import type { OperatorRequest, OperatorResult } from '../admin-client.js';
+import type { OperatorRequest, OperatorResult } from '../operator-client.js';
 import { usageError } from '../cloudhsm/context.js';
 import type { Transport } from '../cloudhsm/transport.js';
 import { loadClusters, type ConfiguredCluster } from './configured-cluster.js';

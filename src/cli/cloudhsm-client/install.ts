@@ -5,7 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
 import { findHome } from '../../core/system/home.js';
 import { compileModule, defineString } from '../../pkcs11/module/compile.js';
-import { findStatus } from '../admin-client.js';
+import { findStatus } from '../operator-client.js';
 import { environmentCredentials } from '../caller.js';
 import { usageError } from '../cloudhsm/context.js';
 import type { SharedOptions } from '../global-options.js';

@@ -5,7 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
 import { ADDRESS_FILE } from '../../protocol/keyspan/hsm-addresses.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { readInstallRecord, RECORD_FILE, type InstallRecord, type Layout } from './layout.js';
 
 /** The root's access key unless the installation's settings change it. */
@@ -57,7 +57,8 @@ export class InstallationLink {
   /** The access key that lets this machine connect to the ENIs, in place of a security group. */
   async credentials(): Promise<Credentials> {
     if (this.#record.accessKey) return this.#record.accessKey;
-    const shown = this.#home && (await callAdmin(this.#home, 'Credentials').catch(() => undefined));
+    const shown =
+      this.#home && (await callOperator(this.#home, 'Credentials').catch(() => undefined));
     return shown?.rootAccessKey ?? DEFAULT_KEY;
   }
 }

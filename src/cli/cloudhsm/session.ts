@@ -2,7 +2,7 @@ import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { CliRole, HsmSessionAction } from '../../protocol/hsm/session.js';
 import type { Exact } from '../../protocol/schema.js';
-import type { OperatorRequest, OperatorResult } from '../admin-client.js';
+import type { OperatorRequest, OperatorResult } from '../operator-client.js';
 import { OperatorTransport, type Transport } from './transport.js';
 
 /** One user's login. */

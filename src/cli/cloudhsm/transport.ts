@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
-import { callAdmin, type OperatorRequest, type OperatorResult } from '../admin-client.js';
+import { callOperator, type OperatorRequest, type OperatorResult } from '../operator-client.js';
 
 /** How commands reach the HSMs. */
 export interface Transport {
@@ -32,7 +32,7 @@ export class OperatorTransport implements Transport {
   }
 
   async findDefaultCluster(): Promise<string | undefined> {
-    return (await callAdmin(this.#home, 'Status')).cluster?.id;
+    return (await callOperator(this.#home, 'Status')).cluster?.id;
   }
 
   call<A extends HsmSessionAction>(
@@ -40,6 +40,6 @@ export class OperatorTransport implements Transport {
     params: OperatorRequest<A>,
   ): Promise<OperatorResult<A>> {
     // allow as much time as a request may wait for an unresponsive HSM
-    return callAdmin(this.#home, action, params, LIMITS.join_timeout_ms);
+    return callOperator(this.#home, action, params, LIMITS.join_timeout_ms);
   }
 }

@@ -6,8 +6,8 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import type { BackupStatus } from '../../protocol/keyspan/admin.js';
-import { callAdmin, callLongRunning } from '../admin-client.js';
+import type { BackupStatus } from '../../protocol/keyspan/operator.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { DaemonFile } from '../files/daemon-file.js';
 import { findOutput, reachesStandardOutput } from '../files/file-target.js';
@@ -42,7 +42,7 @@ export function define(program: Command): void {
 }
 
 async function listBackups(options: SharedOptions): Promise<number> {
-  const { backups } = await callAdmin(findHome(options.home), 'BackupList');
+  const { backups } = await callOperator(findHome(options.home), 'BackupList');
   if (options.json) {
     printJson(backups);
     return EXIT.ok;

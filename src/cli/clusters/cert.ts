@@ -5,7 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { findHome } from '../../core/system/home.js';
 import { withFileAsync } from '../../core/text/input-file.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { writeOutputFile } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
@@ -40,7 +40,7 @@ async function issueCertificate(
 ): Promise<number> {
   const { principal, days } = options;
   const params = days === undefined ? { principal } : { principal, days };
-  const issued = await callAdmin(findHome(options.home), 'IssueCertificate', params);
+  const issued = await callOperator(findHome(options.home), 'IssueCertificate', params);
   if (options.out === undefined) {
     const text = `${issued.privateKey.trim()}\n${issued.certificate.trim()}`;
     return printResult(options, issued, text);
@@ -63,7 +63,7 @@ async function signCsr(
   options: SharedOptions & { readonly cluster: string; readonly out: string },
 ): Promise<number> {
   const { cluster, out } = options;
-  const signed = await callAdmin(findHome(options.home), 'SignClusterCsr', { cluster });
+  const signed = await callOperator(findHome(options.home), 'SignClusterCsr', { cluster });
   const files = {
     signedCert: join(out, `${cluster}_CustomerHsmCertificate.crt`),
     trustAnchor: join(out, 'customerCA.crt'),

@@ -1,7 +1,7 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterStatus } from '../../protocol/keyspan/admin.js';
-import { callAdmin } from '../admin-client.js';
+import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
+import { callOperator } from '../operator-client.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, note, print, printJson, table } from '../terminal/output.js';
 import { listClusters } from './selection.js';
@@ -10,7 +10,7 @@ const EMPTY = `There are no clusters yet. Create one with:
   keyspan aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids subnet-0aaaaaaa`;
 
 export async function printClusters(options: SharedOptions): Promise<number> {
-  const status = await callAdmin(findHome(options.home), 'Status');
+  const status = await callOperator(findHome(options.home), 'Status');
   const clusters = listClusters(status).map((one) => ({ ...one, own: one === status.cluster }));
   const rows = clusters.map(({ id, state, region, account, hsms, own, nextStep }) => [
     id,

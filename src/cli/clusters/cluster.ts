@@ -2,8 +2,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/admin.js';
-import { callAdmin } from '../admin-client.js';
+import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/operator.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -40,7 +40,7 @@ async function checkCluster(
 ): Promise<number> {
   const params = { cluster: options.cluster, repair: options.repair ?? false };
   const timeoutMs = LIMITS.join_timeout_ms;
-  const check = await callAdmin(findHome(options.home), 'ClusterCheck', params, timeoutMs);
+  const check = await callOperator(findHome(options.home), 'ClusterCheck', params, timeoutMs);
   // `buried` and `scarce` are the older names, which scripts may still read
   if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
   else print(checkText(check, options.cluster));
@@ -58,14 +58,14 @@ async function discardUnknown(
   const params = { cluster: options.cluster, ...(!all && { keys }) };
   const timeoutMs = LIMITS.join_timeout_ms;
   const home = findHome(options.home);
-  const outcome = await callAdmin(home, 'ClusterDiscardUnknown', params, timeoutMs);
+  const outcome = await callOperator(home, 'ClusterDiscardUnknown', params, timeoutMs);
   return printResult(options, outcome, discardedText(outcome));
 }
 
 async function discardLost(options: ClusterOptions): Promise<number> {
   const params = { cluster: options.cluster };
   const home = findHome(options.home);
-  const outcome = await callAdmin(home, 'ClusterDiscardLost', params, LIMITS.join_timeout_ms);
+  const outcome = await callOperator(home, 'ClusterDiscardLost', params, LIMITS.join_timeout_ms);
   const lines = outcome.discarded.map((one) => `discarded ${nameLostKey(one)}`);
   return printResult(options, outcome, lines.join('\n') || 'Nothing was discarded.');
 }

@@ -1,7 +1,7 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
-import { callAdmin, callLongRunning } from '../admin-client.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -55,7 +55,7 @@ export function define(program: Command): void {
 }
 
 async function listHsms(options: ClusterOptions): Promise<number> {
-  const status: InstallationStatus = await callAdmin(findHome(options.home), 'Status');
+  const status: InstallationStatus = await callOperator(findHome(options.home), 'Status');
   const { cluster: id } = options;
   const all = id === undefined ? listClusters(status) : [findCluster(status, id)];
   const hsms = all.flatMap((cluster) => cluster.hsms);

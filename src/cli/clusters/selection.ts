@@ -1,8 +1,12 @@
 import { KeyspanError } from '../../core/errors.js';
 import { isHsmId } from '../../core/ids.js';
 import { findHome } from '../../core/system/home.js';
-import type { ClusterStatus, HsmStatus, InstallationStatus } from '../../protocol/keyspan/admin.js';
-import { findStatus } from '../admin-client.js';
+import type {
+  ClusterStatus,
+  HsmStatus,
+  InstallationStatus,
+} from '../../protocol/keyspan/operator.js';
+import { findStatus } from '../operator-client.js';
 import type { ClusterOptions } from '../global-options.js';
 
 /** All clusters, the default cluster first. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { listClusters } from '../clusters/selection.js';
 import { findContinuation, type Candidate, type Continuation } from './command-line.js';
 
@@ -49,7 +49,7 @@ async function liveIds(
 }
 
 async function fetchIds(kind: IdKind, home: Home, typed: string): Promise<Candidate[]> {
-  const status = await callAdmin(home, 'Status');
+  const status = await callOperator(home, 'Status');
   const clusters = listClusters(status);
   if (kind === 'clusters')
     return clusters.map(({ id, state }) => ({ value: id, description: state }));
@@ -58,7 +58,7 @@ async function fetchIds(kind: IdKind, home: Home, typed: string): Promise<Candid
     return hsms.map(({ id, state, az }) => ({ value: id, description: `${state}, ${az}` }));
   }
   const { account, region } = status;
-  const { keys } = await callAdmin(home, 'KeyList', { account, region, search: typed });
+  const { keys } = await callOperator(home, 'KeyList', { account, region, search: typed });
   // `alias/` is left out once the user has begun a name without it
   const shown = (alias: string): string =>
     alias.startsWith(typed) ? alias : alias.slice('alias/'.length);

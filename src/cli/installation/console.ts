@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { Option } from 'commander';
 import { isOnPath, readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { integer } from '../terminal/option-values.js';
@@ -35,9 +35,12 @@ export function define(program: Command): void {
 async function runConsole(options: ConsoleOptions): Promise<number> {
   const home = findHome(options.home);
   if (options.close) {
-    return printResult(options, await callAdmin(home, 'ConsoleClose'), 'The console is closed.');
+    return printResult(options, await callOperator(home, 'ConsoleClose'), 'The console is closed.');
   }
-  const { url } = await callAdmin(home, 'ConsoleOpen', { bind: options.bind, port: options.port });
+  const { url } = await callOperator(home, 'ConsoleOpen', {
+    bind: options.bind,
+    port: options.port,
+  });
   printResult(options, { url }, url);
   if (!options.url && !(await openBrowser(url))) {
     note('No browser could be started. Open this address in yours; it signs you in.');

@@ -1,5 +1,5 @@
 import { findHome } from '../../core/system/home.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -15,7 +15,7 @@ export function define(program: Command): void {
 /** Shows all credentials that the daemon returns. Which ones exist depends on the installation. */
 async function credentials(options: ClusterOptions): Promise<number> {
   const { cluster } = options;
-  const document = await callAdmin(findHome(options.home), 'Credentials', { cluster });
+  const document = await callOperator(findHome(options.home), 'Credentials', { cluster });
   if (cluster !== undefined && !document.admin) {
     note(`The users of ${cluster} chose their own passwords, which Keyspan does not keep.`);
   }

@@ -6,7 +6,7 @@ import { listUnrelatedEntries, isHome, removeHome } from '../../core/system/home
 import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
-import { callAdmin, findStatus, whyUnreachable } from '../admin-client.js';
+import { callOperator, findStatus, whyUnreachable } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { waitForExit } from '../daemon-process.js';
 import type { SharedOptions } from '../global-options.js';
@@ -67,8 +67,8 @@ async function stop(home: Home, options: DownOptions): Promise<boolean> {
 
 /** @returns the pid of the process that was told to stop */
 async function requestShutdown(home: Home, timeoutMs: number): Promise<number | undefined> {
-  if (existsSync(home.adminSocket) && (await findStatus(home))) {
-    return (await callAdmin(home, 'Shutdown', {}, timeoutMs)).pid;
+  if (existsSync(home.operatorSocket) && (await findStatus(home))) {
+    return (await callOperator(home, 'Shutdown', {}, timeoutMs)).pid;
   }
   // the daemon has not created its socket yet, or the socket was deleted
   const running = findRunning(home.daemonRecord);

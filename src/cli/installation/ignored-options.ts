@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../../settings/flags.js';
 import { port } from '../../settings/setting-types.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
@@ -55,11 +55,11 @@ export async function describeIgnoredSettings(
   status: InstallationStatus,
 ): Promise<string[]> {
   const { readSettings } = await import('../../settings/read-settings.js');
-  const { callAdmin } = await import('../admin-client.js');
+  const { callOperator } = await import('../operator-client.js');
   const flags = Object.fromEntries(FLAGS.map(({ name, option }) => [name, given[option]]));
   try {
     const { settings, sources } = await readSettings(home, flags);
-    const credentials = settings.accessKeyId ? await callAdmin(home, 'Credentials') : undefined;
+    const credentials = settings.accessKeyId ? await callOperator(home, 'Credentials') : undefined;
     const running: Running = { ...findRunningValues(status), ...credentials?.rootAccessKey };
     return ALL_SETTINGS.flatMap((setting) => {
       const { name, variable } = setting;

@@ -1,6 +1,6 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callAdmin, callLongRunning } from '../admin-client.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { writeOutputFile } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
@@ -37,7 +37,7 @@ async function invite(options: SharedOptions & { readonly output?: string }): Pr
 }
 
 async function listMachines(options: SharedOptions): Promise<number> {
-  const { machines = [] } = await callAdmin(findHome(options.home), 'Status');
+  const { machines = [] } = await callOperator(findHome(options.home), 'Status');
   const alone = 'This installation keeps its records in SQLite, so it has only this machine.';
   return printResult(options, { machines }, machines.length > 0 ? machineTable(machines) : alone);
 }

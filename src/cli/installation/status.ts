@@ -1,7 +1,7 @@
 import { readVersion } from '../../core/package-file.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { findStatus } from '../admin-client.js';
+import { findStatus } from '../operator-client.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';

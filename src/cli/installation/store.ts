@@ -6,7 +6,7 @@ import { packageFile } from '../../core/package-file.js';
 import { isHome, isPermanent } from '../../core/system/home-contents.js';
 import { findHome } from '../../core/system/home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -25,7 +25,7 @@ export function define(program: Command): void {
 }
 
 async function adoptStore(options: ClusterOptions): Promise<number> {
-  const status = await callAdmin(
+  const status = await callOperator(
     findHome(options.home),
     'StoreAdopt',
     { cluster: options.cluster },

@@ -1,5 +1,5 @@
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { MetricSample } from './metrics-text.js';
 import { table } from '../terminal/output.js';
 

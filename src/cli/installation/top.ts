@@ -1,7 +1,7 @@
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { findHome } from '../../core/system/home.js';
-import { callAdmin, fetchMetrics } from '../admin-client.js';
+import { callOperator, fetchMetrics } from '../operator-client.js';
 import { findCluster } from '../clusters/selection.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
@@ -50,7 +50,7 @@ async function watch(options: ClusterOptions): Promise<void> {
 
 /**
  * Yields one frame per interval until the signal aborts.
- * @throws the same errors as `callAdmin` if the daemon is gone
+ * @throws the same errors as `callOperator` if the daemon is gone
  */
 async function* frames(options: ClusterOptions, signal: AbortSignal): AsyncGenerator<Frame> {
   let before = await observe(options);
@@ -65,7 +65,7 @@ async function* frames(options: ClusterOptions, signal: AbortSignal): AsyncGener
 
 async function observe(options: ClusterOptions): Promise<Observation> {
   const home = findHome(options.home);
-  const [status, text] = await Promise.all([callAdmin(home, 'Status'), fetchMetrics(home)]);
+  const [status, text] = await Promise.all([callOperator(home, 'Status'), fetchMetrics(home)]);
   const cluster = options.cluster === undefined ? undefined : findCluster(status, options.cluster);
   return { at: monotonic(), status, cluster, samples: readMetrics(text) };
 }

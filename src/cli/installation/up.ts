@@ -3,7 +3,7 @@ import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS } from '../../settings/flags.js';
 import type { Command } from '../command.js';
@@ -82,7 +82,7 @@ async function up(given: UpOptions): Promise<number> {
 
 /** Applies a seed to a running daemon, which creates what is missing. */
 async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
-  const { callLongRunning } = await import('../admin-client.js');
+  const { callLongRunning } = await import('../operator-client.js');
   const { tokens, ...keys } = await seed.during(callLongRunning(home, 'Seed', { path: seed.path }));
   const count = ({ made, present }: typeof keys): string =>
     `${made} created, ${present} already present.`;
@@ -102,8 +102,8 @@ async function addTokens(
   if (tokens.length === 0 && !status.tokens) return status;
   const { createTokens } = await import('../softhsm/create-tokens.js');
   await createTokens(tokens, home);
-  const { callAdmin } = await import('../admin-client.js');
-  return { ...status, ...(await callAdmin(home, 'TokenList')) };
+  const { callOperator } = await import('../operator-client.js');
+  return { ...status, ...(await callOperator(home, 'TokenList')) };
 }
 
 /**
@@ -114,15 +114,15 @@ async function awaitRunning(
   home: Home,
   deadline: Deadline,
 ): Promise<InstallationStatus | undefined> {
-  while (!existsSync(home.adminSocket)) {
-    // the admin client is loaded lazily, because it is not needed when no daemon is running
+  while (!existsSync(home.operatorSocket)) {
+    // the operator client is loaded lazily, because it is not needed when no daemon is running
     if (!findRunning(home.daemonRecord) || hasPassed(deadline)) return undefined;
-    const { whyUnreachable } = await import('../admin-client.js');
+    const { whyUnreachable } = await import('../operator-client.js');
     const obstacle = whyUnreachable(home);
     if (obstacle !== undefined) throw new KeyspanError('KeyspanConnection', obstacle);
     await pause(POLL_MS);
   }
-  const { findStatus } = await import('../admin-client.js');
+  const { findStatus } = await import('../operator-client.js');
   let status = await findStatus(home);
   while (status?.state === 'STARTING' && !hasPassed(deadline)) {
     await pause(POLL_MS);

@@ -3,7 +3,7 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
-import { callAdmin, callLongRunning } from '../admin-client.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
 import { nameCaller, type CallerOptions } from '../caller.js';
 import { EXIT, note, print, printJson, printResult } from '../terminal/output.js';
 import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
@@ -28,7 +28,7 @@ export async function listKeys(
   let keys: KeySummary[] = [];
   let after: string | undefined;
   do {
-    const page = await callAdmin(home, 'KeyList', { region, account, search, after });
+    const page = await callOperator(home, 'KeyList', { region, account, search, after });
     [keys, after] = [keys.concat(page.keys), page.next];
   } while (after !== undefined);
   keys.sort((a, b) => Number(a.created > b.created) - Number(a.created < b.created));
@@ -41,7 +41,7 @@ export async function listKeys(
 }
 
 export const findKey = ({ home, key, region, account }: KeyOptions): Promise<KeyDetails> =>
-  callAdmin(findHome(home), 'KeyShow', { key, region, account });
+  callOperator(findHome(home), 'KeyShow', { key, region, account });
 
 export async function showKey(options: KeyOptions): Promise<number> {
   const key = await findKey(options);

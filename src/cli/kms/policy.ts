@@ -7,7 +7,7 @@ import type {
   ExplainedStatement,
   PolicyExplanation,
 } from '../../protocol/aws/policy-explanation.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { formatDenial } from '../audit/denials.js';
 import { nameCaller, type CallerOptions } from '../caller.js';
 import type { Command } from '../command.js';
@@ -89,7 +89,7 @@ async function explainPolicy(options: ExplainOptions, command: Command): Promise
     encryptionContext: context,
     conditions: condition,
   };
-  const explanation = await callAdmin(findHome(options.home), 'PolicyExplain', question).catch(
+  const explanation = await callOperator(findHome(options.home), 'PolicyExplain', question).catch(
     (error: unknown) => {
       const isUnknown =
         error instanceof ServiceError && error.message.startsWith('Unknown permission');

@@ -5,8 +5,8 @@ import { isOnPath, readVariable, type Environment } from '../../core/system/envi
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { findModuleLibrary } from '../../core/system/module-profile.js';
-import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/admin.js';
-import { callAdmin } from '../admin-client.js';
+import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
+import { callOperator } from '../operator-client.js';
 import { fine, wrong, type Finding } from './finding.js';
 import {
   applicationSocket,
@@ -71,7 +71,7 @@ function machine(): Finding[] {
 
 async function fetchStatus(home: Home): Promise<InstallationStatus | undefined> {
   try {
-    return await callAdmin(home, 'Status');
+    return await callOperator(home, 'Status');
   } catch (error) {
     if (isKeyspanError(error)) return undefined;
     throw error;

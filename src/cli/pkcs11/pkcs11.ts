@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { Argument, Option } from 'commander';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { findDefaultToken, formatVariables, pkcs11Variables } from '../client-variables.js';
 import type { Command } from '../command.js';
 import { writeOutputFile } from '../files/file-target.js';
@@ -106,7 +106,7 @@ async function pkcs11Env(
   const home = findHome(options.home);
   const { cluster } = options;
   const isForwarded = options.socket !== undefined;
-  const credentials = isForwarded ? {} : await callAdmin(home, 'Credentials', { cluster });
+  const credentials = isForwarded ? {} : await callOperator(home, 'Credentials', { cluster });
   const token = isForwarded ? undefined : await findDefaultToken(home, cluster);
   const socket = isForwarded ? resolve(options.socket) : applicationSocket(home);
   const variables = pkcs11Variables(socket, await moduleFor(options), credentials, token);

@@ -4,7 +4,7 @@ import { readVariable, type Environment } from '../../core/system/environment.js
 import type { Home } from '../../core/system/home.js';
 import { findModuleLibrary } from '../../core/system/module-profile.js';
 import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { fine, wrong, type Finding } from './finding.js';
 import { softHsmModule } from './own-module.js';
 import { answersForSoftHsm, hasOwnAuditor } from './redirect-variables.js';

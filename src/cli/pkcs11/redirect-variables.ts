@@ -8,7 +8,7 @@ import { findModuleLibrary } from '../../core/system/module-profile.js';
 import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.js';
 import { line } from '../../core/text/printable-text.js';
 import { AUDIT_LIBRARY_NAME } from '../../pkcs11/module/redirect-libraries.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { auditLibrary, softHsmModule } from './own-module.js';
 
 /** glibc ignores a longer entry of LD_AUDIT without a word. */

@@ -3,7 +3,7 @@ import { pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import type { TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, note, print } from '../terminal/output.js';
 import { formatTraceLine } from './trace-text.js';
@@ -21,7 +21,7 @@ interface TraceOptions extends SharedOptions {
 export async function pkcs11Trace(options: TraceOptions): Promise<number> {
   const home = findHome(options.home);
   const errors = options.errors ?? false;
-  let page = await callAdmin(home, 'Pkcs11Trace', { errors });
+  let page = await callOperator(home, 'Pkcs11Trace', { errors });
   note(`Tracing ${errors ? 'refused ' : ''}PKCS #11 calls. Press Ctrl-C to stop.`);
   for (;;) {
     printPage(page, options);
@@ -29,7 +29,7 @@ export async function pkcs11Trace(options: TraceOptions): Promise<number> {
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
     await pause(POLL_MS);
     try {
-      page = await callAdmin(home, 'Pkcs11Trace', { errors, from: page.next });
+      page = await callOperator(home, 'Pkcs11Trace', { errors, from: page.next });
     } catch (error) {
       const isGone =
         isKeyspanError(error, 'KeyspanNotRunning') || isKeyspanError(error, 'KeyspanConnection');

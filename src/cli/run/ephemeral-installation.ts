@@ -7,7 +7,7 @@ import { findHome, HSM_PID_FILE, newHome, type Home } from '../../core/system/ho
 import { isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
 import { findRunning, readIdentity } from '../../core/system/process-identity.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { readVariables } from '../client-variables.js';
 import {
   checkEphemeral,

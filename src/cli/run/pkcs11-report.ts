@@ -6,7 +6,7 @@ import type { Home } from '../../core/system/home.js';
 import { withFile } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
 import type { CheckReport, Finding, TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { ExitStatus } from '../child.js';
 import { findOutput, writeOutputFile } from '../files/file-target.js';
 import { formatCall, formatCaller, formatOutcome } from '../pkcs11/trace-text.js';
@@ -52,7 +52,7 @@ export function validateCheckOptions({ check, checkReport, checkFail }: CheckOpt
 }
 
 export async function startCheck(home: Home, { check }: CheckOptions): Promise<void> {
-  if (check !== undefined) await callAdmin(home, 'Pkcs11CheckStart');
+  if (check !== undefined) await callOperator(home, 'Pkcs11CheckStart');
 }
 
 /**
@@ -68,7 +68,7 @@ export async function reportOnCalls(
   const expectsCalls = isRedirecting || options.check !== undefined;
   if (ended.code === 0 && !expectsCalls) return ended;
   // the command may have stopped the daemon
-  const seen = await callAdmin(home, 'Pkcs11Refusals', {}, REFUSALS_TIMEOUT_MS).catch(
+  const seen = await callOperator(home, 'Pkcs11Refusals', {}, REFUSALS_TIMEOUT_MS).catch(
     () => undefined,
   );
   if (seen && ended.code !== 0) printRefusals(seen.calls);
@@ -76,7 +76,7 @@ export async function reportOnCalls(
   if (options.check === undefined) return ended;
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
-    const report = await callAdmin(home, 'Pkcs11CheckReport');
+    const report = await callOperator(home, 'Pkcs11CheckReport');
     if (report.calls > 0) note(formatReport(report));
     if (options.checkReport !== undefined) {
       writeOutputFile(options.checkReport, `${JSON.stringify(report, null, 2)}\n`);

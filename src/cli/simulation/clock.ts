@@ -2,8 +2,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClockStatus } from '../../protocol/keyspan/admin.js';
-import { callAdmin, callLongRunning } from '../admin-client.js';
+import type { ClockStatus } from '../../protocol/keyspan/operator.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { printResult } from '../terminal/output.js';
@@ -32,7 +32,7 @@ export function define(program: Command): void {
 }
 
 async function showClock(options: SharedOptions): Promise<number> {
-  return show(options, await callAdmin(findHome(options.home), 'ClockShow'));
+  return show(options, await callOperator(findHome(options.home), 'ClockShow'));
 }
 
 /**

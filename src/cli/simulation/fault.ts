@@ -4,7 +4,7 @@ import type { FaultAction, FaultRule } from '../../core/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { resolveHsm } from '../clusters/selection.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../global-options.js';
@@ -82,12 +82,12 @@ async function addFault(options: FaultOptions): Promise<number> {
   const rule = buildFaultRule(options);
   const hsm = name === 'next' || name === 'daemon' ? name : await resolveHsm(options, name);
   const params = { cluster, hsm, rule };
-  const { id } = await callAdmin(findHome(options.home), 'FaultAdd', params);
+  const { id } = await callOperator(findHome(options.home), 'FaultAdd', params);
   return printResult(options, { id }, line`Added fault ${id} to ${hsm} for ${operation}.`);
 }
 
 async function listFaults(options: SharedOptions): Promise<number> {
-  const { faults } = await callAdmin(findHome(options.home), 'FaultList');
+  const { faults } = await callOperator(findHome(options.home), 'FaultList');
   if (options.json) printJson(faults);
   for (const { id, hsm, operation, when, nth, times, seen, action } of options.json ? [] : faults) {
     const what =
@@ -99,6 +99,6 @@ async function listFaults(options: SharedOptions): Promise<number> {
 }
 
 async function clearFaults(options: SharedOptions): Promise<number> {
-  await callAdmin(findHome(options.home), 'FaultClear');
+  await callOperator(findHome(options.home), 'FaultClear');
   return printResult(options, {}, 'Removed all faults.');
 }

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { integer } from '../terminal/option-values.js';
@@ -33,13 +33,13 @@ async function startLoad(
   },
 ): Promise<number> {
   const { rate, seconds, key } = options;
-  const load = await callAdmin(findHome(options.home), 'LoadStart', { rate, seconds, key });
+  const load = await callOperator(findHome(options.home), 'LoadStart', { rate, seconds, key });
   const text = `Sending ${load.rate} ${load.action} requests per second for ${load.seconds} s.`;
   return printResult(options, load, text);
 }
 
 async function stopLoad(options: SharedOptions): Promise<number> {
-  const result = await callAdmin(findHome(options.home), 'LoadStop');
+  const result = await callOperator(findHome(options.home), 'LoadStop');
   const { load } = result;
   const text = load
     ? `Stopped: ${load.succeeded} requests succeeded and ${load.failed} failed.`

@@ -1,6 +1,6 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callAdmin, callLongRunning } from '../admin-client.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson, printResult } from '../terminal/output.js';
@@ -35,7 +35,7 @@ async function takeSnapshot(options: SharedOptions): Promise<number> {
 }
 
 async function listSnapshots(options: SharedOptions): Promise<number> {
-  const { snapshots } = await callAdmin(findHome(options.home), 'SnapshotList');
+  const { snapshots } = await callOperator(findHome(options.home), 'SnapshotList');
   if (options.json) printJson(snapshots);
   for (const { id, created } of options.json ? [] : snapshots) print(line`${id}  ${created}`);
   return EXIT.ok;
@@ -47,6 +47,6 @@ async function restoreSnapshot({ id, ...options }: OneSnapshot): Promise<number>
 }
 
 async function deleteSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
-  const deleted = await callAdmin(findHome(options.home), 'SnapshotDelete', { id });
+  const deleted = await callOperator(findHome(options.home), 'SnapshotDelete', { id });
   return printResult(options, deleted, line`Deleted ${id}.`);
 }

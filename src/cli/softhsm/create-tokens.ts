@@ -1,8 +1,8 @@
 import type { Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { TokenSeedResult } from '../../protocol/keyspan/admin.js';
+import type { TokenSeedResult } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { callLongRunning } from '../admin-client.js';
+import { callLongRunning } from '../operator-client.js';
 import { note } from '../terminal/output.js';
 
 /** Creates the given tokens in a running daemon, skipping any that already exist. */

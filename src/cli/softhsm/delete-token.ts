@@ -1,7 +1,7 @@
 // `softhsm2-util --delete-token` for Keyspan's tokens, with the real tool's output and exit codes.
 // native-config/bin/softhsm2-util runs it as: delete-token.js HOME ARGUMENTS…
 import { findHome } from '../../core/system/home.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import { note, print } from '../terminal/output.js';
 
 /**
@@ -47,7 +47,7 @@ async function deleteToken(root: string, options: ReadonlyMap<string, string>): 
   if (Buffer.byteLength(serial ?? '') > SERIAL_BYTES) throw new Error('--serial is too long.');
   if (Buffer.byteLength(label ?? '') > LABEL_BYTES) throw new Error('--token is too long.');
   const home = findHome(root);
-  const { tokens } = await callAdmin(home, 'TokenList');
+  const { tokens } = await callOperator(home, 'TokenList');
   const found = tokens.filter((one) => matches(one.serial, serial) && matches(one.label, label));
   const criteria = [serial !== undefined && 'serial', label !== undefined && 'token label'];
   for (const token of found) {
@@ -56,7 +56,7 @@ async function deleteToken(root: string, options: ReadonlyMap<string, string>): 
   const [token, another] = found;
   if (another) throw new Error('Found multiple matching tokens.');
   if (!token) throw new Error('Could not find a token using --serial or --token.');
-  await callAdmin(home, 'TokenDelete', { serial: token.serial });
+  await callOperator(home, 'TokenDelete', { serial: token.serial });
   print(`The token (${token.serial}) has been deleted.`);
 }
 

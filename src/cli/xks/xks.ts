@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import { callAdmin } from '../admin-client.js';
+import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
 import { readPolicyFile } from '../files/policy-file.js';
@@ -97,7 +97,7 @@ async function createCredential(
   const policy = options.policy === undefined ? undefined : readPolicyFile(options.policy);
   const home = findHome(options.home);
   const params = { path: buildUriPath(options), cluster: options.cluster, user, policy };
-  const made = await callAdmin(home, 'XksCredentialCreate', params);
+  const made = await callOperator(home, 'XksCredentialCreate', params);
   if (out === undefined || reachesStandardOutput(out)) {
     printJson(made);
     return EXIT.ok;
@@ -107,7 +107,7 @@ async function createCredential(
     writeOutputFile(out, `${JSON.stringify(made, null, 2)}\n`, { isPrivate: true });
   } catch (error) {
     // delete the credential, because its secret could not be saved
-    await callAdmin(home, 'XksCredentialDelete', { accessKeyId });
+    await callOperator(home, 'XksCredentialDelete', { accessKeyId });
     throw error;
   }
   const text = line`${accessKeyId} was written to ${out}.`;
@@ -127,7 +127,7 @@ async function readPassword({ passwordFile }: { readonly passwordFile?: string }
 }
 
 async function listCredentials(options: SharedOptions): Promise<number> {
-  const { tenants } = await callAdmin(findHome(options.home), 'XksCredentialList');
+  const { tenants } = await callOperator(findHome(options.home), 'XksCredentialList');
   if (options.json) {
     printJson(tenants);
     return EXIT.ok;
@@ -147,7 +147,9 @@ async function listCredentials(options: SharedOptions): Promise<number> {
 
 async function deleteCredential(options: SharedOptions & { readonly id: string }): Promise<number> {
   const { id: accessKeyId } = options;
-  const deleted = await callAdmin(findHome(options.home), 'XksCredentialDelete', { accessKeyId });
+  const deleted = await callOperator(findHome(options.home), 'XksCredentialDelete', {
+    accessKeyId,
+  });
   return printResult(options, deleted, line`${accessKeyId} was deleted.`);
 }
 
@@ -157,7 +159,7 @@ async function setPolicy(
 ): Promise<number> {
   const { file } = options;
   const policy = file === undefined ? undefined : readPolicyFile(file);
-  const set = await callAdmin(findHome(options.home), 'XksPolicySet', {
+  const set = await callOperator(findHome(options.home), 'XksPolicySet', {
     path: buildUriPath(options),
     policy,
   });

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type {
   CloudHsmCertificates,
   CloudHsmCluster,

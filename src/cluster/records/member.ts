@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { isLoopback } from '../../core/system/server.js';
-import type { HsmStatus } from '../../protocol/keyspan/admin.js';
+import type { HsmStatus } from '../../protocol/keyspan/operator.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
 import type { HsmSupervisor } from '../../hsm/supervision/supervisor.js';

@@ -1,5 +1,5 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
-import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import type {
   LiveCluster,

@@ -9,7 +9,7 @@ import {
   type ViewResults,
 } from '../../protocol/keyspan/console-api.js';
 import type { Infer } from '../../protocol/schema.js';
-import type { OperatorServer } from '../../operator/admin.js';
+import type { OperatorServer } from '../../operator/server.js';
 import { readParams } from '../../operator/json-actions.js';
 import type { PageAction } from './server.js';
 

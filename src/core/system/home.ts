@@ -49,7 +49,7 @@ export interface Home {
    * to 107 bytes
    */
   readonly runtime: string;
-  readonly adminSocket: string;
+  readonly operatorSocket: string;
   /** the socket for PKCS #11 applications */
   readonly pkcs11Socket: string;
 }
@@ -157,7 +157,7 @@ function layOut(root: string, runtime: string): Home {
     daemonRecord: join(root, 'daemon.json'),
     machine: join(root, 'machine.json'),
     runtime,
-    adminSocket: join(runtime, 'admin.sock'),
+    operatorSocket: join(runtime, 'admin.sock'),
     pkcs11Socket: join(runtime, 'pkcs11.sock'),
   };
 }

@@ -1,6 +1,6 @@
 import type { MetricReading } from '../../audit/metrics.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
-import { HSM_STATES } from '../../protocol/keyspan/admin.js';
+import { HSM_STATES } from '../../protocol/keyspan/operator.js';
 
 /** The metrics of the clusters, collected when they are read. */
 export async function clusterMetrics(clusters: readonly ServedCluster[]): Promise<MetricReading[]> {

@@ -6,7 +6,7 @@ import { pause } from '../../core/deadline.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { isLoopback } from '../../core/system/server.js';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';
 

@@ -1,8 +1,8 @@
 import type { ViewHandlers } from '../../console/server/page-actions.js';
 import type { TrafficReading } from '../../console/server/traffic-meter.js';
-import type { OperatorServer } from '../../operator/admin.js';
+import type { OperatorServer } from '../../operator/server.js';
 import type { Kms } from '../../aws/kms/kms.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 

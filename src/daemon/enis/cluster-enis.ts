@@ -13,7 +13,7 @@ import type { EniDataPlane } from '../../hsm-users/data-plane.js';
 import { Idempotency } from '../../websocket/idempotency.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { WebSocketEndpoint } from '../../websocket/websocket.js';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';
 import type { ClientServices } from '../kms/kms-services.js';
 import { computeState } from '../status.js';

@@ -3,7 +3,7 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';
 

@@ -3,7 +3,7 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { HsmId } from '../../core/ids.js';
 import type { TlsIdentity } from '../../websocket/eni-listener.js';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';
 

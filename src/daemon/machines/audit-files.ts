@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/system/home.js';
-import type { AdminHandlers } from '../../operator/admin.js';
+import type { OperatorHandlers } from '../../operator/server.js';
 import type { Method } from '../../machines/peers/messages.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
 import type { Machine } from './machine.js';
@@ -15,7 +15,10 @@ const READ_AUDIT: Method<{ name: string; from: AuditPosition | undefined }, Chun
   name: 'read-audit',
 };
 
-export function auditHandlers(home: Home, machine: Machine): Pick<AdminHandlers, 'MachineAudit'> {
+export function auditHandlers(
+  home: Home,
+  machine: Machine,
+): Pick<OperatorHandlers, 'MachineAudit'> {
   const { server, peers, roster, record } = machine;
   server.handle(READ_AUDIT, ({ name, from }) => readEnd(home, name, from));
   return {

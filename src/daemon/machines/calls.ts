@@ -8,7 +8,7 @@ import type { EniCaller } from '../../hsm-users/data-plane.js';
 import type { KmsCall } from '../../aws/kms/following.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
-import type { AdminAction, SeedResult } from '../../protocol/keyspan/admin.js';
+import type { OperatorAction, SeedResult } from '../../protocol/keyspan/operator.js';
 import type { ServiceViews } from '../console/console-parts.js';
 import type { Seed } from '../seed/seed-file.js';
 
@@ -43,7 +43,7 @@ export const HSM_USER: Method<
 > = { name: 'hsm-user' };
 
 /** `file` names a file in the shared directory, which takes the place of `params.path`. */
-export const OPERATOR: Method<{ action: AdminAction; params: object; file?: string }, object> = {
+export const OPERATOR: Method<{ action: OperatorAction; params: object; file?: string }, object> = {
   name: 'operator',
 };
 

@@ -4,8 +4,12 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { toFileError } from '../../core/text/input-file.js';
-import type { AdminHandlers } from '../../operator/admin.js';
-import { ADMIN_ACTIONS, type AdminAction, type SeedResult } from '../../protocol/keyspan/admin.js';
+import type { OperatorHandlers } from '../../operator/server.js';
+import {
+  OPERATOR_ACTIONS,
+  type OperatorAction,
+  type SeedResult,
+} from '../../protocol/keyspan/operator.js';
 import type { Seed } from '../seed/seed-file.js';
 import { OPERATOR, SEED } from './calls.js';
 import type { Machine } from './machine.js';
@@ -14,10 +18,10 @@ import type { Machine } from './machine.js';
 const eventually = (): number => deadlineIn(LIMITS.operator_long_timeout_ms);
 
 /** Passes every action of the operator on to the leader, with the files that it names. */
-export function forwardOperator(machine: Machine): AdminHandlers {
-  const forward = (action: AdminAction) => (params: object) =>
+export function forwardOperator(machine: Machine): OperatorHandlers {
+  const forward = (action: OperatorAction) => (params: object) =>
     machine.leader.call(OPERATOR, { action, params }, eventually());
-  const actions = Object.keys(ADMIN_ACTIONS) as AdminAction[];
+  const actions = Object.keys(OPERATOR_ACTIONS) as OperatorAction[];
   const all = Object.fromEntries(actions.map((action) => [action, forward(action)]));
   const withFile = (action: 'BackupExport' | 'BackupImport') => (params: { path: string }) =>
     machine.shared ? exchangeFile(machine, action, params) : forward(action)(params);
@@ -27,7 +31,7 @@ export function forwardOperator(machine: Machine): AdminHandlers {
     BackupImport: withFile('BackupImport'),
     Seed: async ({ path }: { path: string }) =>
       forwardSeed(machine, await (await import('../seed/seed-file.js')).readSeed(path)),
-  } as unknown as AdminHandlers;
+  } as unknown as OperatorHandlers;
 }
 
 export async function forwardSeed({ leader }: Machine, seed: Seed): Promise<SeedResult> {

@@ -3,7 +3,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { Election } from '../../machines/leases/election.js';
 import type { Term } from '../../machines/leases/term.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { InstallationKey } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 import type { ServedClusters } from '../clusters/startup.js';

@@ -3,10 +3,10 @@ import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { storeShownPassword } from '../../hsm-users/user-change.js';
-import type { AdminHandlers } from '../../operator/admin.js';
+import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
 import type { CallObserver, Slot } from '../../pkcs11/server/application.js';
-import type { DefaultToken } from '../../protocol/keyspan/admin.js';
+import type { DefaultToken } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from './seeded-tokens.js';
@@ -15,7 +15,7 @@ import { registerForSoftHsm } from './softhsm-registration.js';
 interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
   readonly tokens: SeededTokens;
-  readonly handlers: Pick<AdminHandlers, 'TokenDefault'>;
+  readonly handlers: Pick<OperatorHandlers, 'TokenDefault'>;
 }
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */

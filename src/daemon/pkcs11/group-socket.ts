@@ -13,7 +13,7 @@ const FOLDER_MODE = 0o2710;
 
 /**
  * Returns the directory for a group-accessible PKCS #11 socket. It is separate so that the runtime
- * directory, which holds the admin socket, stays private. It cannot be under the user's runtime
+ * directory, which holds the operator socket, stays private. It cannot be under the user's runtime
  * directory, which others cannot enter. For root it is in `/run`, because many services have a
  * private `/tmp`.
  */

@@ -4,7 +4,7 @@ import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { createToken } from '../../operator/token-actions.js';
-import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/admin.js';
+import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import type { DaemonContext } from '../context.js';
 

@@ -1,15 +1,15 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/system/log.js';
-import type { AdminHandlers } from '../../operator/admin.js';
+import type { OperatorHandlers } from '../../operator/server.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import { Tracer } from '../../pkcs11/trace/tracer.js';
 
-type TraceAction = Extract<keyof AdminHandlers, `Pkcs11${string}`>;
+type TraceAction = Extract<keyof OperatorHandlers, `Pkcs11${string}`>;
 
 export interface Tracing {
   readonly tracer: Tracer;
-  readonly handlers: Pick<AdminHandlers, TraceAction>;
+  readonly handlers: Pick<OperatorHandlers, TraceAction>;
 }
 
 /** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */

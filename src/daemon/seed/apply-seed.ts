@@ -6,11 +6,11 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import type { AdminHandlers } from '../../operator/admin.js';
+import type { OperatorHandlers } from '../../operator/server.js';
 import { seedPrincipals } from '../../auth/directory/seed.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
-import type { SeedResult } from '../../protocol/keyspan/admin.js';
+import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { Callers } from '../kms/callers.js';
 import type { SeededTokens } from '../pkcs11/seeded-tokens.js';
 import type { S3Service } from '../s3/s3-service.js';
@@ -42,8 +42,8 @@ export interface SeedTarget {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-/** The admin handlers that apply a seed, or only tokens, to a running daemon. */
-export const seedHandlers = (target: SeedTarget): Pick<AdminHandlers, 'Seed' | 'TokenSeed'> => ({
+/** The operator handlers that apply a seed, or only tokens, to a running daemon. */
+export const seedHandlers = (target: SeedTarget): Pick<OperatorHandlers, 'Seed' | 'TokenSeed'> => ({
   TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
   Seed: async ({ path }) =>
     applySeed(await (await import('./seed-file.js')).readSeed(path), target),

@@ -13,7 +13,7 @@ import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { KmsMemory } from '../../aws/kms/kms.js';
-import type { SnapshotStatus } from '../../protocol/keyspan/admin.js';
+import type { SnapshotStatus } from '../../protocol/keyspan/operator.js';
 import type { S3 } from '../../aws/s3/s3.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import {

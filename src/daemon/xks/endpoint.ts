@@ -1,7 +1,7 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { isLoopback } from '../../core/system/server.js';
-import type { AdminHandlers } from '../../operator/admin.js';
+import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
 import { xksHandlers, type XksAction } from '../../operator/xks-actions.js';
 import { XksServer } from '../../aws/xks/proxy/server.js';
@@ -56,7 +56,7 @@ export class XksEndpoint implements AsyncDisposable {
     proxy.prepare();
   }
 
-  handlers(): Pick<AdminHandlers, XksAction> {
+  handlers(): Pick<OperatorHandlers, XksAction> {
     const { cluster, events, simulated } = this.#options;
     return xksHandlers({
       tenants: this.#tenants,

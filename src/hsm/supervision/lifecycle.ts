@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { backoff } from '../../core/tasks/backoff.js';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 
 /**
  * The lifecycle of an HSM, as a pure state machine. `step` takes an event and returns the new state

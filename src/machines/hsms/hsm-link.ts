@@ -7,7 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { Channel } from '../../hsm/supervision/channel.js';
 import { backoffMs, type Intent } from '../../hsm/supervision/lifecycle.js';
 import type { HsmSupervisor } from '../../hsm/supervision/supervisor.js';
-import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { Roster } from '../records/roster.js';
 import type { HsmAccess } from './hsm-access.js';
 import type { ProcessStatus } from './hsm-processes.js';

@@ -12,7 +12,7 @@ import {
   type Json,
   type JsonRequest,
 } from '../schema.js';
-import type { ADMIN_ACTIONS, AdminAction, AdminResults } from './admin.js';
+import type { OPERATOR_ACTIONS, OperatorAction, OperatorResults } from './operator.js';
 import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
 
 /**
@@ -26,7 +26,7 @@ export const READING_ACTIONS = [
   'KeyShow',
   'PolicyExplain',
   'UserList',
-] as const satisfies readonly AdminAction[];
+] as const satisfies readonly OperatorAction[];
 
 /** The actions behind buttons, which the audit log records with the page's address. */
 export const BUTTON_ACTIONS = [
@@ -49,7 +49,7 @@ export const BUTTON_ACTIONS = [
   'UserCreate',
   'UserLogin',
   'UserLogout',
-] as const satisfies readonly AdminAction[];
+] as const satisfies readonly OperatorAction[];
 
 const cluster = text({ max: 64 });
 const pem = text({ max: LIMITS.trust_anchor_max_bytes });
@@ -153,8 +153,8 @@ export interface ViewResults extends ObjectViewResults {
 }
 
 type SharedAction = (typeof READING_ACTIONS | typeof BUTTON_ACTIONS)[number];
-export type ConsoleResults = Json<ViewResults & Pick<AdminResults, SharedAction>>;
+export type ConsoleResults = Json<ViewResults & Pick<OperatorResults, SharedAction>>;
 export type ConsoleAction = keyof ConsoleResults;
 export type ConsoleRequest<A extends ConsoleAction> = JsonRequest<
-  (typeof CONSOLE_VIEWS & typeof ADMIN_ACTIONS)[A]
+  (typeof CONSOLE_VIEWS & typeof OPERATOR_ACTIONS)[A]
 >;

@@ -1,4 +1,4 @@
-import type { ClusterStatus, HsmStatus, InstallationStatus } from './admin.js';
+import type { ClusterStatus, HsmStatus, InstallationStatus } from './operator.js';
 import type { LoadStatus } from './console-actions.js';
 
 /**

@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { credentialVariables, endpointVariables } from '../../../src/cli/client-variables.js';
-import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import {
   awsRequest,
@@ -168,11 +168,11 @@ describe('DescribeClusters', () => {
 
   test('shows an HSM that is down as degraded', async () => {
     const [, hsm] = status.cluster.hsms;
-    await callAdmin(daemon.home, 'HsmKill', { id: hsm?.id });
+    await callOperator(daemon.home, 'HsmKill', { id: hsm?.id });
     const shown = async (): Promise<string | undefined> =>
       (await describeAll()).Clusters?.[0]?.Hsms?.[1]?.State;
     await expect.poll(shown).toBe('DEGRADED');
-    await callAdmin(daemon.home, 'HsmStart', { id: hsm?.id });
+    await callOperator(daemon.home, 'HsmStart', { id: hsm?.id });
     await daemon.hsm(hsm?.id ?? '');
     expect(await shown()).toBe('ACTIVE');
   });
@@ -379,7 +379,7 @@ const AWS = existsSync('/usr/bin/aws') ? '/usr/bin/aws' : 'aws';
 
 describe('the AWS CLI', () => {
   const aws = async (...args: string[]): Promise<{ stdout: string }> => {
-    const credentials = await callAdmin(daemon.home, 'Credentials');
+    const credentials = await callOperator(daemon.home, 'Credentials');
     const variables = {
       ...endpointVariables(status),
       ...credentialVariables(credentials.rootAccessKey),

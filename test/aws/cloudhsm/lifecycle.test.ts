@@ -2,7 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { awsRequest } from '../../support/aws/aws-request.js';
 import { CloudHsmAccount as Account, REGION, SUBNETS } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
@@ -33,7 +33,7 @@ describe("a customer's cluster", () => {
       TagList,
     });
     expect(await account.clusters()).toEqual([{ ...made, State: 'UNINITIALIZED' }]);
-    const [state] = (await callAdmin(account.daemon.home, 'Status')).clusters;
+    const [state] = (await callOperator(account.daemon.home, 'Status')).clusters;
     expect(state).toMatchObject({ id: made.ClusterId, state: 'UNINITIALIZED', hsms: [] });
     await account.delete(made.ClusterId);
     expect(await account.clusters()).toEqual([]);

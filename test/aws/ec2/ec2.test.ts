@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { EC2_ACTIONS } from '../../../src/aws/ec2/ec2.js';
 import { serviceModel } from '../../support/aws/botocore-model.js';
@@ -258,9 +258,9 @@ describe('lists', () => {
 
 test('a snapshot restores the networks, except those that clusters use', async () => {
   needsOneMachine(NO_SNAPSHOTS);
-  const operate = callAdmin.bind(undefined, account.daemon.home);
+  const operate = callOperator.bind(undefined, account.daemon.home);
   const [deleted, used] = [await ec2.createNetwork(), await ec2.createNetwork()];
-  const { id } = await callAdmin(account.daemon.home, 'SnapshotTake');
+  const { id } = await callOperator(account.daemon.home, 'SnapshotTake');
   for (const SubnetId of deleted.SubnetIds) await ec2.call('DeleteSubnet', { SubnetId });
   const [, usedAndNew] = [await ec2.createNetwork(), await ec2.createNetwork()];
   const later = await ec2.create('Subnet', { VpcId: used.VpcId, CidrBlock: '10.42.9.0/24' });
@@ -275,7 +275,7 @@ test('a snapshot restores the networks, except those that clusters use', async (
   expect(await ec2.count()).toMatchObject({ Vpcs: 3, SecurityGroups: 5 });
 
   // the group of a cluster that was deleted since the snapshot does not come back
-  const second = await callAdmin(account.daemon.home, 'SnapshotTake');
+  const second = await callOperator(account.daemon.home, 'SnapshotTake');
   await account.delete(ClusterId);
   expect(await ec2.count()).toMatchObject({ Vpcs: 3, SecurityGroups: 4 });
   await operate('SnapshotRestore', { id: second.id });

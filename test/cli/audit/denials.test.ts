@@ -2,7 +2,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { DenialExplanation, PolicyFix } from '../../../src/protocol/aws/policy-explanation.js';
 import { awsRequest } from '../../support/aws/aws-request.js';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { Ec2Client } from '../../support/aws/ec2-client.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { policy, trusting } from '../../support/aws/principals-fixture.js';
@@ -77,7 +77,7 @@ async function assume(RoleArn: string, who: SigningOptions, more: QueryParams = 
 async function s3(who: SigningOptions | string): Promise<S3> {
   const credentials =
     typeof who === 'string'
-      ? await callAdmin(daemon.home, 'IssueCredentials', { principal: who })
+      ? await callOperator(daemon.home, 'IssueCredentials', { principal: who })
       : who;
   const config = { endpoint: url, region: 'us-east-1', forcePathStyle: true, maxAttempts: 1 };
   return new S3({ ...config, credentials: { ...credentials } as never });

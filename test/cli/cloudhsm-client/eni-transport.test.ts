@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { EniTransport } from '../../../src/cli/cloudhsm-client/eni-transport.js';
 import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
@@ -30,7 +30,7 @@ beforeAll(async () => {
   await account.activate(source);
   await account.createHsm(source);
   const { id: SourceBackupId } = await eventually(async () => {
-    const { backups } = await callAdmin(home, 'BackupList');
+    const { backups } = await callOperator(home, 'BackupList');
     return backups.find(({ state }) => state === 'READY');
   }, 'a backup');
   const SubnetIds = ['subnet-0aaaaaaa', 'subnet-0bbbbbbb'];

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } fro
 import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { install, uninstall } from '../../../src/cli/cloudhsm-client/install.js';
 import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
@@ -22,7 +22,7 @@ beforeAll(async () => {
   mkdirSync(daemon.home.root, { recursive: true });
   writeFileSync(daemon.home.config, JSON.stringify({ ...ROOT_KEY, pkcs11Profile: 'softhsm' }));
   await daemon.up({ hsms: 2, port: 0 });
-  pin = `crypto_user:${(await callAdmin(daemon.home, 'Credentials')).cryptoUser?.password}`;
+  pin = `crypto_user:${(await callOperator(daemon.home, 'Credentials')).cryptoUser?.password}`;
   address = (await daemon.hsms())[0]?.eniIp ?? '';
   layout = new Layout(join(daemon.home.root, `it's a "préfix"`));
   await install({ prefix: layout.prefix, home: daemon.home.root });
@@ -175,14 +175,14 @@ test('an application keeps signing when each HSM is killed in turn, and when one
     await expect.poll(async () => (await daemon.hsms()).some((one) => one.pid === pid)).toBe(false);
     await daemon.allActive();
   }
-  await callAdmin(daemon.home, 'HsmStop', { id: (await daemon.hsms())[0]?.id });
+  await callOperator(daemon.home, 'HsmStop', { id: (await daemon.hsms())[0]?.id });
   expect(sign(application, key)).toEqual(signature);
   expect(() => sign(application, unused)).toThrow('CKR_FUNCTION_FAILED');
   sign(application, generate(application, false));
 });
 
 test('on one HSM, token keys need the key availability check to be disabled (needs earlier tests)', async () => {
-  await callAdmin(daemon.home, 'HsmRemove', { id: (await daemon.hsms())[0]?.id });
+  await callOperator(daemon.home, 'HsmRemove', { id: (await daemon.hsms())[0]?.id });
   await configure(`--cluster-id ${(await daemon.status()).cluster.id}`);
   const create = 'key generate-symmetric aes --label one --key-length-bytes 32';
   for (const command of [create, 'key list']) {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 
@@ -51,7 +51,7 @@ test("a customer's cluster with one HSM refuses new keys, unless the availabilit
 });
 
 test('the cluster of `up --hsms 1` accepts new keys', async () => {
-  const { cryptoUser } = await callAdmin(account.daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(account.daemon.home, 'Credentials');
   const pin = `${cryptoUser?.username}:${cryptoUser?.password}`;
   expect(await runAs(GENERATE, { role: 'crypto-user', pin })).toMatchObject({ error_code: 0 });
 });

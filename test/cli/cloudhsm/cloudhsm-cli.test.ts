@@ -2,10 +2,10 @@ import { spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import type { CredentialsDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { CredentialsDocument } from '../../../src/protocol/keyspan/operator.js';
 import type { HsmInfo, ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import { cloudhsmCommand, type Printed } from '../../support/cluster/cloudhsm-lines.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../../support/daemon/command.js';
@@ -17,7 +17,7 @@ let daemon: DaemonFixture;
 let credentials: Required<CredentialsDocument>;
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 3 });
-  credentials = (await callAdmin(daemon.home, 'Credentials')) as typeof credentials;
+  credentials = (await callOperator(daemon.home, 'Credentials')) as typeof credentials;
 });
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
@@ -222,7 +222,7 @@ describe('cluster activate', () => {
     const data = 'A password must have 8 to 32 characters and must not contain a colon';
     const args = ['cluster', 'activate', '--password', bad];
     expect(await runInProcess(args)).toEqual({ error_code: 1, data });
-    const ask = callAdmin(daemon.home, 'ClusterActivate', { password: bad });
+    const ask = callOperator(daemon.home, 'ClusterActivate', { password: bad });
     await expect(ask).rejects.toMatchObject({ code: 'ValidationException' });
   });
 
@@ -341,7 +341,7 @@ describe('when HSMs change state', () => {
     };
     child.stdin.write(`login --username ${username} --role admin --password ${password}\n`);
     await printed(1);
-    await callAdmin(daemon.home, 'HsmKill', { id });
+    await callOperator(daemon.home, 'HsmKill', { id });
     try {
       child.stdin.write('cluster hsm-info\nuser list\n');
       const [, info, users] = await printed(3);
@@ -350,7 +350,7 @@ describe('when HSMs change state', () => {
       expect(info).toEqual({ error_code: 0, data: { hsms: shown } });
       expect(JSON.stringify(users)).not.toContain('inconsistent');
     } finally {
-      await callAdmin(daemon.home, 'HsmStart', { id });
+      await callOperator(daemon.home, 'HsmStart', { id });
       await daemon.allActive();
     }
     child.stdin.write('logout\n');
@@ -364,7 +364,7 @@ describe('when HSMs change state', () => {
     const name = credentials.cryptoUser.username;
     const hsms = await daemon.hsms();
     const id = hsms[2]?.id ?? '';
-    await callAdmin(daemon.home, 'HsmKill', { id });
+    await callOperator(daemon.home, 'HsmKill', { id });
     await daemon.hsm(id, 'KILLED');
     for (let time = 0; time < LIMITS.hsm_login_failures_max; time += 1) {
       expect(await runInProcess(['user', 'list'], asUser(name, 'not the password'))).toEqual(
@@ -377,7 +377,7 @@ describe('when HSMs change state', () => {
       asUser(name, credentials.cryptoUser.password),
     );
     expect(refusal).toEqual({ error_code: 1, data: expect.stringMatching(/^User is locked out/) });
-    await callAdmin(daemon.home, 'HsmStart', { id });
+    await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
     expect(await listed(name)).toMatchObject({ locked: 'inconsistent', role: 'crypto-user' });
     // the HSM that was down still accepts the user
@@ -387,14 +387,14 @@ describe('when HSMs change state', () => {
 
   test('reports that no HSM is active', async () => {
     const hsms = await daemon.hsms();
-    for (const { id } of hsms) await callAdmin(daemon.home, 'HsmKill', { id });
+    for (const { id } of hsms) await callOperator(daemon.home, 'HsmKill', { id });
     for (const { id } of hsms) await daemon.hsm(id, 'KILLED');
     const none = { error_code: 1, data: 'No HSM of the cluster is active' };
     const { username, password } = credentials.admin;
     expect(await runInProcess(['user', 'list'])).toEqual(none);
     expect(await runInProcess(['cluster', 'activate', '--password', 'password-1'])).toEqual(none);
     expect(await runInProcess(['logout'], asUser(username, password, 'admin'))).toEqual(none);
-    for (const { id } of hsms) await callAdmin(daemon.home, 'HsmStart', { id });
+    for (const { id } of hsms) await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
   });
 
@@ -402,11 +402,11 @@ describe('when HSMs change state', () => {
     needsOneMachine('logins are stored in etcd, and outlast a restart');
     const { username, password, role } = { ...credentials.admin, role: 'admin' };
     const params = { username, password, role };
-    const { session } = await callAdmin(daemon.home, 'UserLogin', params);
+    const { session } = await callOperator(daemon.home, 'UserLogin', params);
     await daemon.down();
     await daemon.up();
     for (const action of ['UserList', 'HsmInfo', 'UserLogout'] as const) {
-      const ask = callAdmin(daemon.home, action, { session });
+      const ask = callOperator(daemon.home, action, { session });
       await expect(ask).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
     }
     expect(await runInProcess(['user', 'list'])).toMatchObject({ error_code: 0 });

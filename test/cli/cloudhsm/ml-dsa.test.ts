@@ -2,7 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { DescribedKey } from '../../../src/protocol/hsm/session-results.js';
 import { cloudhsmLines, type Printed } from '../../support/cluster/cloudhsm-lines.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
@@ -25,7 +25,7 @@ let daemon: DaemonFixture;
 let user = { username: '', password: '' };
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 2 });
-  const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
   if (cryptoUser) user = cryptoUser;
 });
 afterAll(() => daemon?.[Symbol.asyncDispose]());

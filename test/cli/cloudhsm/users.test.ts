@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import {
   cloudhsmCommand,
@@ -15,7 +15,7 @@ let admin = '';
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 3 });
   ids = (await daemon.hsms()).map(({ id }) => id);
-  admin = (await callAdmin(daemon.home, 'Credentials')).admin?.password ?? '';
+  admin = (await callOperator(daemon.home, 'Credentials')).admin?.password ?? '';
 });
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
@@ -38,16 +38,16 @@ const failed = (data: unknown): Printed => ({ error_code: 1, data });
 const named = (name: string, role = 'crypto-user'): string => `--username ${name} --role ${role}`;
 
 async function listed(name: string): Promise<ListedUser | undefined> {
-  const { users } = await callAdmin(daemon.home, 'UserList');
+  const { users } = await callOperator(daemon.home, 'UserList');
   return users.find(({ username }) => username === name);
 }
 
 /** Runs `work` while the given HSMs are stopped. */
 async function whileStopped(away: readonly string[], work: () => Promise<void>): Promise<void> {
-  for (const id of away) await callAdmin(daemon.home, 'HsmStop', { id });
+  for (const id of away) await callOperator(daemon.home, 'HsmStop', { id });
   for (const id of away) await daemon.hsm(id, 'STOPPED');
   await work();
-  for (const id of away) await callAdmin(daemon.home, 'HsmStart', { id });
+  for (const id of away) await callOperator(daemon.home, 'HsmStart', { id });
   await daemon.allActive();
 }
 
@@ -102,7 +102,7 @@ describe('an admin (needs earlier tests)', () => {
     const second = 'the-second-of-admins';
     const change = `user change-password ${named('admin', 'admin')} --password ${second}`;
     expect(await run(change)).toMatchObject({ error_code: 0 });
-    expect((await callAdmin(daemon.home, 'Credentials')).admin?.password).toBe(second);
+    expect((await callOperator(daemon.home, 'Credentials')).admin?.password).toBe(second);
     admin = second;
     expect(await run('user list')).toMatchObject({ error_code: 0 });
   });
@@ -225,9 +225,9 @@ describe('a user that differs between HSMs (needs earlier tests)', () => {
 });
 
 test('a new HSM gets all current users (needs earlier tests)', async () => {
-  const hsm = await callAdmin(daemon.home, 'HsmAdd', {}, 60_000);
+  const hsm = await callOperator(daemon.home, 'HsmAdd', {}, 60_000);
   expect(await listed('alice')).toMatchObject({ 'cluster-coverage': 'full' });
-  await callAdmin(daemon.home, 'HsmRemove', { id: hsm.id }, 60_000);
+  await callOperator(daemon.home, 'HsmRemove', { id: hsm.id }, 60_000);
 });
 
 test('the audit log contains each attempted change, and no password (needs earlier tests)', () => {

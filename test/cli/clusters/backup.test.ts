@@ -2,9 +2,9 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { authenticatedData, parseCiphertext } from '../../../src/aws/kms/formats/ciphertext.js';
-import type { BackupStatus } from '../../../src/protocol/keyspan/admin.js';
+import type { BackupStatus } from '../../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
@@ -71,9 +71,9 @@ describe('backup (needs earlier tests)', () => {
     const answer = JSON.parse(text(await quickKeyspan(['call', 'Encrypt', params], { home })));
     ciphertext = Buffer.from((answer as { CiphertextBlob: string }).CiphertextBlob, 'base64');
     // a membership change triggers a backup that contains the key
-    const hsm = await callAdmin(here.home, 'HsmAdd', {}, 60_000);
+    const hsm = await callOperator(here.home, 'HsmAdd', {}, 60_000);
     const backups = await eventually(async () => {
-      const all = (await callAdmin(here.home, 'BackupList')).backups;
+      const all = (await callOperator(here.home, 'BackupList')).backups;
       const isReady = all.length === 2 && all.every(({ state }) => state === 'READY');
       return isReady ? all : undefined;
     }, 'another backup');
@@ -106,7 +106,7 @@ describe('backup (needs earlier tests)', () => {
     const { HsmId = '' } = await there.createHsm(ClusterId);
     await there.active(ClusterId, 1);
 
-    const { admin } = await callAdmin(here.home, 'Credentials');
+    const { admin } = await callOperator(here.home, 'Credentials');
     const client = (await FrameClient.connect(join(home.runtime, `${HsmId}.sock`))).greet();
     const as = { session: await client.login('admin', admin?.password ?? ''), epoch: 1_000 };
     const user = { username: 'kmsuser', role: 'crypto-user', password: 'another-password' };

@@ -6,7 +6,7 @@ import {
   quantile,
   type Observation,
 } from '../../../src/cli/installation/top-frame.js';
-import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 
 test('parses samples with their labels', () => {
   const text = [

@@ -15,7 +15,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { findRunning, startTime } from '../../../src/core/system/process-identity.js';
-import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
 import { inShell } from '../../support/daemon/shell.js';
 

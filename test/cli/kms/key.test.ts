@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { formatKeyTable } from '../../../src/cli/kms/key-text.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { policy } from '../../support/aws/principals-fixture.js';
@@ -106,8 +106,8 @@ describe('key list', () => {
 
   test('comes in pages, and sends KMS no request', async () => {
     const audited = await text('audit tail -n 1 --event DescribeKey');
-    const first = await callAdmin(daemon.home, 'KeyList', { limit: 4 });
-    const rest = await callAdmin(daemon.home, 'KeyList', { limit: 3, after: first.next });
+    const first = await callOperator(daemon.home, 'KeyList', { limit: 4 });
+    const rest = await callOperator(daemon.home, 'KeyList', { limit: 3, after: first.next });
     const ids = [...first.keys, ...rest.keys].map(({ id }) => id);
     expect([new Set(ids).size, first.total, rest.next]).toEqual([await count(), 7, undefined]);
     expect(await text('audit tail -n 1 --event DescribeKey')).toBe(audited);
@@ -152,7 +152,7 @@ test('an id is found in any region and account, and an alias where the options s
 
 test('a change is authorized and audited as the caller of --as', async () => {
   expect(await failure('key disable release --as alice')).toMatch(/^AccessDeniedException/);
-  const { accessKeyId, secretAccessKey, sessionToken } = await callAdmin(
+  const { accessKeyId, secretAccessKey, sessionToken } = await callOperator(
     daemon.home,
     'IssueCredentials',
     { principal: 'alice' },

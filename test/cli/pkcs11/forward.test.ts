@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { formatSocketAddress, clientModule } from '../../../src/cli/pkcs11/module.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { keyspan } from '../../support/daemon/command.js';
@@ -62,9 +62,9 @@ describe('keyspan pkcs11 forward', () => {
     );
     expect(await signer.line()).toBe('ready');
     for (const { id } of await fixture.daemon.allActive()) {
-      await callAdmin(fixture.daemon.home, 'HsmKill', { id });
+      await callOperator(fixture.daemon.home, 'HsmKill', { id });
       await new Promise((resolve) => setTimeout(resolve, 300));
-      await callAdmin(fixture.daemon.home, 'HsmStart', { id });
+      await callOperator(fixture.daemon.home, 'HsmStart', { id });
       await fixture.daemon.hsm(id);
     }
     signer.child.stdin?.end();

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { readVariables } from '../../../src/cli/client-variables.js';
 import { formatTraceLine } from '../../../src/cli/pkcs11/trace-text.js';
 import { pause } from '../../../src/core/deadline.js';
@@ -40,7 +40,7 @@ test.each(['pkcs11', 'softhsm'] as const)(
       await application.says(`encrypted ${count}\n`);
     };
     // the position of the trace counts the calls that reach the daemon
-    const countCalls = async (): Promise<number> => (await callAdmin(home, 'Pkcs11Trace')).next;
+    const countCalls = async (): Promise<number> => (await callOperator(home, 'Pkcs11Trace')).next;
     await encrypt(200);
     expect(await countCalls()).toBeLessThan(100);
 

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { waitForExit } from '../../../src/cli/daemon-process.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
@@ -59,7 +59,7 @@ test('the installed library finds a running installation without variables, or i
   expect(await diagnose()).toContain(`Keyspan is installed as ${library}\n`);
 
   // a killed daemon leaves its registration, and the next one has the same socket
-  const { pid } = await callAdmin(findHome(options.home), 'Status');
+  const { pid } = await callOperator(findHome(options.home), 'Status');
   process.kill(pid, 'SIGKILL');
   await waitForExit(pid, 30_000);
   expect(listAlone()).toContain('prepared');

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { formatVariables } from '../../../src/cli/client-variables.js';
 import { parseTokens } from '../../../src/cli/softhsm/token-option.js';
 import { parseSeed } from '../../../src/daemon/seed/seed-file.js';
-import type { InstallationStatus } from '../../../src/protocol/keyspan/admin.js';
+import type { InstallationStatus } from '../../../src/protocol/keyspan/operator.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { Installation } from '../../support/daemon/installation.js';

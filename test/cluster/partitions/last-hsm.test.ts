@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { PIN, SO_PIN } from '../../support/pkcs11/softhsm-fixture.js';
 
@@ -12,9 +12,13 @@ test('the last HSM that can serve a token is not deleted, and the API says why',
   await account.up({ cluster: true, hsms: 2 });
   const [{ ClusterId, Hsms: [first, last] = [] } = {}] = await account.clusters();
   await account.active(ClusterId, 2);
-  const { serial } = await callAdmin(home, 'TokenCreate', { label: 'a', pin: PIN, soPin: SO_PIN });
+  const { serial } = await callOperator(home, 'TokenCreate', {
+    label: 'a',
+    pin: PIN,
+    soPin: SO_PIN,
+  });
 
-  await callAdmin(home, 'HsmStop', { id: last?.HsmId });
+  await callOperator(home, 'HsmStop', { id: last?.HsmId });
   await account.deleteHsm(ClusterId, { HsmId: first?.HsmId });
   const describeFirst = async () =>
     (await account.cluster(ClusterId)).Hsms?.find(({ HsmId }) => HsmId === first?.HsmId);
@@ -22,13 +26,13 @@ test('the last HSM that can serve a token is not deleted, and the API says why',
     State: 'DELETE_IN_PROGRESS',
     StateMessage: expect.stringMatching(/^The HSM cannot be deleted yet\. .*other HSM/) as string,
   });
-  await callAdmin(home, 'HsmStart', { id: last?.HsmId });
+  await callOperator(home, 'HsmStart', { id: last?.HsmId });
   await expect.poll(describeFirst, { timeout: 30_000 }).toBeUndefined();
 
   await expect(account.deleteHsm(ClusterId, { HsmId: last?.HsmId })).rejects.toThrow(
     'holds tokens of the softhsm profile: its last HSM cannot be deleted.',
   );
-  await callAdmin(home, 'TokenDelete', { serial });
+  await callOperator(home, 'TokenDelete', { serial });
   await account.deleteHsm(ClusterId, { HsmId: last?.HsmId });
   await account.active(ClusterId, 0);
 });

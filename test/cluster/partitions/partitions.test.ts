@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
@@ -177,7 +177,7 @@ test('a backup carries tokens to another installation', async () => {
   await there.daemon.down();
   writeFileSync(there.daemon.home.config, 'pkcs11Profile: softhsm\n');
   await there.up();
-  const imported = await callAdmin(there.daemon.home, 'BackupImport', file, 60_000);
+  const imported = await callOperator(there.daemon.home, 'BackupImport', file, 60_000);
   const { ClusterId } = await there.create({
     SourceBackupId: imported.id,
     HsmType: 'hsm2m.medium',

@@ -2,7 +2,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
-import type { AdminAction, AdminResults, HsmStatus } from '../../../src/protocol/keyspan/admin.js';
+import type {
+  OperatorAction,
+  OperatorResults,
+  HsmStatus,
+} from '../../../src/protocol/keyspan/operator.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { useFaultScene, type FaultScene } from '../../support/faults/fault-scene.js';
 import { FrameClient } from '../../support/hsm/hsm-host.js';
@@ -12,8 +16,10 @@ import { expectCode } from '../../support/machines/store-calls.js';
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 5, { faults: true });
 
-const ask = <A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> =>
-  operate(scene, action, params);
+const ask = <A extends OperatorAction>(
+  action: A,
+  params: object = {},
+): Promise<OperatorResults[A]> => operate(scene, action, params);
 const getIds = (hsms: readonly HsmStatus[]): string[] => hsms.map(({ id }) => id).sort();
 const directory = (id: string): string => join(scene.daemon.home.hsms, id);
 const last = async (): Promise<HsmStatus> =>

@@ -32,7 +32,7 @@ describe('its sockets', () => {
     const { runtime, daemonRecord } = newHome(root);
     expect(findHome(root).runtime).toBe(runtime);
     writeFileSync(daemonRecord, JSON.stringify({ v: 1, runtime: `${others}/keyspan` }));
-    expect(findHome(root).adminSocket).toBe(`${others}/keyspan/admin.sock`);
+    expect(findHome(root).operatorSocket).toBe(`${others}/keyspan/admin.sock`);
     // a daemon that is starting chooses its own runtime directory
     expect(newHome(root).runtime).toBe(runtime);
     writeFileSync(daemonRecord, 'torn');

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { readPasswordCost } from '../../../src/core/system/password-cost.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { HsmHost, PASSWORDS } from '../../support/hsm/hsm-host.js';
@@ -22,18 +22,18 @@ test('a daemon does not start with an invalid cost', async () => {
 test('passwords work, and can be changed, after a start with another cost', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 1, env: at('1') });
   const { home } = daemon;
-  const { admin } = await callAdmin(home, 'Credentials');
+  const { admin } = await callOperator(home, 'Credentials');
   const user = { ...admin, role: 'admin' };
   for (const cost of ['', '2', '3']) {
-    const { session } = await callAdmin(home, 'UserLogin', user);
+    const { session } = await callOperator(home, 'UserLogin', user);
     user.password = `password-before-${cost}`;
-    await callAdmin(home, 'UserChangePassword', { session, ...user });
+    await callOperator(home, 'UserChangePassword', { session, ...user });
     await daemon.down();
     await daemon.up({ env: at(cost) });
-    const wrong = callAdmin(home, 'UserLogin', { ...user, password: 'another-password' });
+    const wrong = callOperator(home, 'UserLogin', { ...user, password: 'another-password' });
     await expect(wrong).rejects.toMatchObject({ code: 'HsmCredentialsRefused' });
   }
-  expect(await callAdmin(home, 'UserLogin', user)).toHaveProperty('session');
+  expect(await callOperator(home, 'UserLogin', user)).toHaveProperty('session');
 });
 
 test('an HSM process stores the cost in the records of new users', async () => {

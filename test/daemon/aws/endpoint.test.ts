@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import { checkServerIdentity, connect } from 'node:tls';
 import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { awsRequest, wire } from '../../support/aws/aws-request.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 
@@ -60,7 +60,7 @@ test("the root's access key is the configured one, and survives a restart", asyn
   for (const config of [undefined, '', 'accessKeyId: other\nsecretAccessKey: other\n']) {
     if (config !== undefined) writeFileSync(daemon.home.config, config);
     const { endpoints } = await daemon.up({ hsms: 1, port: 0 });
-    const { rootAccessKey } = await callAdmin(daemon.home, 'Credentials');
+    const { rootAccessKey } = await callOperator(daemon.home, 'Credentials');
     const [id, secret] = config ? ['other', 'other'] : ['AKIDEXAMPLE', 'geheim'];
     expect(rootAccessKey).toEqual({ accessKeyId: id, secretAccessKey: secret });
     expect((await describeClusters(endpoints.aws, id, secret)).status).toBe(200);
@@ -135,6 +135,6 @@ test('a policy can require HTTPS, and GET /ping reports whether an HSM is availa
 
   const ping = async (): Promise<number> => (await wire(`${endpoints.aws}/ping`)).status;
   expect(await ping()).toBe(200);
-  await callAdmin(daemon.home, 'HsmStop', { id: cluster.hsms[0]?.id ?? '' });
+  await callOperator(daemon.home, 'HsmStop', { id: cluster.hsms[0]?.id ?? '' });
   expect(await ping()).toBe(503);
 });

@@ -2,7 +2,7 @@ import { KMS, type KMSClientConfig } from '@aws-sdk/client-kms';
 import { createPublicKey, verify } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { needsOneMachine, NO_FAULTS, NO_SNAPSHOTS } from '../../support/machines/follower.js';
@@ -21,7 +21,7 @@ let cluster = '';
 beforeAll(async () => {
   account = await CloudHsmAccount.open(OPTIONS);
   const SourceBackupId = await eventually(async () => {
-    const { backups } = await callAdmin(account.daemon.home, 'BackupList');
+    const { backups } = await callOperator(account.daemon.home, 'BackupList');
     return backups.find(({ state }) => state === 'READY')?.id;
   }, 'the first backup');
   const made = await account.create({ SourceBackupId });
@@ -66,12 +66,12 @@ async function replicated(input: object): Promise<string> {
 async function withoutOwnHsm(work: () => Promise<void>): Promise<void> {
   const { daemon } = account;
   const [{ id } = expect.unreachable()] = await daemon.hsms();
-  await callAdmin(daemon.home, 'HsmStop', { id });
+  await callOperator(daemon.home, 'HsmStop', { id });
   await daemon.hsm(id, 'STOPPED');
   try {
     await work();
   } finally {
-    await callAdmin(daemon.home, 'HsmStart', { id }, 60_000);
+    await callOperator(daemon.home, 'HsmStart', { id }, 60_000);
     await daemon.hsm(id);
   }
 }
@@ -131,7 +131,7 @@ test("a region's HSMs have the material of a seeded replica", async () => {
   const id = `mrk-${'5'.repeat(32)}`;
   const material = Buffer.alloc(32, 'seeded').toString('base64');
   const path = daemon.writeSeed({ keys: [{ id, material, replicas: [IRELAND] }] });
-  expect(await callAdmin(daemon.home, 'Seed', { path })).toEqual({ made: 1, present: 0 });
+  expect(await callOperator(daemon.home, 'Seed', { path })).toEqual({ made: 1, present: 0 });
   const { CiphertextBlob } = await inRegion(REGION, (kms) => kms.encrypt({ KeyId: id, Plaintext }));
   await withoutOwnHsm(async () => {
     const opened = await inRegion(IRELAND, (kms) => kms.decrypt({ CiphertextBlob }));
@@ -144,16 +144,16 @@ test('a snapshot has the keys of both clusters', async () => {
   const { home } = account.daemon;
   const KeyId = await replicated({});
   const { CiphertextBlob } = await inRegion(REGION, (kms) => kms.encrypt({ KeyId, Plaintext }));
-  const { id } = await callAdmin(home, 'SnapshotTake');
+  const { id } = await callOperator(home, 'SnapshotTake');
   const deletion = { KeyId, PendingWindowInDays: 7 };
   for (const region of [IRELAND, REGION]) {
     await inRegion(region, (kms) => kms.scheduleKeyDeletion(deletion));
-    await callAdmin(home, 'ClockAdvance', { byMs: 691_200_000 });
+    await callOperator(home, 'ClockAdvance', { byMs: 691_200_000 });
     await inRegion(region, (kms) =>
       expect(kms.decrypt({ CiphertextBlob })).rejects.toThrow('does not exist'),
     );
   }
-  await callAdmin(home, 'SnapshotRestore', { id });
+  await callOperator(home, 'SnapshotRestore', { id });
   for (const region of [IRELAND, REGION]) {
     const opened = await inRegion(region, (kms) => kms.decrypt({ CiphertextBlob }));
     expect(Buffer.from(opened.Plaintext ?? [])).toEqual(Plaintext);
@@ -171,7 +171,7 @@ test('a replication that was killed while copying can be repeated', async () => 
     inRegion(REGION, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: IRELAND }));
   const step = { operation: 'replication.prepared', when: 'after', nth: 1, times: 1 };
   const rule = { ...step, action: { do: 'crash' } };
-  await callAdmin(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
+  await callOperator(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
   await expect(replicate()).rejects.toThrow();
   await daemon.kill();
   await account.up(OPTIONS);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { DaemonFixture, eventually, signal } from '../../support/daemon/daemon-fixture.js';
 
 let daemon: DaemonFixture;
@@ -26,7 +26,7 @@ test('clients of each endpoint wait for an HSM while none is active', async () =
     'the HSMs are gone',
   );
   const answers = await Promise.all([
-    callAdmin(daemon.home, 'UserList', {}),
+    callOperator(daemon.home, 'UserList', {}),
     known.call('Encrypt', { KeyId, Plaintext }),
     daemon.client().then((late) => late.call('Encrypt', { KeyId, Plaintext })),
   ]);
@@ -65,7 +65,7 @@ test('HSMs that do not start do not delay the one that does', async () => {
   expect(await client.call('Encrypt', { KeyId, Plaintext })).toHaveProperty('result');
   expect((await daemon.status()).state).toBe('STARTING');
   for (const path of manifests) rmSync(path);
-  for (const { id } of held) await callAdmin(daemon.home, 'HsmCrash', { id });
+  for (const { id } of held) await callOperator(daemon.home, 'HsmCrash', { id });
   await up;
   await daemon.allActive();
 });
@@ -76,8 +76,8 @@ test("subscribers learn of changes of the cluster's health", async () => {
   const client = await daemon.client({ endpoints: [await daemon.endpoint(first?.id ?? '')] });
   const events: unknown[] = [];
   await client.subscribe(['cluster'], (_event, data) => void events.push(data));
-  await callAdmin(daemon.home, 'HsmStop', { id: last?.id ?? '' });
-  await callAdmin(daemon.home, 'HsmStart', { id: last?.id ?? '' });
+  await callOperator(daemon.home, 'HsmStop', { id: last?.id ?? '' });
+  await callOperator(daemon.home, 'HsmStart', { id: last?.id ?? '' });
   await expect
     .poll(() => events)
     .toEqual([
@@ -92,7 +92,7 @@ test('a client learns of new ENIs, and survives the loss of its own', async () =
   const given = await daemon.endpoint(id);
   const client = await daemon.client({ endpoints: [given] });
   await client.call('Encrypt', { KeyId, Plaintext });
-  await callAdmin(daemon.home, 'HsmRemove', { id });
+  await callOperator(daemon.home, 'HsmRemove', { id });
   expect(await client.call('Encrypt', { KeyId, Plaintext })).toHaveProperty('result');
   const rest = await Promise.all(others.map((hsm) => daemon.endpoint(hsm.id)));
   expect(rest).toContain(client.endpoint);
@@ -107,7 +107,7 @@ test('a client finds HSMs that listen on all addresses at the host it used', asy
   );
   const client = await everywhere.client({ endpoints: [first] });
   await client.call('ListKeys');
-  await callAdmin(everywhere.home, 'HsmKill', { id: cluster.hsms[0]?.id ?? '' });
+  await callOperator(everywhere.home, 'HsmKill', { id: cluster.hsms[0]?.id ?? '' });
   expect(await client.call('ListKeys')).toHaveProperty('result');
   expect(client.endpoint).toBe(second);
 });

@@ -14,7 +14,7 @@ import {
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { readConfig } from '../../../src/daemon/config.js';
 import { openExternalKeyStores } from '../../../src/daemon/kms/external-key-stores.js';
 import { MemoryStore } from '../../../src/store/memory.js';
@@ -143,11 +143,11 @@ describe('KMS of one installation (needs earlier tests)', () => {
   test('gets a deleted key back when a snapshot is restored', async () => {
     needsOneMachine(NO_SNAPSHOTS);
     const blob = await encrypt();
-    const { id } = await callAdmin(ours.home, 'SnapshotTake');
+    const { id } = await callOperator(ours.home, 'SnapshotTake');
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
-    await callAdmin(ours.home, 'ClockAdvance', { byMs: 691_200_000 });
+    await callOperator(ours.home, 'ClockAdvance', { byMs: 691_200_000 });
     await expect(decrypted(blob)).rejects.toThrow('does not exist');
-    await callAdmin(ours.home, 'SnapshotRestore', { id });
+    await callOperator(ours.home, 'SnapshotRestore', { id });
     expect(await decrypted(blob)).toBe('a plaintext');
   });
 

@@ -40,7 +40,7 @@ test('a group can use the PKCS #11 socket, and nothing else', async () => {
   if (isRoot) {
     expect(connectAsStranger(socket, { gid: group })).toBe('lets in');
     expect(connectAsStranger(socket, { gid: STRANGER })).toBe('EACCES');
-    for (const path of [home.adminSocket, home.pkcs11Socket]) {
+    for (const path of [home.operatorSocket, home.pkcs11Socket]) {
       expect(connectAsStranger(path, { gid: group })).toBe('EACCES');
     }
   }

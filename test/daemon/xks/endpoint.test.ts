@@ -1,8 +1,11 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
-import type { StatusDocument, XksCredentialDocument } from '../../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import type {
+  StatusDocument,
+  XksCredentialDocument,
+} from '../../../src/protocol/keyspan/operator.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
@@ -76,7 +79,7 @@ test('a key store on this proxy finishes connecting after the daemon was killed'
   });
   const crash = { when: 'after', nth: 1, times: 1, action: { do: 'crash' } };
   const rule = { operation: 'key-store.opened', ...crash };
-  await callAdmin(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
+  await callOperator(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
   void kms.connectCustomKeyStore(store).catch(() => undefined);
   await daemon.noProcesses();
   await daemon.kill();

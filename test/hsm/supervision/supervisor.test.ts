@@ -7,7 +7,7 @@ import type { Intent } from '../../../src/hsm/supervision/lifecycle.js';
 import type { Launch } from '../../../src/hsm/supervision/launch.js';
 import { startTime } from '../../../src/core/system/process-identity.js';
 import { Supervisor } from '../../../src/hsm/supervision/supervisor.js';
-import type { HsmState } from '../../../src/protocol/keyspan/admin.js';
+import type { HsmState } from '../../../src/protocol/keyspan/operator.js';
 import { HsmHost, type TestHsm } from '../../support/hsm/hsm-host.js';
 import { silentLog } from '../../support/silent-log.js';
 

@@ -1,7 +1,7 @@
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
@@ -21,9 +21,9 @@ type Attributes = Parameters<typeof template>[0];
 async function findWith(scenario: Scenario): Promise<readonly Finding[]> {
   const { home } = softhsm.daemon;
   await using user = await softhsm.logIn();
-  await callAdmin(home, 'Pkcs11CheckStart');
+  await callOperator(home, 'Pkcs11CheckStart');
   await scenario(user);
-  return (await callAdmin(home, 'Pkcs11CheckReport')).findings;
+  return (await callOperator(home, 'Pkcs11CheckReport')).findings;
 }
 
 const generate =

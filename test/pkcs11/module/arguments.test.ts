@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CKM, ckrName } from '../../../src/core/pkcs11.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
@@ -89,7 +89,7 @@ describe.each(['pkcs11', 'cloudhsm'])('the %s profile', (profile) => {
   beforeAll(async () => {
     writeFileSync(daemon.home.config, `pkcs11Profile: ${profile}\n`);
     await daemon.up({ hsms: 1 });
-    const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+    const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
     pin = `${cryptoUser?.username}:${cryptoUser?.password}`;
   });
 

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 
@@ -15,7 +15,7 @@ test("an application written for AWS's library works with the cloudhsm profile",
   mkdirSync(daemon.home.root, { recursive: true });
   writeFileSync(daemon.home.config, 'pkcs11Profile: cloudhsm\n');
   await daemon.up({ hsms: 2 });
-  const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
   const pin = `${cryptoUser?.username}:${cryptoUser?.password}`;
   const words = [await programs.program('cloudhsm'), await programs.sanitizedModule(), pin];
   const ended = await new RunningProgram(words, { KEYSPAN_PKCS11_SOCKET: daemon.home.pkcs11Socket })

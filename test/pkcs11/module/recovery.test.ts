@@ -1,7 +1,7 @@
 // What an application can still do after a crash, a lost login or a call over a limit.
 import ck from 'pkcs11js';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import { signal, type DaemonFixture } from '../../support/daemon/daemon-fixture.js';
@@ -169,7 +169,7 @@ describe.each(['softhsm', 'pkcs11'] as const)('in the %s profile', (profile) => 
     expect(await refusal(join())).toBe(CKR.DEVICE_MEMORY);
     initialize();
     expect(() => module.C_GetSlotList(true)).toThrow('CKR_DEVICE_MEMORY');
-    expect(JSON.stringify(await callAdmin(daemon.home, 'Pkcs11Refusals'))).toContain(
+    expect(JSON.stringify(await callOperator(daemon.home, 'Pkcs11Refusals'))).toContain(
       '512 applications are connected',
     );
     await others.pop()?.close();

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKF, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { OpenSsl } from '../../support/programs/openssl.js';
@@ -249,16 +249,16 @@ describe('a certificate', () => {
     const [seen = 0] = await find(nobody, { [CKA.CLASS]: CKO.CERTIFICATE, [CKA.ID]: Buffer.of(7) });
     const value = await nobody.client.attribute(nobody.session, seen, CKA.VALUE, 4_096);
     expect(Buffer.from(value as Uint8Array)).toEqual(der);
-    const { problems } = (await callAdmin(fixture.daemon.home, 'ClusterCheck', {
+    const { problems } = (await callOperator(fixture.daemon.home, 'ClusterCheck', {
       repair: false,
     })) as unknown as { problems?: unknown[] };
     expect(problems ?? []).toEqual([]);
     for (const { id } of await fixture.daemon.hsms()) {
-      await callAdmin(fixture.daemon.home, 'HsmStop', { id });
+      await callOperator(fixture.daemon.home, 'HsmStop', { id });
       await fixture.daemon.hsm(id, 'STOPPED');
       const other = await fixture.open();
       expect(await find(other, { [CKA.LABEL]: 'door' })).toHaveLength(1);
-      await callAdmin(fixture.daemon.home, 'HsmStart', { id });
+      await callOperator(fixture.daemon.home, 'HsmStart', { id });
       await fixture.daemon.hsm(id);
     }
     await client.destroy(session, made);

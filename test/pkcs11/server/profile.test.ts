@@ -7,7 +7,7 @@ import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 
 let daemon: DaemonFixture;
 let client: P11Client;
@@ -21,7 +21,7 @@ beforeAll(async () => {
   client = await P11Client.connect(daemon.home.pkcs11Socket);
   [slot = 0] = await client.slots();
   session = await client.open(slot);
-  const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
   await client.login(session, cryptoUser?.password ?? '');
 });
 afterAll(async () => {
@@ -57,7 +57,7 @@ describe("with Keyspan's module, the cloudhsm profile", () => {
   beforeAll(async () => {
     own = await P11Client.connect(daemon.home.pkcs11Socket, { offer: P11_DIALECT });
     work = await own.open(slot);
-    const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+    const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
     await own.login(work, cryptoUser?.password ?? '');
     const uses = { [CKA.ENCRYPT]: true, [CKA.DECRYPT]: true, [CKA.SIGN]: true };
     aes = await own.create(work, aesKey(randomBytes(32), uses));
@@ -121,12 +121,12 @@ test('the cloudhsm profile shows no secret key without a login', async () => {
   expect(await client.code('C_GenerateKey', [session, { type: CKM.AES_KEY_GEN }, open])).toBe(
     CKR.TEMPLATE_INCONSISTENT,
   );
-  const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { cryptoUser } = await callOperator(daemon.home, 'Credentials');
   const user = { username: 'crypto_user', role: 'crypto-user', password: cryptoUser?.password };
-  const login = await callAdmin(daemon.home, 'UserLogin', user);
+  const login = await callOperator(daemon.home, 'UserLogin', user);
   const key = { label: 'not private', attributes: { private: false } };
   const spec = { type: 'aes', length: 32 };
-  await callAdmin(daemon.home, 'KeyGenerate', { session: login.session, spec, key });
+  await callOperator(daemon.home, 'KeyGenerate', { session: login.session, spec, key });
   const named = template({ [CKA.LABEL]: Buffer.from(key.label) });
   const stranger = await P11Client.connect(daemon.home.pkcs11Socket);
   expect(await stranger.find(await stranger.open(slot), named)).toEqual([]);

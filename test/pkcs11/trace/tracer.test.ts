@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../../src/core/pkcs11.js';
 import type { TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
@@ -94,16 +94,16 @@ describe.each(['pkcs11', 'cloudhsm', 'softhsm'] as const)('in the %s profile', (
   afterAll(() => fixture[Symbol.asyncDispose]());
 
   async function trace(work: () => Promise<unknown>, errors = false): Promise<TracedCall[]> {
-    const { next } = await callAdmin(home, 'Pkcs11Trace', { errors });
+    const { next } = await callOperator(home, 'Pkcs11Trace', { errors });
     await work();
-    return [...(await callAdmin(home, 'Pkcs11Trace', { errors, from: next })).calls];
+    return [...(await callOperator(home, 'Pkcs11Trace', { errors, from: next })).calls];
   }
 
   test.each(REFUSALS)('%s is explained, also while nobody traces', async (_, scenario, reason) => {
     await using user = await fixture.logIn();
     const key = await user.client.create(user.session, aesKey(SECRET, USES));
     await scenario(user, key).catch(() => undefined);
-    const { calls } = await callAdmin(home, 'Pkcs11Refusals');
+    const { calls } = await callOperator(home, 'Pkcs11Refusals');
     expect(calls.at(-1)?.reason).toMatch(reason);
   });
 
@@ -144,28 +144,28 @@ describe.each(['pkcs11', 'cloudhsm', 'softhsm'] as const)('in the %s profile', (
     const key = await client.create(session, aesKey(SECRET, { [CKA.SENSITIVE]: true }));
     const ask = (type: number): Promise<unknown> =>
       client.call('C_GetAttributeValue', [session, key, [{ type, capacity: 0 }]]);
-    const before = await callAdmin(home, 'Pkcs11Refusals');
+    const before = await callOperator(home, 'Pkcs11Refusals');
     const listing = await trace(async () => {
       for (const type of [CKA.MODULUS, CKA.VALUE, CKA.LABEL]) await ask(type);
     }, true);
     expect(listing).toEqual([]);
-    expect((await callAdmin(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
+    expect((await callOperator(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
 
     const reading = await trace(() => ask(CKA.VALUE).then(() => client.logout(session)), true);
     expect(reading).toMatchObject([{ rv: 'CKR_ATTRIBUTE_SENSITIVE' }]);
-    expect((await callAdmin(home, 'Pkcs11Refusals')).calls.at(-1)).toEqual(reading[0]);
+    expect((await callOperator(home, 'Pkcs11Refusals')).calls.at(-1)).toEqual(reading[0]);
   });
 
   test('a small buffer is an error in the trace, but not one of the last refusals', async () => {
     await using user = await fixture.logIn();
     const { client, session } = user;
-    const before = await callAdmin(home, 'Pkcs11Refusals');
+    const before = await callOperator(home, 'Pkcs11Refusals');
     const calls = await trace(async () => {
       await client.call('C_DigestInit', [session, { type: CKM.SHA256 }]);
       await client.call('C_Digest', [session, PLAINTEXT, 'none']);
       await client.call('C_Digest', [session, PLAINTEXT, 8]);
     }, true);
     expect(calls).toMatchObject([{ function: 'C_Digest', rv: 'CKR_BUFFER_TOO_SMALL' }]);
-    expect((await callAdmin(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
+    expect((await callOperator(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { ADMIN_ACTIONS } from '../../../src/protocol/keyspan/admin.js';
+import { OPERATOR_ACTIONS } from '../../../src/protocol/keyspan/operator.js';
 import {
   clientRequest,
   decodeMessage,
@@ -61,7 +61,7 @@ describe('requests', () => {
 });
 
 test("the operator's requests are validated too", () => {
-  const { HsmKill, IssueCertificate, Status } = ADMIN_ACTIONS;
+  const { HsmKill, IssueCertificate, Status } = OPERATOR_ACTIONS;
   expect(IssueCertificate({ principal: 'p' })).toEqual({ principal: 'p', days: 365 });
   expect(accept<unknown>(IssueCertificate, { principal: 'p', days: 0 })).toBeUndefined();
   expect(accept<unknown>(HsmKill, {})).toBeUndefined();

@@ -1,5 +1,5 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { DaemonFixture, eventually } from '../daemon/daemon-fixture.js';
 import { OpensslAuthorities } from '../cryptography/openssl-authorities.js';
@@ -93,7 +93,7 @@ export class CloudHsmAccount implements AsyncDisposable {
   }
 
   async activate(cluster: string | undefined, password = 'changeme-please'): Promise<void> {
-    await callAdmin(this.daemon.home, 'ClusterActivate', { cluster, password });
+    await callOperator(this.daemon.home, 'ClusterActivate', { cluster, password });
   }
 
   /** Waits until the cluster has exactly `count` HSMs and all are active. */

@@ -3,8 +3,8 @@ import { S3, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { callAdmin } from '../../../src/cli/admin-client.js';
-import type { AdminAction, AdminResults } from '../../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import { wire, type AwsResponse } from './aws-request.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';
 import { signedHeaders, type SigningOptions } from './sigv4-signer.js';
@@ -91,8 +91,8 @@ export class S3Scene implements AsyncDisposable {
     return this.#keep(new KMS(this.#configure(name)));
   }
 
-  operate<A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> {
-    return callAdmin(this.daemon.home, action, params);
+  operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
+    return callOperator(this.daemon.home, action, params);
   }
 
   /** Creates a bucket with a new name. */

@@ -1,5 +1,5 @@
-import { callAdmin } from '../../../src/cli/admin-client.js';
-import type { AdminAction, AdminResults } from '../../../src/protocol/keyspan/admin.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import type { CliRole, QuorumService } from '../../../src/protocol/hsm/session.js';
 import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import type { DaemonFixture } from '../daemon/daemon-fixture.js';
@@ -29,8 +29,8 @@ export class QuorumClient {
     this.daemon = daemon;
   }
 
-  ask<A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> {
-    return callAdmin(this.daemon.home, action, params, 60_000);
+  ask<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
+    return callOperator(this.daemon.home, action, params, 60_000);
   }
 
   async logIn(
@@ -59,7 +59,10 @@ export class QuorumClient {
     }));
   }
 
-  async register(session: string, signer: TokenSigner): Promise<AdminResults['UserChangeQuorum']> {
+  async register(
+    session: string,
+    signer: TokenSigner,
+  ): Promise<OperatorResults['UserChangeQuorum']> {
     const tokens = this.signEach(await this.tokens(session, 'registration'), signer);
     return await this.ask('UserChangeQuorum', { session, publicKey: signer.pem, tokens });
   }

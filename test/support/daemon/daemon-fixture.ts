@@ -17,7 +17,7 @@ import type { Readable } from 'node:stream';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { daemonArgs, parseReady } from '../../../src/cli/daemon-process.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { KeyspanClient, type ConnectOptions } from '../../../src/client/client.js';
@@ -25,7 +25,7 @@ import { deadlineIn, hasPassed, pause } from '../../../src/core/deadline.js';
 import { DAEMON_FLAGS } from '../../../src/core/node-flags.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findHome, type Home } from '../../../src/core/system/home.js';
-import type { HsmStatus, StatusDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { HsmStatus, StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { THROUGH_FOLLOWER } from '../machines/follower.js';
 import { Leader } from '../machines/leader.js';
 import { RawSocket, type RawSocketOptions } from './raw-socket.js';
@@ -156,7 +156,7 @@ export class DaemonFixture implements AsyncDisposable {
   }
 
   async status(): Promise<StatusDocument> {
-    const { cluster, ...status } = await callAdmin(this.home, 'Status');
+    const { cluster, ...status } = await callOperator(this.home, 'Status');
     if (!cluster) throw new Error('the installation has no default cluster');
     return { ...status, cluster };
   }
@@ -228,7 +228,7 @@ export class DaemonFixture implements AsyncDisposable {
     method = 'POST',
   ): Promise<{ status: number; body: string }> {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request({ socketPath: this.home.adminSocket, path, method, agent: false }, resolve)
+      request({ socketPath: this.home.operatorSocket, path, method, agent: false }, resolve)
         .once('error', reject)
         .end(body);
     });

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { findHome, type Home } from '../../../src/core/system/home.js';
-import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { FakeEni, type Arrival } from './fake-daemon.js';
 import { makeTlsFiles } from '../cryptography/tls-files.js';
 
@@ -61,7 +61,7 @@ export class FakeInstallation {
         response.writeHead(failed ? 400 : 200).end(JSON.stringify(answer));
       });
     });
-    await new Promise<void>((resolve) => server.listen(this.home.adminSocket, resolve));
+    await new Promise<void>((resolve) => server.listen(this.home.operatorSocket, resolve));
     this.#server = server;
     return this;
   }

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { KeyspanClient } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { monotonic } from '../../../src/core/clock.js';
 import { pause } from '../../../src/core/deadline.js';
-import type { ClusterCheck, HsmStatus } from '../../../src/protocol/keyspan/admin.js';
+import type { ClusterCheck, HsmStatus } from '../../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually, type FixtureOptions } from '../daemon/daemon-fixture.js';
 
 /** An acknowledged key, and a ciphertext that it must always be able to decrypt. */
@@ -236,19 +236,19 @@ export class FaultScene implements AsyncDisposable {
 
   /** Stops an HSM, runs `work` on its files, and starts it again. */
   async whileStopped({ id }: { id: string }, work: () => void): Promise<void> {
-    await callAdmin(this.daemon.home, 'HsmStop', { id });
+    await callOperator(this.daemon.home, 'HsmStop', { id });
     await eventually(async () => {
       const now = (await this.daemon.hsms()).find((hsm) => hsm.id === id);
       return now?.state === 'STOPPED' && now.pid === null ? true : undefined;
     }, `${id} has exited`);
     work();
-    await callAdmin(this.daemon.home, 'HsmStart', { id });
+    await callOperator(this.daemon.home, 'HsmStart', { id });
   }
 
   /** Repairs the cluster, and returns the result of the check. */
   async repaired(): Promise<ClusterCheck> {
     const params = { repair: true };
-    return await callAdmin(this.daemon.home, 'ClusterCheck', params, LIMITS.join_timeout_ms);
+    return await callOperator(this.daemon.home, 'ClusterCheck', params, LIMITS.join_timeout_ms);
   }
 
   /**

@@ -1,25 +1,26 @@
 import { readdirSync } from 'node:fs';
 import { expect } from 'vitest';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { StepName } from '../../../src/cluster/records/fault-injector.js';
 import type { FaultAction, FaultRule } from '../../../src/core/fault-rules.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type {
-  AdminAction,
-  AdminResults,
+  OperatorAction,
+  OperatorResults,
   ClusterCheck,
   HsmStatus,
-} from '../../../src/protocol/keyspan/admin.js';
+} from '../../../src/protocol/keyspan/operator.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 import type { FaultScene } from './fault-scene.js';
 
 /** Calls an admin action, with a timeout that allows for joins on a slow machine. */
-export const operate = <A extends AdminAction>(
+export const operate = <A extends OperatorAction>(
   { daemon }: FaultScene,
   action: A,
   params: object = {},
-): Promise<AdminResults[A]> => callAdmin(daemon.home, action, params, 2 * LIMITS.join_timeout_ms);
+): Promise<OperatorResults[A]> =>
+  callOperator(daemon.home, action, params, 2 * LIMITS.join_timeout_ms);
 
 const DAY_MS = 86_400_000;
 

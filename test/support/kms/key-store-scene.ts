@@ -1,7 +1,7 @@
 import * as kms from '@aws-sdk/client-kms';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
-import type { AdminAction, AdminResults } from '../../../src/protocol/keyspan/admin.js';
+import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION } from '../aws/cloudhsm-account.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 
@@ -68,8 +68,8 @@ export class KeyStoreScene implements AsyncDisposable {
     this.client = new kms.KMSClient({ endpoint, region: REGION, credentials, maxAttempts: 1 });
   }
 
-  operate<A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> {
-    return callAdmin(this.account.daemon.home, action, params);
+  operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
+    return callOperator(this.account.daemon.home, action, params);
   }
 
   /**
@@ -80,7 +80,7 @@ export class KeyStoreScene implements AsyncDisposable {
     return (await this.operate('UserLogin', { cluster: this.cluster, ...user })).session;
   }
 
-  async asAdmin(action: AdminAction, params: object): Promise<void> {
+  async asAdmin(action: OperatorAction, params: object): Promise<void> {
     const session = await this.login(ADMIN);
     await this.operate(action, { session, ...params });
     await this.operate('UserLogout', { session });

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { callAdmin, callLongRunning } from '../../../src/cli/admin-client.js';
+import { callOperator, callLongRunning } from '../../../src/cli/operator-client.js';
 import { CKA, ckrName } from '../../../src/core/pkcs11.js';
 import { awsRequest } from '../aws/aws-request.js';
 import type { DaemonFixture } from '../daemon/daemon-fixture.js';
@@ -154,7 +154,7 @@ export class RaceScene {
   async #createHsmKeys(): Promise<void> {
     const keys = this.hsmKeys;
     const { home } = this.daemon;
-    this.#adminPassword = (await callAdmin(home, 'Credentials')).admin?.password ?? '';
+    this.#adminPassword = (await callOperator(home, 'Credentials')).admin?.password ?? '';
     await this.logIn('admin');
     for (const username of ['alice', 'bob', 'dave'] as const) {
       await this.hsm('admin', 'UserCreate', { username, role: 'crypto-user', password: PASSWORD });

@@ -1,4 +1,4 @@
-import { callAdmin, callLongRunning } from '../../../src/cli/admin-client.js';
+import { callOperator, callLongRunning } from '../../../src/cli/operator-client.js';
 import { CKA, CKM } from '../../../src/core/pkcs11.js';
 import { template } from '../pkcs11/p11-fixture.js';
 import { ALLOW_ALL, DATA, OTHER_REGION, PASSWORD, type RaceScene } from './race-scene.js';
@@ -53,7 +53,7 @@ const SNAPSHOT: RacingAction = [
   'take a snapshot',
   async ({ daemon: { home } }) => {
     const { id } = await callLongRunning(home, 'SnapshotTake', {});
-    await callAdmin(home, 'SnapshotDelete', { id });
+    await callOperator(home, 'SnapshotDelete', { id });
   },
 ];
 
@@ -62,7 +62,7 @@ const PLAINTEXT = { Plaintext: DATA };
 
 const WAIT: RacingAction = [
   'advance the clock by 8 days',
-  ({ daemon }) => callAdmin(daemon.home, 'ClockAdvance', { byMs: 8 * 86_400_000, force: true }),
+  ({ daemon }) => callOperator(daemon.home, 'ClockAdvance', { byMs: 8 * 86_400_000, force: true }),
 ];
 
 /** A restore removes such a key, and not only its changes. */

@@ -1,8 +1,8 @@
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { Home } from '../../../src/core/system/home.js';
-import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
+import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { startEtcd, type Etcd } from './etcd.js';
 
@@ -55,7 +55,7 @@ export class Leader<D extends Daemon> implements AsyncDisposable {
     const common = { ...options, store, shared, advertise: '127.0.0.1:0' };
     await follower.launch({ ...common, machine: 'follower', zone: 'a' });
     const file = join(leader.home.root, 'invitation');
-    writeFileSync(file, (await callAdmin(follower.home, 'MachineInvite')).invitation);
+    writeFileSync(file, (await callOperator(follower.home, 'MachineInvite')).invitation);
     const { cluster } = await leader.launch({
       ...common,
       machine: 'leader',
@@ -64,7 +64,7 @@ export class Leader<D extends Daemon> implements AsyncDisposable {
     });
     this.#hasJoined = true;
     for (const { id, machine } of cluster?.hsms ?? []) {
-      if (machine === 'leader') await callAdmin(follower.home, 'HsmRemove', { id }, 60_000);
+      if (machine === 'leader') await callOperator(follower.home, 'HsmRemove', { id }, 60_000);
     }
     await follower.terminate();
   }

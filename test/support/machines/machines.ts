@@ -2,14 +2,14 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { waitForExit } from '../../../src/cli/daemon-process.js';
 import { findHome } from '../../../src/core/system/home.js';
 import type {
-  AdminAction,
-  AdminResults,
+  OperatorAction,
+  OperatorResults,
   StatusDocument,
-} from '../../../src/protocol/keyspan/admin.js';
+} from '../../../src/protocol/keyspan/operator.js';
 import { keyspan, type Outcome } from '../daemon/command.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 import { startEtcd, type Etcd } from './etcd.js';
@@ -40,8 +40,8 @@ export class Machine {
     return keyspan(args, { home: this.home });
   }
 
-  operate<A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> {
-    return callAdmin(findHome(this.home), action, params, 60_000);
+  operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
+    return callOperator(findHome(this.home), action, params, 60_000);
   }
 
   /** @throws Error with the daemon's error if it does not start */

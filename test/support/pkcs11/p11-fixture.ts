@@ -1,5 +1,5 @@
 import { CKA, CKM, CKO } from '../../../src/core/pkcs11.js';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import type { P11Version } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';
@@ -28,7 +28,7 @@ export class P11Fixture implements AsyncDisposable {
 
   static async start(options: FixtureOptions = {}): Promise<P11Fixture> {
     const daemon = await DaemonFixture.start(options);
-    const { cryptoUser, admin } = await callAdmin(daemon.home, 'Credentials');
+    const { cryptoUser, admin } = await callOperator(daemon.home, 'Credentials');
     const formatPin = (user: { username: string; password: string } | undefined): string =>
       `${user?.username}:${user?.password}`;
     return new P11Fixture(daemon, { pin: formatPin(cryptoUser), soPin: formatPin(admin) });

@@ -1,5 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import type { Profile } from '../../../src/protocol/p11/mechanism-table.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture } from '../daemon/daemon-fixture.js';
@@ -22,10 +22,10 @@ export class ProfileFixture implements AsyncDisposable {
     writeFileSync(home.config, `pkcs11Profile: ${profile}\n`);
     await this.daemon.up({ hsms: 1 });
     if (profile === 'softhsm') {
-      await callAdmin(home, 'TokenCreate', { label: 'test', pin: this.pin, soPin: 'so-pin' });
+      await callOperator(home, 'TokenCreate', { label: 'test', pin: this.pin, soPin: 'so-pin' });
       return;
     }
-    const { cryptoUser } = await callAdmin(home, 'Credentials');
+    const { cryptoUser } = await callOperator(home, 'Credentials');
     this.pin = `${cryptoUser?.username}:${cryptoUser?.password}`;
   }
 

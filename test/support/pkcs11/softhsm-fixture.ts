@@ -1,11 +1,11 @@
 import { writeFileSync } from 'node:fs';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type {
-  AdminAction,
-  AdminResults,
+  OperatorAction,
+  OperatorResults,
   TokenStatus,
-} from '../../../src/protocol/keyspan/admin.js';
+} from '../../../src/protocol/keyspan/operator.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import { P11_DIALECT, type P11Version } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture, eventually, type FixtureOptions } from '../daemon/daemon-fixture.js';
@@ -45,8 +45,8 @@ export class SoftHsmFixture implements AsyncDisposable {
     await this.daemon.up(this.options);
   }
 
-  operate<A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> {
-    return callAdmin(this.daemon.home, action, params, 60_000);
+  operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
+    return callOperator(this.daemon.home, action, params, 60_000);
   }
 
   createToken(label = 'test', pin = PIN): Promise<TokenStatus> {

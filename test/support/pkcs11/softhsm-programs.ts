@@ -2,7 +2,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { callAdmin } from '../../../src/cli/admin-client.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { findHome } from '../../../src/core/system/home.js';
 
 /** Has SoftHSM2 itself create the token `prepared`, and returns the variable that leads to it. */
@@ -22,7 +22,7 @@ export async function listCallers(
   env: NodeJS.ProcessEnv,
 ): Promise<string[]> {
   const home = findHome(root);
-  let { next } = await callAdmin(home, 'Pkcs11Trace');
+  let { next } = await callOperator(home, 'Pkcs11Trace');
   let hasEnded = false;
   const running = promisify(execFile)(program, words, { env });
   const ended = running.catch(() => undefined).then(() => (hasEnded = true));
@@ -31,7 +31,7 @@ export async function listCallers(
   for (let isLast = false; !isLast;) {
     await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 200))]);
     isLast = hasEnded;
-    const page = await callAdmin(home, 'Pkcs11Trace', { from: next });
+    const page = await callOperator(home, 'Pkcs11Trace', { from: next });
     for (const call of page.calls) names.add(call.program ?? '');
     ({ next } = page);
   }

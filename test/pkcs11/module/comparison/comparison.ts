@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callAdmin } from '../../../../src/cli/admin-client.js';
+import { callOperator } from '../../../../src/cli/operator-client.js';
 import { pause } from '../../../../src/core/deadline.js';
 import { CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { loadModuleProfile } from '../../../../src/token/softhsm.js';
@@ -77,8 +77,8 @@ export class Comparison implements AsyncDisposable {
   /** Starts an application on Keyspan, without tokens. */
   async startKeyspan(): Promise<Interpreter> {
     const { home } = this.#daemon;
-    const { tokens } = await callAdmin(home, 'TokenList');
-    for (const { serial } of tokens) await callAdmin(home, 'TokenDelete', { serial });
+    const { tokens } = await callOperator(home, 'TokenList');
+    for (const { serial } of tokens) await callOperator(home, 'TokenDelete', { serial });
     const env = { KEYSPAN_PKCS11_SOCKET: home.pkcs11Socket };
     return new Interpreter(this.#interpreter, this.#module, env);
   }
@@ -140,7 +140,7 @@ export class Comparison implements AsyncDisposable {
   async #runWithKill(keyspan: Interpreter, lines: readonly string[]): Promise<string[]> {
     const third = Math.floor(lines.length / 3);
     await keyspan.send([...lines.slice(0, third), 'flush']).waitForResults(third);
-    const { tokens } = await callAdmin(this.#daemon.home, 'TokenList');
+    const { tokens } = await callOperator(this.#daemon.home, 'TokenList');
     const hsms = await this.#daemon.hsms();
     const victim = hsms.find(({ id }) => id === tokens[0]?.hsm) ?? hsms[0];
     keyspan.send(lines.slice(third, 2 * third));

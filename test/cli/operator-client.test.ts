@@ -1,7 +1,7 @@
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { callLongRunning } from '../../src/cli/admin-client.js';
+import { callLongRunning } from '../../src/cli/operator-client.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -21,7 +21,7 @@ const answer = (response: ServerResponse, body: object): void => {
 beforeEach(async () => {
   [probes, answersStatus] = [0, true];
   const root = temporaryDirectory();
-  home = { ...findHome(root), adminSocket: join(root, 'admin.sock') };
+  home = { ...findHome(root), operatorSocket: join(root, 'admin.sock') };
   server = createServer((request, response) => {
     if (request.url === '/v1/HsmAdd') return void (joining = response);
     probes += 1;
@@ -29,7 +29,7 @@ beforeEach(async () => {
     else response.destroy();
   });
   await new Promise<void>((resolve) => {
-    server.listen(home.adminSocket, resolve);
+    server.listen(home.operatorSocket, resolve);
   });
 });
 afterEach(() => {

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callAdmin } from '../../src/cli/admin-client.js';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
@@ -17,9 +17,9 @@ const parseErrorCode = (body: string): string =>
   (JSON.parse(body) as { error: { code: string } }).error.code;
 
 test("only the daemon's user can open the socket", () => {
-  const { adminSocket } = daemon.home;
-  expect(statSync(adminSocket).mode & 0o777).toBe(0o600);
-  expect(statSync(dirname(adminSocket)).mode & 0o777).toBe(0o700);
+  const { operatorSocket } = daemon.home;
+  expect(statSync(operatorSocket).mode & 0o777).toBe(0o600);
+  expect(statSync(dirname(operatorSocket)).mode & 0o777).toBe(0o700);
 });
 
 test.each([
@@ -58,10 +58,10 @@ test('a body over the size limit is refused, and the next request is served', as
 
 test('refusals state the reason', async () => {
   const calls = [
-    callAdmin(daemon.home, 'HsmKill', { id: 'hsm-aaaaaaaaaaa' }),
-    callAdmin(daemon.home, 'HsmCrash', { id: 'hsm-aaaaaaaaaaa' }),
-    callAdmin(daemon.home, 'IssueCertificate', { principal: 'arn:aws:s3:::bucket' }),
-    callAdmin(daemon.home, 'IssueCertificate', { principal: 'arn:aws:iam::1:root', days: 0 }),
+    callOperator(daemon.home, 'HsmKill', { id: 'hsm-aaaaaaaaaaa' }),
+    callOperator(daemon.home, 'HsmCrash', { id: 'hsm-aaaaaaaaaaa' }),
+    callOperator(daemon.home, 'IssueCertificate', { principal: 'arn:aws:s3:::bucket' }),
+    callOperator(daemon.home, 'IssueCertificate', { principal: 'arn:aws:iam::1:root', days: 0 }),
   ];
   const reasons = (await Promise.allSettled(calls)).map((call) => {
     const { code } = (call as PromiseRejectedResult).reason as { code: string };
@@ -77,9 +77,13 @@ test('refusals state the reason', async () => {
 
 test('an issued certificate authenticates only its principal', async () => {
   const principal = 'arn:aws:iam::123456789012:user/alice';
-  const { certificate, privateKey, serverCa } = await callAdmin(daemon.home, 'IssueCertificate', {
-    principal,
-  });
+  const { certificate, privateKey, serverCa } = await callOperator(
+    daemon.home,
+    'IssueCertificate',
+    {
+      principal,
+    },
+  );
   expect(serverCa).toBe(daemon.pems().ca);
   await using client = await daemon.client({ certificate, privateKey, ca: serverCa });
   // an IAM user cannot create keys without a policy, and the error message names the principal
@@ -87,7 +91,7 @@ test('an issued certificate authenticates only its principal', async () => {
 });
 
 test('Credentials returns the credentials of the HSM users', async () => {
-  const { admin, cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const { admin, cryptoUser } = await callOperator(daemon.home, 'Credentials');
   expect(admin?.username).toBe('admin');
   expect(cryptoUser?.username).toBe('crypto_user');
   expect(admin?.password).toMatch(/^[A-Za-z0-9]{20}$/);

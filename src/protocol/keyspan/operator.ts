@@ -321,7 +321,7 @@ const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
 const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
 
 /** The actions, with the schemas of their requests. */
-export const ADMIN_ACTIONS = {
+export const OPERATOR_ACTIONS = {
   Status: empty,
   Credentials: object({ cluster }),
   AuditHead: empty,
@@ -416,10 +416,10 @@ export const ADMIN_ACTIONS = {
   }),
 } as const;
 
-export type AdminAction = keyof typeof ADMIN_ACTIONS;
+export type OperatorAction = keyof typeof OPERATOR_ACTIONS;
 
 /** The results of the actions. */
-export interface AdminResults
+export interface OperatorResults
   extends MachineResults, ConsoleActionResults, HsmSessionResults, KeyResults {
   Status: InstallationStatus;
   Credentials: CredentialsDocument;

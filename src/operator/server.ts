@@ -5,28 +5,32 @@ import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../core/system/http-limits.js';
 import type { Logger } from '../core/system/log.js';
 import { closeHttp, listenPrivately } from '../core/system/server.js';
-import { ADMIN_ACTIONS, type AdminAction, type AdminResults } from '../protocol/keyspan/admin.js';
+import {
+  OPERATOR_ACTIONS,
+  type OperatorAction,
+  type OperatorResults,
+} from '../protocol/keyspan/operator.js';
 import type { Infer } from '../protocol/schema.js';
 import { readParams, serveAction, toErrorBody } from './json-actions.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
-type Params<A extends AdminAction> = Infer<(typeof ADMIN_ACTIONS)[A]>;
+type Params<A extends OperatorAction> = Infer<(typeof OPERATOR_ACTIONS)[A]>;
 
 /** The operator's actions. */
-export type AdminHandlers = {
-  readonly [A in AdminAction]: (params: Params<A>) => Promise<AdminResults[A]>;
+export type OperatorHandlers = {
+  readonly [A in OperatorAction]: (params: Params<A>) => Promise<OperatorResults[A]>;
 };
 
-const isAction = (name: string): name is AdminAction => Object.hasOwn(ADMIN_ACTIONS, name);
+const isAction = (name: string): name is OperatorAction => Object.hasOwn(OPERATOR_ACTIONS, name);
 
 /** The operator's API server: HTTP on a unix socket that only the daemon's user can open. */
 export class OperatorServer {
-  readonly #handlers: Partial<AdminHandlers>;
+  readonly #handlers: Partial<OperatorHandlers>;
   readonly #log: Logger;
   readonly #metrics: Metrics;
   readonly #server: Server;
 
-  constructor(options: { handlers: Partial<AdminHandlers>; metrics: Metrics; log: Logger }) {
+  constructor(options: { handlers: Partial<OperatorHandlers>; metrics: Metrics; log: Logger }) {
     this.#handlers = { ...options.handlers };
     this.#metrics = options.metrics;
     this.#log = options.log;
@@ -39,19 +43,19 @@ export class OperatorServer {
   }
 
   /** Adds the actions of a service that has just started. Until then they are refused. */
-  add(handlers: Partial<AdminHandlers>): void {
+  add(handlers: Partial<OperatorHandlers>): void {
     Object.assign(this.#handlers, handlers);
   }
 
   /** Runs `around` in place of an action that has been added, and passes it the original. */
-  wrap<A extends AdminAction>(
+  wrap<A extends OperatorAction>(
     name: A,
     around: (
       params: Params<A>,
-      perform: () => Promise<AdminResults[A]>,
-    ) => Promise<AdminResults[A]>,
+      perform: () => Promise<OperatorResults[A]>,
+    ) => Promise<OperatorResults[A]>,
   ): void {
-    const handler = this.#handlers[name] as (params: Params<A>) => Promise<AdminResults[A]>;
+    const handler = this.#handlers[name] as (params: Params<A>) => Promise<OperatorResults[A]>;
     this.add({ [name]: (params: Params<A>) => around(params, () => handler(params)) });
   }
 
@@ -59,12 +63,12 @@ export class OperatorServer {
    * Validates and runs an action.
    * @throws KeyspanError ValidationException, or the action's error
    */
-  async perform(name: AdminAction, given: unknown): Promise<object> {
-    return await this.run(name, readParams(name, ADMIN_ACTIONS[name], given));
+  async perform(name: OperatorAction, given: unknown): Promise<object> {
+    return await this.run(name, readParams(name, OPERATOR_ACTIONS[name], given));
   }
 
   /** Runs an action whose parameters have been validated. */
-  async run(name: AdminAction, params: unknown): Promise<object> {
+  async run(name: OperatorAction, params: unknown): Promise<object> {
     const handler = this.#handlers[name];
     if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
     return await (handler as (params: unknown) => Promise<object>)(params);

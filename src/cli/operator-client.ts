@@ -7,17 +7,23 @@ import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning } from '../core/system/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
-import type { ADMIN_ACTIONS, AdminAction, AdminResults } from '../protocol/keyspan/admin.js';
+import type {
+  OPERATOR_ACTIONS,
+  OperatorAction,
+  OperatorResults,
+} from '../protocol/keyspan/operator.js';
 import type { Exact, Json, JsonRequest } from '../protocol/schema.js';
 
-export type OperatorRequest<A extends AdminAction> = JsonRequest<(typeof ADMIN_ACTIONS)[A]>;
+export type OperatorRequest<A extends OperatorAction> = JsonRequest<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
-export type OperatorResult<A extends AdminAction> = A extends HsmSessionAction
-  ? Json<AdminResults[A]>
-  : AdminResults[A];
+export type OperatorResult<A extends OperatorAction> = A extends HsmSessionAction
+  ? Json<OperatorResults[A]>
+  : OperatorResults[A];
 
 /** The actions that need no parameters. */
-type BareAction = { [A in AdminAction]: {} extends OperatorRequest<A> ? A : never }[AdminAction];
+type BareAction = {
+  [A in OperatorAction]: {} extends OperatorRequest<A> ? A : never;
+}[OperatorAction];
 
 /** System error codes that mean no daemon is listening. */
 const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
@@ -27,23 +33,26 @@ const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
  * @throws ServiceError if the daemon rejects the request; KeyspanError (KeyspanNotRunning,
  * KeyspanConnection, KeyspanDeadlineExceeded) if it does not respond
  */
-export function callAdmin<A extends BareAction>(home: Home, action: A): Promise<OperatorResult<A>>;
-export function callAdmin<A extends AdminAction, P extends OperatorRequest<A>>(
+export function callOperator<A extends BareAction>(
+  home: Home,
+  action: A,
+): Promise<OperatorResult<A>>;
+export function callOperator<A extends OperatorAction, P extends OperatorRequest<A>>(
   home: Home,
   action: A,
   params: Exact<P, OperatorRequest<A>>,
   timeoutMs?: number,
 ): Promise<OperatorResult<A>>;
-export async function callAdmin(
+export async function callOperator(
   home: Home,
-  action: AdminAction,
+  action: OperatorAction,
   params: unknown = {},
   timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const message = { method: 'POST', body: JSON.stringify(params), signal };
-    const { status, body } = await exchange(home.adminSocket, `/v1/${action}`, message);
+    const { status, body } = await exchange(home.operatorSocket, `/v1/${action}`, message);
     const answer = JSON.parse(body) as { error?: unknown };
     if (status !== 200) throw readServiceError(answer.error);
     return answer;
@@ -53,17 +62,17 @@ export async function callAdmin(
 }
 
 /**
- * Like `callAdmin`, but for actions whose duration grows with the number of keys. It waits
+ * Like `callOperator`, but for actions whose duration grows with the number of keys. It waits
  * as long as the daemon responds to status requests.
  */
-export async function callLongRunning<A extends AdminAction, P extends OperatorRequest<A>>(
+export async function callLongRunning<A extends OperatorAction, P extends OperatorRequest<A>>(
   home: Home,
   action: A,
   params: Exact<P, OperatorRequest<A>>,
   probeMs: number = LIMITS.operator_timeout_ms,
 ): Promise<OperatorResult<A>> {
   const ended = new AbortController();
-  const work = callAdmin<A, P>(home, action, params, LIMITS.operator_long_timeout_ms);
+  const work = callOperator<A, P>(home, action, params, LIMITS.operator_long_timeout_ms);
   try {
     return await Promise.race([work, rejectWhenUnresponsive(home, probeMs, ended.signal)]);
   } finally {
@@ -83,14 +92,14 @@ async function rejectWhenUnresponsive(
     await pause(probeMs, ended);
     // nobody sees this error, because the call has already finished
     if (ended.aborted) throw new KeyspanError('KeyspanConnection');
-    await callAdmin(home, 'Status');
+    await callOperator(home, 'Status');
   }
 }
 
 /** The daemon's status; undefined when none is running. */
-export async function findStatus(home: Home): Promise<AdminResults['Status'] | undefined> {
+export async function findStatus(home: Home): Promise<OperatorResults['Status'] | undefined> {
   try {
-    return await callAdmin(home, 'Status');
+    return await callOperator(home, 'Status');
   } catch (error) {
     if (error instanceof KeyspanError && error.code === 'KeyspanNotRunning') return undefined;
     throw error;
@@ -99,13 +108,13 @@ export async function findStatus(home: Home): Promise<AdminResults['Status'] | u
 
 /**
  * Fetches the daemon's metrics in Prometheus's text format.
- * @throws the same errors as `callAdmin`
+ * @throws the same errors as `callOperator`
  */
 export async function fetchMetrics(home: Home): Promise<string> {
   const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
   try {
     const message = { method: 'GET', body: '', signal };
-    const { status, body } = await exchange(home.adminSocket, '/metrics', message);
+    const { status, body } = await exchange(home.operatorSocket, '/metrics', message);
     if (status === 200) return body;
   } catch (error) {
     throw explain(error, { home, action: 'metrics', late: signal.aborted });
@@ -161,7 +170,7 @@ async function exchange(
 
 function explain(
   cause: unknown,
-  context: { home: Home; action: AdminAction | 'metrics'; late: boolean },
+  context: { home: Home; action: OperatorAction | 'metrics'; late: boolean },
 ): unknown {
   const { home, action, late } = context;
   if (late) {
