@@ -84,5 +84,3 @@ function readList(of: Shape, parameters: QueryParameters, name: string): unknown
 const malformed = (message: string): KeyspanError =>
   new KeyspanError('SerializationException', message);
 const unreadable = malformed;
-
-export type { XmlValue } from './xml.js';
