@@ -15,6 +15,13 @@ interface KnownObject {
 const INVALID = 0;
 
 /**
+ * The order in which a search's new objects get their handles. SoftHSM2 goes by their addresses in
+ * memory, which follow the files' names in a new process, but are arbitrary in an HSM.
+ */
+export const byFile = ([, a]: InstanceObject, [, b]: InstanceObject): number =>
+  a === b ? 0 : (a ?? '') < (b ?? '') ? -1 : 1;
+
+/**
  * An application's handles for the objects of one token. Handles of token objects stay valid when
  * the SoftHSM2 instance is replaced.
  */

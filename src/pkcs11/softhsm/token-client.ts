@@ -15,7 +15,7 @@ import { findParameterKey, mayWrite, type RelayedCall } from '../../protocol/p11
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { P11Failure, fail } from '../failure.js';
 import { encodeCall, encodeEnding } from './encode-call.js';
-import { ObjectHandles } from './object-handles.js';
+import { byFile, ObjectHandles } from './object-handles.js';
 import { countBytes, measureObjects, type ObjectSize } from './object-sizes.js';
 import { TokenInstance, type ServedToken } from './token-instance.js';
 import { TokenLogin } from './token-login.js';
@@ -297,7 +297,8 @@ export class TokenClient {
     const isStep = isActive === true && typeof values[0] !== 'number';
     const isContextLogin = request.call === 'C_Login' && request.args[1] === CKU.CONTEXT_SPECIFIC;
     if (isStep || isContextLogin) session.record(request.body, objects);
-    const handles = outcome.objects?.map((object) => this.objects.add(object));
+    const listed = effect === 'create' ? outcome.objects : outcome.objects?.toSorted(byFile);
+    const handles = listed?.map((object) => this.objects.add(object));
     for (const [i, size] of sizes.entries())
       this.objects.setSize((handles ?? objects)[i] ?? 0, size);
     if (effect === 'create') return handles ?? [];

@@ -45,6 +45,10 @@ function readOpened(fd: number, watch: number): Set<string> | undefined {
   return isComplete ? names : undefined;
 }
 
+/** Searches list objects by name, so these names keep SoftHSM2's order. */
+const inventName = (handle: number): string =>
+  `${String(handle).padStart(16, '0')}-${randomUUID()}`;
+
 /**
  * The folder of one token in a user's directory, which Keyspan only reads. SoftHSM2 opens an
  * object's file whenever its handle is used, so watching the folder tells which file that is.
@@ -67,7 +71,7 @@ export class TokenFolder {
   findFiles(handles: readonly number[], use: (handle: number) => void): [number, string][] {
     const path = (this.#path ??= this.#findPath());
     const watch = inotify && path !== undefined ? inotify.watch(path) : -1;
-    if (!inotify || watch < 0) return handles.map((handle) => [handle, randomUUID()]);
+    if (!inotify || watch < 0) return handles.map((handle) => [handle, inventName(handle)]);
     const findFile = (handle: number): string | undefined => {
       let candidates: string[] | undefined;
       for (let look = 0; look < LOOKS_MAX && (candidates?.length ?? 2) > 1; look += 1) {
@@ -78,7 +82,7 @@ export class TokenFolder {
       return candidates?.length === 1 ? candidates[0] : undefined;
     };
     try {
-      return handles.map((handle) => [handle, findFile(handle) ?? randomUUID()]);
+      return handles.map((handle) => [handle, findFile(handle) ?? inventName(handle)]);
     } finally {
       inotify.unwatch(watch);
     }

@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -27,6 +28,7 @@ import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import {
   createAes,
   dataObject,
+  findLabels,
   generateEc,
   listLabels,
   PIN,
@@ -161,6 +163,27 @@ describe("a program that loads Keyspan in SoftHSM2's place", () => {
     project.run('softhsm2-util', ['--module', ours, '--delete-token', '--token', 'a']);
     expect(readdirSync(project.tokens)).toEqual([]);
     expect(project.tool(ours, '-L')).toBe(project.tool(REAL, '-L'));
+  });
+
+  test('finds the objects in the order of their files, as SoftHSM2 reads them', async () => {
+    const project = new Project().initToken(REAL);
+    const writer = await project.open();
+    for (const letter of 'abcdefgh')
+      await writer.client.create(
+        writer.session,
+        dataObject(`label-${letter}`, { [CKA.PRIVATE]: false }),
+      );
+    const folder = join(project.tokens, readdirSync(project.tokens)[0] ?? '');
+    const files = readdirSync(folder)
+      .sort()
+      .map((name) => readFileSync(join(folder, name), 'latin1'));
+    await writer.client.close();
+    // the first readers may get that order by chance, while the HSM's heap is still tidy
+    for (let round = 0; round < 5; round += 1) {
+      const reader = await project.open();
+      expect(await findLabels(reader)).toEqual(files.join().match(/label-[a-h]/g));
+      await reader.client.close();
+    }
   });
 
   test("finds the configuration in the user's home", () => {

@@ -11,6 +11,7 @@ import { quietRequest } from '../../support/pkcs11/quiet-request.js';
 import {
   createAes,
   dataObject,
+  findLabels,
   generateEc,
   listLabels,
   PIN,
@@ -44,6 +45,13 @@ describe("SoftHSM2's own behaviour", () => {
     const own = dataObject('own', { [CKA.TOKEN]: false, [CKA.PRIVATE]: false });
     await guest.client.create(guest.session, own);
     expect([await listLabels(user), await listLabels(guest)]).toEqual([['secret'], ['own']]);
+  });
+
+  test('each new application finds the objects in the same order', async () => {
+    const { client, session, slot } = await fixture.openNew();
+    for (const label of 'abcdefgh') await client.create(session, dataObject(label));
+    const first = await findLabels(await fixture.open(slot));
+    expect(await findLabels(await fixture.open(slot))).toEqual(first);
   });
 
   test('RSA keys have 512 bits and the exponent 3', async () => {

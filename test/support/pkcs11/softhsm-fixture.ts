@@ -135,7 +135,11 @@ export const generateEc = (
   );
 
 /** The sorted labels of all objects that a session finds. */
-export async function listLabels({ client, session }: OpenedSession): Promise<string[]> {
+export async function findLabels({ client, session }: OpenedSession): Promise<string[]> {
   const found = await client.find(session);
-  return (await Promise.all(found.map((object) => client.label(session, object)))).sort();
+  return await Promise.all(found.map((object) => client.label(session, object)));
 }
+
+/** The same labels, sorted. */
+export const listLabels = async (user: OpenedSession): Promise<string[]> =>
+  (await findLabels(user)).sort();
