@@ -6,6 +6,7 @@ import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import {
+  pathBytes,
   readPathSettings,
   type SoftHsmConfiguration,
 } from '../../protocol/p11/softhsm-configuration.js';
@@ -32,12 +33,14 @@ export class UserDirectory {
   readonly #lock: ReadWriteLock;
   #mount: DirectoryMount | undefined;
   #opening: Promise<DirectoryMount> | undefined;
+  /** the HSM that was asked last, which counts as used even before it has answered */
+  #chosen: Member | undefined;
 
   constructor(options: UserDirectoryOptions) {
     this.#options = options;
     const { text, cwd } = options.configuration;
-    const path = resolve(cwd, readPathSettings(text)['directories.tokendir']);
-    this.path = tryOr(() => realpathSync.native(path), path);
+    const path = pathBytes(resolve(cwd, readPathSettings(text)['directories.tokendir']));
+    this.path = tryOr(() => realpathSync.native(path), path.toString());
     const other = [...opened].find((one) => one.path === this.path);
     this.#lock = other ? other.#lock : new ReadWriteLock();
     opened.add(this);
@@ -85,6 +88,7 @@ export class UserDirectory {
       if (this.#isClosed) break;
       if (!member) continue;
       tried.add(member.channel);
+      this.#chosen = member;
       const mount = new DirectoryMount(member, receipts);
       try {
         await mount.initialize(configuration);
@@ -102,6 +106,6 @@ export class UserDirectory {
 
   #weigh(member: Member): number {
     if (member.isLeaving || member.supervisor.isLate) return Number.MAX_SAFE_INTEGER;
-    return [...opened].filter(({ host }) => host === member.id).length;
+    return [...opened].filter((one) => one.#chosen === member).length;
   }
 }

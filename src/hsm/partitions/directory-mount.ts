@@ -5,7 +5,7 @@ import { tryOr } from '../../core/fallback.js';
 import { CKR } from '../../core/pkcs11.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { CallOutcome } from '../../protocol/hsm/partition-frames.js';
-import { readPathSettings } from '../../protocol/p11/softhsm-configuration.js';
+import { pathBytes, readPathSettings } from '../../protocol/p11/softhsm-configuration.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import { TokenFolder } from '../../token/instances/token-folder.js';
 import { InstanceMount } from './instance-mount.js';
@@ -41,7 +41,7 @@ export class DirectoryMount extends InstanceMount {
     this.#directory = this.#resolve(cwd, paths['directories.tokendir']);
     try {
       this.useUmask();
-      this.#library = pool.initialize(Buffer.concat([text, Buffer.from(overrides)]));
+      this.#library = pool.initialize(Buffer.concat([text, pathBytes(overrides)]));
     } catch (error) {
       this.#closeCwd();
       throw error;
@@ -51,7 +51,7 @@ export class DirectoryMount extends InstanceMount {
   /** Uses a descriptor, because a setting cannot hold every path: `#` and `=` end its value. */
   #resolve(cwd: string, path: string): string {
     if (isAbsolute(path)) return path;
-    this.#cwd ??= tryOr(() => openSync(cwd, 'r'), undefined);
+    this.#cwd ??= tryOr(() => openSync(pathBytes(cwd), 'r'), undefined);
     if (this.#cwd !== undefined) return `/proc/self/fd/${this.#cwd}/${path}`;
     throw new KeyspanError('HsmDeviceError', "the application's working directory is missing");
   }
@@ -71,7 +71,7 @@ export class DirectoryMount extends InstanceMount {
     const { rv, values } = this.callSlots({ call: 'C_GetTokenInfo', slot });
     const serial = values[TOKEN_SERIAL] as string;
     if (rv !== CKR.OK || !serial) throw new KeyspanError('VaultKeyMissing', 'the token is gone');
-    const folder = new TokenFolder(this.#directory, serial);
+    const folder = new TokenFolder(pathBytes(this.#directory), serial);
     return new Instance(this, { library: this.#library, slot }, folder);
   }
 

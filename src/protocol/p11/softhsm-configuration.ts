@@ -2,7 +2,7 @@
 export interface SoftHsmConfiguration {
   /** the file's content */
   readonly text: Uint8Array;
-  /** the application's working directory */
+  /** the application's working directory, with one character for each byte */
   readonly cwd: string;
   readonly umask: number;
 }
@@ -29,26 +29,30 @@ export function readSoftHsmHandshake(handshake: Uint8Array | null): SoftHsmHands
     .toString('latin1')
     .split('\0');
   if (fields[0] !== SOFTHSM_HANDSHAKE) return undefined;
-  const [, name = '', parent = '', umask = '', cwd = '', path = ''] = fields.map((one) =>
-    decode(one),
-  );
+  const [, name = '', parent = '', umask = '', cwd = '', path = ''] = fields;
   const text = fields.length > 6 && { text: Buffer.from(fields.slice(6).join('\0'), 'latin1') };
-  return { name, parent, umask: parseInt(umask, 8) & 0o777, cwd, path, ...text };
+  return { name, parent, umask: parseInt(umask, 8) & 0o777, cwd, path: decode(path), ...text };
 }
 
-const decode = (field: string): string => Buffer.from(field, 'latin1').toString();
+/** A path need not be UTF-8, so those of a configuration have one character for each byte. */
+export const pathBytes = (path: string): Buffer => Buffer.from(path, 'latin1');
+
+const decode = (field: string): string => pathBytes(field).toString();
+
+/** Unlike `trim`, this keeps the byte 0xa0, which ends the UTF-8 of `à`. */
+const trimAscii = (text: string): string => /[^\t-\r ](.*[^\t-\r ])?/s.exec(text)?.[0] ?? '';
 
 type PathSettings = { 'directories.tokendir': string; 'log.file'?: string };
 
-/** Reads the settings that are paths, by SoftHSM2's rules. */
+/** Reads the settings that are paths, by SoftHSM2's rules (see `pathBytes`). */
 export function readPathSettings(text: Uint8Array): PathSettings {
   const paths: PathSettings = { 'directories.tokendir': '/var/lib/softhsm/tokens' };
-  for (const line of Buffer.from(text).toString().split('\n')) {
+  for (const line of Buffer.from(text).toString('latin1').split('\n')) {
     const parts = line
       .replace(/[#\r].*/s, '')
       .split('=')
       .filter(Boolean);
-    const [name, value] = parts.map((part) => part.trim());
+    const [name, value] = parts.map((part) => trimAscii(part));
     if (value && (name === 'directories.tokendir' || name === 'log.file')) paths[name] = value;
   }
   return paths;

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, readSync, constants } from 'node:fs';
-import { join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { koffi } from './koffi.js';
 
@@ -22,12 +21,15 @@ function loadInotify() {
   const fd = libc.func('int inotify_init1(int)')(constants.O_NONBLOCK) as number;
   return {
     fd,
-    watch: (path: string) => add(fd, path, IN_OPEN) as number,
+    watch: (path: Buffer) => add(fd, Buffer.concat([path, Buffer.of(0)]), IN_OPEN) as number,
     unwatch: (watch: number) => void remove(fd, watch),
   };
 }
 
 const inotify = tryOr(loadInotify, undefined);
+
+const join = (folder: Buffer, name: string): Buffer =>
+  Buffer.concat([folder, Buffer.from(`/${name}`, 'latin1')]);
 
 /** @returns the object files opened since the last call; undefined if events were lost */
 function readOpened(fd: number, watch: number): Set<string> | undefined {
@@ -54,11 +56,11 @@ const inventName = (handle: number): string =>
  * object's file whenever its handle is used, so watching the folder tells which file that is.
  */
 export class TokenFolder {
-  readonly #directory: string;
+  readonly #directory: Buffer;
   readonly #serial: string;
-  #path: string | undefined;
+  #path: Buffer | undefined;
 
-  constructor(directory: string, serial: string) {
+  constructor(directory: Buffer, serial: string) {
     this.#directory = directory;
     this.#serial = serial;
   }
@@ -88,12 +90,12 @@ export class TokenFolder {
     }
   }
 
-  #findPath(): string | undefined {
-    const names = tryOr(() => readdirSync(this.#directory), []);
+  #findPath(): Buffer | undefined {
+    const names = tryOr(() => readdirSync(this.#directory, 'latin1'), []);
     // SoftHSM2 takes the serial number from the end of the folder's name, unless that was renamed
     const named = names.find((name) => name.replaceAll('-', '').endsWith(this.#serial));
     const hasSerial = (name: string): boolean =>
-      tryOr(() => readFileSync(join(this.#directory, name, TOKEN_OBJECT)), '').includes(
+      tryOr(() => readFileSync(join(this.#directory, `${name}/${TOKEN_OBJECT}`)), '').includes(
         this.#serial,
       );
     const name = named ?? names.find(hasSerial);

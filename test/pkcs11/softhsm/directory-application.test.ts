@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -57,6 +58,8 @@ class Project {
   readonly root = mkdtempSync(join(tmpdir(), 'keyspan-#='));
   readonly tokens = join(this.root, 'tokens');
   readonly text: string;
+  /** with one character for each byte, like `text` */
+  cwd = this.root;
 
   constructor(settings = '') {
     this.text = `directories.tokendir = tokens # relative\n${settings}`;
@@ -105,11 +108,11 @@ class Project {
       randomUUID(),
       '',
       '22',
-      this.root,
+      this.cwd,
       'softhsm2.conf',
       this.text,
     ].join('\0');
-    await client.call('C_Initialize', [Buffer.from(handshake), 0, null]);
+    await client.call('C_Initialize', [Buffer.from(handshake, 'latin1'), 0, null]);
     return client;
   }
 
@@ -231,6 +234,17 @@ describe('after the loss of its HSM, an application', () => {
     }
   });
 
+  test('keeps its handles in a directory whose path is not UTF-8', async () => {
+    const [made, project] = [new Project(), new Project('directories.tokendir = l\xe9\xa0')];
+    project.cwd += '/\x85\xff';
+    mkdirSync(Buffer.from(project.cwd, 'latin1'));
+    renameSync(made.initToken(REAL).tokens, Buffer.from(`${project.cwd}/l\xe9\xa0`, 'latin1'));
+    const user = await project.open();
+    const object = await user.client.create(user.session, dataObject('kept'));
+    await killHost(user);
+    expect(await user.client.label(user.session, object)).toBe('kept');
+  });
+
   test('has no handle for a key that another program has replaced', async () => {
     const project = new Project().initToken(REAL);
     const [user, other] = [await project.open(), await project.open()];
@@ -312,6 +326,51 @@ test('keys are not used directly, because other programs can destroy them', asyn
   const key = await createAes(user, 1);
   const direct = user.client.call('C_DirectUse', [user.session, 29, CKM.AES_ECB, key]);
   expect(await refusal(direct)).toBe(CKR.FUNCTION_REJECTED);
+});
+
+test('applications that start at the same time are spread over the HSMs', async () => {
+  await fixture.daemon.allActive();
+  const project = new Project().initToken(REAL);
+  const action = { do: 'delay', ms: 300 };
+  const rule = { operation: 'directory-open', when: 'before', nth: 1, times: 4, action };
+  for (const { id } of await fixture.daemon.allActive())
+    await fixture.operate('FaultAdd', { hsm: id, rule });
+  onTestFinished(async () => void (await fixture.operate('FaultClear')));
+  const hosts = new Set<string>();
+  for (const user of await Promise.all([1, 2, 3, 4].map(() => project.open())))
+    hosts.add(await findHost(user));
+  expect(hosts.size).toBe(2);
+});
+
+test('faults reach calls in a session as partition-call, and others as directory-call', async () => {
+  const user = await new Project().initToken(REAL).open();
+  const { client, session, slot } = user;
+  const hsm = await findHost(user);
+  const action = { do: 'error', ckr: 'CKR_DEVICE_ERROR' };
+  const inject = (operation: string): Promise<unknown> =>
+    fixture.operate('FaultAdd', {
+      hsm,
+      rule: { operation, when: 'before', nth: 1, times: 1, action },
+    });
+  await inject('directory-call');
+  await client.create(session, dataObject('spared'));
+  expect(await refusal(client.call('C_GetTokenInfo', [slot]))).toBe(CKR.DEVICE_ERROR);
+  await inject('partition-call');
+  await client.call('C_GetTokenInfo', [slot]);
+  expect(await refusal(client.create(session, dataObject('hit')))).toBe(CKR.DEVICE_ERROR);
+});
+
+test('a refusal names Keyspan only if it has not passed the parameter on', async () => {
+  const user = await new Project().initToken(REAL).open();
+  const { client, session } = user;
+  const key = await createAes(user, 1, { [CKA.WRAP]: true, [CKA.EXTRACTABLE]: true });
+  const wrap = (type: number): Promise<unknown> =>
+    client.call('C_WrapKey', [session, { type, parameter }, key, key, 64]);
+  const parameter = { kind: 'bytes', bytes: Buffer.alloc(3) } as const;
+  expect(await refusal(wrap(CKM.RSA_PKCS))).toBe(CKR.ARGUMENTS_BAD);
+  expect(await lastReason()).toBe('Keyspan cannot pass a parameter of CKM_RSA_PKCS to SoftHSM2');
+  expect(await refusal(wrap(CKM.AES_KEY_WRAP))).toBe(CKR.ARGUMENTS_BAD);
+  expect((await lastReason()) ?? '').not.toContain('Keyspan');
 });
 
 test('the check for CloudHSM sees the calls', async () => {
