@@ -50,6 +50,8 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
    * logging.
    */
   readonly publicError: (error: unknown, arrival: Arrival<C, R>) => Error;
+  /** the code that the caller gets for an error, if the service's protocol renames it */
+  readonly nameError?: ((code: string) => string) | undefined;
   /** an explanation that appears only in the audit line */
   readonly reason?: ((error: KeyspanError, request: R) => string | undefined) | undefined;
   /** Called with the number of the audit record after it was written. */
@@ -153,7 +155,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       resource: request?.resource,
       key: request?.key,
       recipient: request?.recipient,
-      code,
+      code: code && (steps.nameError?.(code) ?? code),
       message: isKeyspanError(error) ? error.message : undefined,
       reason: isKeyspanError(error) && request ? steps.reason?.(error, request) : undefined,
       denial,

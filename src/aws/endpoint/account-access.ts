@@ -1,3 +1,4 @@
+import { parseArn } from '../../core/arn.js';
 import type { ErrorCode } from '../../core/errors.js';
 import type { Conditions } from '../../auth/policies/action-conditions.js';
 import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
@@ -47,7 +48,12 @@ export function accessRequest(
   const context = (): ConditionContext => {
     const identity = getIdentity(parts, caller);
     const attributes = { principal, identity, region, origin, nowMs: parts.simulated() };
-    return withConditions(new RequestContext(attributes), conditions?.() ?? []);
+    // without a resource, the account is the caller's own, as in KMS and S3
+    const owner = parseArn(resource)?.account || principal.account;
+    return withConditions(new RequestContext(attributes), [
+      ['aws:resourceaccount', [owner]],
+      ...(conditions?.() ?? []),
+    ]);
   };
   return { principal, action, resource, context };
 }

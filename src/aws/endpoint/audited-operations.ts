@@ -6,6 +6,7 @@ import {
 import type { Events } from '../../audit/events.js';
 import type { Logger } from '../../core/system/log.js';
 import { findUserId, type Identities } from '../../auth/policies/identities.js';
+import { findApiByName, translateError } from './query-dialects.js';
 import { publicError } from './response.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
@@ -33,9 +34,11 @@ export function auditedOperations<R extends ServiceRequest>(
   { door, ...steps }: OperationSteps<R>,
   { identities, events, log }: AuditOptions & { readonly identities?: Identities | undefined },
 ): AwsOperations {
+  const api = findApiByName(steps.service);
   const service = new AuditedService<AwsCaller, R, object>(
     {
       publicError: (error) => publicError(error),
+      nameError: api && ((code) => translateError(api, code)[0]),
       isReadOnly: (action) => READ_ONLY.test(action),
       principalId: ({ principal }) => identities && findUserId(identities, principal),
       ...steps,

@@ -31,5 +31,7 @@ export interface Codec<Verified extends object = object, Failed extends Failure 
   readAction(received: Received): { service: string; action: string } | undefined;
   /** Returns the error that the caller sees. An internal error becomes its cause. */
   toPublicError(error: unknown): Failed;
+  /** The code that the caller gets for an error, if the protocol renames it. */
+  nameError?(code: string, received: Received): string;
   encodeError(error: Failed, received: Received): AwsAnswer;
 }

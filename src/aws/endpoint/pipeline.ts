@@ -10,9 +10,9 @@ import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { Codec, Exchange } from './codec.js';
 import { jsonCodec } from './json-codec.js';
 import { refuseOtherService } from './other-services.js';
-import { queryCodec } from './query-codec.js';
+import { isForQueryCodec, queryCodec } from './query-codec.js';
 import { discardBody, readBody } from './request-body.js';
-import { isQueryRequest, readCredential, type RequestHead } from './request-head.js';
+import { readCredential, type RequestHead } from './request-head.js';
 import { sendAfterBody, sendAnswer } from './response-body.js';
 import { NO_BODY, type AwsAnswer, type Failure } from './response.js';
 import { readOrigin, type AwsService } from './service.js';
@@ -67,7 +67,7 @@ export class Pipeline {
     const load = streaming ? this.#streamed : this.#buffered;
     load.inflight += 1;
     try {
-      const codec = streaming ? await streaming : isQueryRequest(head) ? this.#query : this.#json;
+      const codec = streaming ? await streaming : isForQueryCodec(head) ? this.#query : this.#json;
       // other services may get large uploads, but a Query request names its service in the body
       if (codec === this.#json && this.#refuseOther(exchange)) return;
       const body = streaming ? NO_BODY : await readBody(request, LIMITS.request_size_max_bytes);
@@ -109,7 +109,9 @@ export class Pipeline {
   }
 
   /** Audits a request with what it claims to be. The services audit those that reach them. */
-  #auditRefusal(codec: Codec, exchange: Exchange, { code, message }: Failure): void {
+  #auditRefusal(codec: Codec, exchange: Exchange, error: Failure): void {
+    const { message } = error;
+    const code = codec.nameError?.(error.code, exchange) ?? error.code;
     const { head, requestId, origin } = exchange;
     const { sourceIp: peer, userAgent } = origin;
     const asked = codec.readAction(exchange);

@@ -1,18 +1,33 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
 import { asBuffer } from '../../core/bytes.js';
-import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { extractQuery } from '../../protocol/aws/canonical-request.js';
 import { readQuery } from '../../protocol/aws/query.js';
 import type { XmlFields } from '../../protocol/aws/xml.js';
 import type { Codec, Received } from './codec.js';
-import { IAM_API, QUERY_APIS, type QueryApi } from './query-dialects.js';
-import { readSigningName } from './request-head.js';
+import {
+  findApiByName,
+  IAM_API,
+  QUERY_APIS,
+  translateError,
+  type QueryApi,
+} from './query-dialects.js';
+import { isQueryRequest, readSigningName, readTarget, type RequestHead } from './request-head.js';
 import { publicError, toAnswer, type AwsAnswer, type Failure } from './response.js';
 import { performAction, toAwsCaller, type ActionRequest, type AwsService } from './service.js';
 
 interface QueryRequest extends ActionRequest {
   readonly api: QueryApi;
 }
+
+const NOT_A_QUERY =
+  'A request must go to the path /, either as a POST with the Content-Type ' +
+  'application/x-www-form-urlencoded, or as a GET or POST with its Action in the query string.';
+
+/** Whether a request uses the Query protocol, or should because of the service it is signed for. */
+export const isForQueryCodec = (head: RequestHead): boolean =>
+  readTarget(head) === '' &&
+  (isQueryRequest(head) || findApiByName(readSigningName(head)) !== undefined);
 
 /** AWS's Query protocol and its dialect for EC2. The `Version` parameter names the service. */
 export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest> => ({
@@ -21,6 +36,7 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     const api = QUERY_APIS.find(({ version }) => version === params.get('Version'));
     const check = { keys, service: api?.signingName, nowMs };
     const { key, region } = verifySignature({ ...head, body }, check);
+    if (!isQueryRequest(head)) throw new KeyspanError('UnknownOperationException', NOT_A_QUERY);
     const action = params.get('Action') ?? '';
     const service = services.find(({ signingName }) => signingName === api?.signingName);
     if (!api || !service) {
@@ -37,6 +53,7 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     );
   },
   toPublicError: publicError,
+  nameError: (code, received) => translateError(findQueryApi(received) ?? IAM_API, code)[0],
   encodeError: queryError,
 });
 
@@ -48,13 +65,10 @@ function findParameter({ head, body }: Received, name: string): string | null {
 
 /** The API that a request names with its version, or else with its signature. */
 export function findQueryApi(received: Received): QueryApi | undefined {
-  const [version, signingName] = [
-    findParameter(received, 'Version'),
-    readSigningName(received.head),
-  ];
+  const version = findParameter(received, 'Version');
   return (
     QUERY_APIS.find((api) => api.version === version) ??
-    QUERY_APIS.find((api) => api.signingName === signingName)
+    findApiByName(readSigningName(received.head))
   );
 }
 
@@ -66,8 +80,9 @@ function encodeResult(result: object, { api, action, requestId }: QueryRequest):
 
 export function queryError({ code, message: Message }: Failure, received: Received): AwsAnswer {
   const { requestId } = received;
-  const { dialect, namespace } = findQueryApi(received) ?? IAM_API;
-  const [Code, status] = dialect.errors[code as ErrorCode] ?? [code, 400];
+  const api = findQueryApi(received) ?? IAM_API;
+  const { dialect, namespace } = api;
+  const [Code, status] = translateError(api, code);
   const body = dialect.formatError(status, { Code, Message }, { namespace, requestId });
   return toAnswer(status, 'text/xml', body, requestId);
 }

@@ -80,6 +80,12 @@ export interface QueryApi {
   readonly dialect: Dialect;
 }
 
+/** The name and the HTTP status that an API gives an error. */
+export const translateError = (
+  { dialect }: QueryApi,
+  code: string,
+): readonly [name: string, status: number] => dialect.errors[code as ErrorCode] ?? [code, 400];
+
 /** Also answers requests that name no known service. */
 export const IAM_API: QueryApi = {
   signingName: 'iam',
@@ -103,3 +109,6 @@ export const QUERY_APIS: readonly QueryApi[] = [
     dialect: EC2,
   },
 ];
+
+export const findApiByName = (name: string | undefined): QueryApi | undefined =>
+  QUERY_APIS.find(({ signingName }) => signingName === name);

@@ -2,8 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { newRequestId } from '../../core/ids.js';
 import type { Received } from './codec.js';
 import { jsonError } from './json-codec.js';
-import { queryError } from './query-codec.js';
-import { isQueryRequest, readHead } from './request-head.js';
+import { isForQueryCodec, queryError } from './query-codec.js';
+import { readHead } from './request-head.js';
 import { sendAnswer } from './response-body.js';
 import { NO_BODY, toAnswer, type AwsAnswer } from './response.js';
 import { formatS3Error, isS3Request } from './s3-requests.js';
@@ -30,7 +30,7 @@ export function askToRetry(
 function encodeError(received: Received, status: keyof typeof REASONS, message: string): AwsAnswer {
   const { head, requestId } = received;
   const { code, s3Code } = REASONS[status];
-  if (isQueryRequest(head)) return queryError({ code, message }, received);
+  if (isForQueryCodec(head)) return queryError({ code, message }, received);
   if (!isS3Request(head)) return jsonError({ code, message }, received);
   const body = formatS3Error({ Code: s3Code, Message: message }, received);
   const answer = toAnswer(status, 'application/xml', body, requestId);

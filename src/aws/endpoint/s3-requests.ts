@@ -16,9 +16,10 @@ export function isS3Request(head: RequestHead): boolean {
   if (readTarget(head) !== '' || isQueryRequest(head)) return false;
   const [authorization] = headers.get('authorization') ?? [];
   // only S3 still accepts Signature Version 2
-  if (authorization !== undefined) return authorization.startsWith('AWS ');
-  if (VERSION_2_QUERY.test(target)) return true;
-  return target !== '/' && !OWN_ROUTES.test(target) && !headers.has('smithy-protocol');
+  if (authorization?.startsWith('AWS ') ?? VERSION_2_QUERY.test(target)) return true;
+  if (OWN_ROUTES.test(target) || headers.has('smithy-protocol')) return false;
+  // a malformed signature names no service, but S3's clients state the hash of the body
+  return authorization === undefined ? target !== '/' : headers.has('x-amz-content-sha256');
 }
 
 /**

@@ -10,10 +10,8 @@ import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js
 import { formatDenial } from '../../auth/policies/denial.js';
 import { evaluate, ownPolicies, type Policies } from '../../auth/policies/evaluate.js';
 import { cachedPolicy, parsePolicy } from '../../auth/policies/policy-document.js';
-import type { ConditionContext } from '../../auth/policies/policy-variables.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
 import { parsePrincipal, readPrincipal, type Session } from '../../auth/principal.js';
-import { RequestContext, withConditions } from '../../auth/policies/request-context.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
 import {
@@ -25,6 +23,7 @@ import {
   structure,
   type ParamsOf,
 } from '../../protocol/aws/shapes.js';
+import { accessRequest } from '../endpoint/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { requirePolicy, isPolicyArn, tagProblem, type IamParts } from './entities.js';
 import type { QueryResult } from '../endpoint/query-service.js';
@@ -209,16 +208,14 @@ function authorized(
   caller: AwsCaller,
   wanted: SessionRequest,
 ): StoredRole {
-  const { principal, region, origin } = caller;
+  const { principal } = caller;
   if (principal.type === 'Account' && !parts.rootMayAssume) {
     throw new DeniedError('AccessDeniedException', 'Roles may not be assumed by root accounts.');
   }
   const identity = parts.directory.of(principal);
   const { role, attributes } = wanted;
-  const context = (): ConditionContext => {
-    const requestAttributes = { principal, identity, region, origin, nowMs: parts.simulated() };
-    return withConditions(new RequestContext(requestAttributes), conditionsFor(params, wanted));
-  };
+  const access = { identities: parts.directory, simulated: parts.simulated };
+  const conditions = (): Conditions => conditionsFor(params, wanted);
   // inherited tags need the same permissions as tags in the request
   const actions = ['sts:AssumeRole'];
   if (attributes.tags.length > 0) actions.push('sts:TagSession');
@@ -231,7 +228,7 @@ function authorized(
   }
   const policies = { ...ownPolicies(identity), resource: getTrustPolicy(role) };
   const checks = actions.map((action) => ({
-    request: { principal, action, resource, context },
+    request: accessRequest(access, { action, resource, conditions }, caller),
     policies,
   }));
   for (const { request } of checks) {

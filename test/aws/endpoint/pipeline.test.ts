@@ -67,22 +67,30 @@ const CONDITIONS = [
   ['referer', 'aws:Referer', 'referer', 'http://localhost/page'],
 ] as const;
 
+const OTHER = '999999999999';
+/** Each of these users may do anything, but only to the resources of one account. */
+const OWNERS = [
+  ['insider', 'aws:ResourceAccount', true, ACCOUNT],
+  ['outsider', 'aws:ResourceAccount', false, OTHER],
+] as const;
+
 const daemon = DaemonFixture.prepare();
 let url: string;
 
 beforeAll(async () => {
   mkdirSync(daemon.home.root, { recursive: true });
   writeFileSync(daemon.home.config, 'trustServiceHeader: true\n');
-  const users = CONDITIONS.map(([name, key, , value]) => ({
+  const users = [...CONDITIONS, ...OWNERS].map(([name, key, , value]) => ({
     name,
     accessKeys: [{ id: name, secret: name }],
     policies: {
       own: policy(allow('*', { Resource: '*', Condition: { StringEquals: { [key]: value } } })),
     },
   }));
-  const seed = daemon.writeSeed({ accounts: { [ACCOUNT]: { users } } });
-  url = (await daemon.up({ hsms: 1, port: 0, seed })).endpoints.aws ?? '';
   const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));
+  const other = { roles: [{ name: 'reader', trust }] };
+  const seed = daemon.writeSeed({ accounts: { [ACCOUNT]: { users }, [OTHER]: other } });
+  url = (await daemon.up({ hsms: 1, port: 0, seed })).endpoints.aws ?? '';
   const role = `&RoleName=reader&AssumeRolePolicyDocument=${encodeURIComponent(trust)}`;
   const { status, text } = await ask('iam', form('2010-05-08', 'CreateRole', role));
   if (status !== 200) throw new Error(text);
@@ -114,7 +122,7 @@ const readCode = (service: Service, text: string): string | undefined =>
 const readRequestId = ({ headers }: AwsResponse): string =>
   String(headers['x-amzn-requestid'] ?? headers['x-amz-request-id']);
 
-async function expectAudited(service: Service, response: AwsResponse): Promise<void> {
+async function readAudited(response: AwsResponse): Promise<unknown> {
   const find = (): string | undefined =>
     daemon
       .auditLog()
@@ -122,7 +130,12 @@ async function expectAudited(service: Service, response: AwsResponse): Promise<v
       .slice(0, -1)
       .find((line) => line.includes(readRequestId(response)));
   await expect.poll(find).toBeDefined();
-  expect(JSON.parse(find() ?? '')).toMatchObject({
+  return JSON.parse(find() ?? '');
+}
+
+async function expectAudited(service: Service, response: AwsResponse): Promise<void> {
+  expect(await readAudited(response)).toMatchObject({
+    errorCode: readCode(service, response.text),
     eventSource: `${service}.amazonaws.com`,
     eventName: SERVICES[service].action,
     awsRegion: 'eu-west-1',
@@ -174,6 +187,11 @@ describe.each(NAMES)('%s', (service) => {
     });
   });
 
+  test.each(OWNERS)('gives the policy of %s the key %s', async (name, _, isAllowed) => {
+    const { status } = await ask(service, { accessKeyId: name, secretAccessKey: name });
+    expect(status === 200).toBe(isAllowed);
+  });
+
   test('limits the size of headers', async () => {
     const extra = { 'x-long': 'x'.repeat(LIMITS.aws_header_max_bytes) };
     expect((await ask(service, { extra })).status).toBe(431);
@@ -208,6 +226,47 @@ describe.each(NAMES)('%s', (service) => {
     expect(readRequestId(response)).toMatch(/^[0-9a-f-]{36}$/);
   });
 });
+
+describe.each(['iam', 'sts', 'ec2'] as const)('%s', (service) => {
+  test('audits an error of the service with the code that the client gets', async () => {
+    const body = SERVICES[service].body.replace('Action=', 'Action=No');
+    const response = await ask(service, { body });
+    expect(readCode(service, response.text)).toBe('InvalidAction');
+    expect(await readAudited(response)).toMatchObject({ errorCode: 'InvalidAction' });
+  });
+
+  test.each([
+    ['POST', '/', 'text/plain'],
+    ['PUT', '/', 'application/x-www-form-urlencoded'],
+    ['POST', '/other', 'application/x-www-form-urlencoded'],
+  ])('refuses %s %s with %s in its own envelope', async (method, path, type) => {
+    const usual = describeRequest(service);
+    const request = { ...usual, method, path, headers: { ...usual.headers, 'content-type': type } };
+    const headers = await signedHeaders(request, { service, region: 'eu-west-1' });
+    const response = await wire(url + path, { ...request, headers });
+    expect(readCode(service, response.text)).toBe('InvalidAction');
+    await expectAudited(service, response);
+  });
+});
+
+test('sts takes aws:ResourceAccount from the role, not from the caller', async () => {
+  const body = SERVICES.sts.body.replace(ACCOUNT, OTHER);
+  const askAs = (name: string) => ask('sts', { body, accessKeyId: name, secretAccessKey: name });
+  expect([(await askAs('insider')).status, (await askAs('outsider')).status]).toEqual([403, 200]);
+});
+
+test.each(['AWS4-HMAC-SHA256 x', 'x'])(
+  's3 refuses the authorization %j in its own envelope',
+  async (authorization) => {
+    const extra = { authorization, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
+    const response = await ask('s3', { extra });
+    expect(response.status).toBe(400);
+    expect(await readAudited(response)).toMatchObject({
+      eventName: 'ListBuckets',
+      errorCode: readCode('s3', response.text),
+    });
+  },
+);
 
 /** S3 streams its bodies, and has limits of its own. */
 const BUFFERED = NAMES.filter((name) => name !== 's3');

@@ -411,7 +411,7 @@ describe('authorization', () => {
     expect(calls.map(({ eventName, errorCode }) => [eventName, errorCode])).toEqual([
       ['CreateUser', undefined],
       ['GetUser', 'NoSuchEntity'],
-      ['Unknown', 'UnknownOperationException'],
+      ['Unknown', 'InvalidAction'],
     ]);
     const made = JSON.stringify(calls[0]);
     for (const part of ['iam.amazonaws.com', ROOT.arn, ALICE.arn]) expect(made).toContain(part);
