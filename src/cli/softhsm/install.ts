@@ -21,7 +21,7 @@ import { line } from '../../core/text/printable-text.js';
 import { compileSwitchLibrary } from '../../pkcs11/module/redirect-libraries.js';
 import { replaceFile } from '../cloudhsm-client/installed-files.js';
 import { softHsmModule } from '../pkcs11/own-module.js';
-import { printResult } from '../terminal/output.js';
+import { note, printResult } from '../terminal/output.js';
 
 interface InstallOptions {
   readonly prefix?: string;
@@ -46,8 +46,11 @@ export async function install(options: InstallOptions): Promise<number> {
     symlinkSync(basename(files.switch), link);
     renameSync(link, files.path);
   }
+  // an installation answers only for the library that its HSMs use
+  const variable = hasUsualPlace(files) ? '' : line` and KEYSPAN_HSM_MODULE=${files.path}`;
   const text =
-    line`${files.path} now leads to Keyspan while it runs with --softhsm, ` +
+    line`${files.path} now leads to Keyspan while it runs with --softhsm` +
+    `${variable}, ` +
     line`and otherwise to ${files.real}.`;
   return printResult(options, { library: files.path, real: files.real }, text);
 }
@@ -57,14 +60,23 @@ export function uninstall(options: InstallOptions): number {
   const files = findFiles(options);
   if (!existsSync(files.switch)) throw refusal(line`Keyspan is not installed as ${files.path}.`);
   checkWritable(files);
-  if (files.isInstalled) {
-    // SoftHSM2's package may have been removed in the meantime
-    if (existsSync(files.real)) renameSync(files.real, files.path);
-    else rmSync(files.path);
-  }
+  if (files.isInstalled) restoreLibrary(files);
   divert('--remove', files, options);
   for (const path of [files.real, files.module, files.switch]) rmSync(path, { force: true });
   return printResult(options, { library: files.path }, line`Removed Keyspan from ${files.path}.`);
+}
+
+function restoreLibrary({ path, real }: SoftHsmFiles): void {
+  if (existsSync(real)) return renameSync(real, path);
+  // SoftHSM2's package may have been removed in the meantime
+  rmSync(path);
+  note(line`Warning: ${real} is missing, so there is no library to put back. Reinstall SoftHSM2.`);
+}
+
+/** Whether Keyspan finds this library without KEYSPAN_HSM_MODULE. */
+function hasUsualPlace({ path }: SoftHsmFiles): boolean {
+  const usual = readModuleProfile('softhsm2').libraries['linux']?.find((one) => existsSync(one));
+  return usual !== undefined && locateSoftHsm(usual).path === path;
 }
 
 function findFiles({ prefix }: InstallOptions): SoftHsmFiles {

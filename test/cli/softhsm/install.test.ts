@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -82,6 +83,18 @@ test('it exports the functions that SoftHSM2 exports', async () => {
   expect(real).toContain('C_Sign');
   expect(await softhsm('install', prefix)).toBe('done');
   expect(list()).toEqual(real);
+});
+
+test('install names the variable that a prefix needs, and uninstall warns of a lost library', async () => {
+  const { prefix, library } = newPrefix();
+  copyFileSync(findModuleLibrary(), library);
+  const installed = await keyspan(['softhsm', 'install', '--prefix', prefix]);
+  expect(installed.stdout.toString()).toContain(`--softhsm and KEYSPAN_HSM_MODULE=${library},`);
+  rmSync(`${library}.real`);
+  const { code, stderr } = await keyspan(['softhsm', 'uninstall', '--prefix', prefix]);
+  expect(code).toBe(0);
+  expect(stderr).toContain(`Warning: ${library}.real is missing`);
+  expect(readdirSync(dirname(library))).toEqual([]);
 });
 
 test("it leaves alone what is not SoftHSM2's or Keyspan's, or is outside the prefix", async () => {
