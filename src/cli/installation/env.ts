@@ -12,7 +12,7 @@ import {
 } from '../client-variables.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
-import { hasOnlyOwnAuditor } from '../pkcs11/redirect-variables.js';
+import { findOwnLists } from '../pkcs11/redirect-variables.js';
 import { findOwnEndpoints, routeServices, type RoutingOptions } from '../service-endpoints.js';
 import { clusterOption, withRouting } from '../shared-options.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
@@ -45,7 +45,7 @@ async function env(options: EnvOptions): Promise<number> {
   if (options.unset) {
     const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
     const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
-    if (hasOnlyOwnAuditor(process.env)) names.push('LD_AUDIT');
+    names.push(...findOwnLists(process.env));
     if (options.json) printJson(names);
     else print(`unset ${names.join(' ')}`);
     return EXIT.ok;

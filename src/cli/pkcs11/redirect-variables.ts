@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
+import { packageFile } from '../../core/package-file.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { findModuleLibrary } from '../../core/system/module-profile.js';
@@ -14,6 +15,24 @@ import { auditLibrary, softHsmModule } from './own-module.js';
 /** glibc ignores a longer entry of LD_AUDIT without a word. */
 const AUDIT_PATH_MAX_BYTES = 254;
 const INSTALL = "Put Keyspan in the library's place instead: keyspan softhsm install";
+
+/**
+ * With LD_AUDIT, glibc sizes static TLS before it has seen a program's libraries, so they must fit
+ * in its reserve. This is enough for jemalloc. Every thread's stack pays for it: the 24 KiB that
+ * rustc needs would keep the smallest threads from starting, and 28 KiB one of Node's own.
+ */
+const STATIC_TLS_BYTES = 2048;
+const STATIC_TLS = 'glibc.rtld.optional_static_tls=';
+const TUNABLE = `${STATIC_TLS}${STATIC_TLS_BYTES}`;
+const SUPPRESSIONS = 'native-config/redirect/valgrind.supp';
+
+/** The variables in which Keyspan's entry stands beside the user's. */
+const LISTS = {
+  LD_AUDIT: { separator: ':', isOwn: (path: string) => basename(path) === AUDIT_LIBRARY_NAME },
+  GLIBC_TUNABLES: { separator: ':', isOwn: (tunable: string) => tunable === TUNABLE },
+  VALGRIND_OPTS: { separator: ' ', isOwn: (option: string) => option.endsWith(SUPPRESSIONS) },
+};
+type ListName = keyof typeof LISTS;
 
 export const answersForSoftHsm = ({ settings }: InstallationStatus): boolean =>
   settings?.['softhsm'] === true;
@@ -30,27 +49,46 @@ export async function redirectVariables(home: Home): Promise<Record<string, stri
       if (!files.isInstalled) throw error;
     }),
   ]);
-  const others = listAuditors(process.env).filter((path) => !isOwnAuditor(path));
   return {
     KEYSPAN_SOFTHSM_SOCKET: softHsmSocket(home),
     KEYSPAN_SOFTHSM_LIBRARY: files.path,
     KEYSPAN_SOFTHSM_MODULE: module,
-    ...(audit && { LD_AUDIT: [...others, audit].join(':') }),
+    ...(audit && auditVariables(audit)),
   };
 }
 
-/** Whether LD_AUDIT can be unset. Among others, ours does nothing without its variables. */
-export function hasOnlyOwnAuditor(env: Environment): boolean {
-  const all = listAuditors(env);
-  return all.length > 0 && all.every(isOwnAuditor);
+/** LD_AUDIT, and the variables that make up for its side effects. */
+function auditVariables(library: string): Record<string, string> {
+  const ofUser = (name: ListName): string[] =>
+    readList(name, process.env).filter((entry) => !LISTS[name].isOwn(entry));
+  const extend = (name: ListName, ...entries: string[]): Record<string, string> => ({
+    [name]: [...ofUser(name), ...entries].join(LISTS[name].separator),
+  });
+  const hasReserve = ofUser('GLIBC_TUNABLES').some((tunable) => tunable.startsWith(STATIC_TLS));
+  const suppressions = packageFile(SUPPRESSIONS);
+  return {
+    ...extend('LD_AUDIT', library),
+    ...extend('GLIBC_TUNABLES', ...(hasReserve ? [] : [TUNABLE])),
+    // valgrind splits its options at white space, and has no quoting
+    ...(!/\s/.test(suppressions) && extend('VALGRIND_OPTS', `--suppressions=${suppressions}`)),
+  };
 }
 
-export const hasOwnAuditor = (env: Environment): boolean => listAuditors(env).some(isOwnAuditor);
+/**
+ * Names the lists that can be unset, because they have no entry of the user's. In the others, ours
+ * may stay: the audit library does nothing without its variables.
+ */
+export const findOwnLists = (env: Environment): string[] =>
+  (Object.keys(LISTS) as ListName[]).filter((name) => {
+    const entries = readList(name, env);
+    return entries.length > 0 && entries.every(LISTS[name].isOwn);
+  });
 
-const listAuditors = (env: Environment): string[] =>
-  (readVariable('LD_AUDIT', env) ?? '').split(':').filter((path) => path !== '');
+export const hasOwnAuditor = (env: Environment): boolean =>
+  readList('LD_AUDIT', env).some(LISTS.LD_AUDIT.isOwn);
 
-const isOwnAuditor = (path: string): boolean => basename(path) === AUDIT_LIBRARY_NAME;
+const readList = (name: ListName, env: Environment): string[] =>
+  (readVariable(name, env) ?? '').split(LISTS[name].separator).filter((entry) => entry !== '');
 
 async function findUsableAuditLibrary(): Promise<string> {
   if (process.platform !== 'linux') {

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, linkSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -76,6 +76,30 @@ function buildSanitized(): string {
   return program;
 }
 
+/** Builds a program whose library has as much static TLS as jemalloc, and starts a tiny thread. */
+function buildWithStaticTls(): string {
+  const library = write(
+    'tls.c',
+    `static __thread char cache[2632] __attribute__((tls_model("initial-exec")));
+    void *find_cache(void *unused) { return cache; }`,
+  );
+  const main = write(
+    'main.c',
+    `#include <limits.h>
+    #include <pthread.h>
+    void *find_cache(void *);
+    int main(void) {
+      pthread_t thread;
+      pthread_attr_t small;
+      return pthread_attr_init(&small) || pthread_attr_setstacksize(&small, PTHREAD_STACK_MIN) ||
+             pthread_create(&thread, &small, find_cache, 0) || pthread_join(thread, 0);
+    }`,
+  );
+  execFileSync('cc', ['-shared', '-fPIC', library, '-o', `${library}.so`]);
+  execFileSync('cc', ['-pthread', main, `${library}.so`, '-o', `${main}.out`]);
+  return `${main}.out`;
+}
+
 function buildGo(): string {
   const built = installOnce(`go-loader-${digest(GO).slice(0, 12)}`, (folder) => {
     const env = { CGO_ENABLED: '1', CC: 'cc', GOCACHE: temporaryDirectory(), GOTOOLCHAIN: 'local' };
@@ -151,6 +175,17 @@ describe('with startKeyspan({ softhsm: true })', () => {
     expect(section).not.toContain('NEEDED');
   });
 
+  test("a program with jemalloc's static TLS starts, and so does the smallest thread", () => {
+    const { status, stderr } = spawnSync(buildWithStaticTls(), { env, encoding: 'utf8' });
+    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  });
+
+  test('valgrind finds no error in a correct program', () => {
+    const words = ['-q', '--error-exitcode=9', '--leak-check=full', 'true'];
+    const { status, stderr } = spawnSync('valgrind', words, { env, encoding: 'utf8' });
+    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  });
+
   test("a nested run's HSMs use the real library, and its programs this installation", async () => {
     const run = [process.execPath, KEYSPAN, 'run', '--hsms', '1'];
     expect(await callers([...run, '--', ...listSlots()])).toEqual(['pkcs11-tool']);
@@ -175,6 +210,20 @@ describe('with startKeyspan({ softhsm: true })', () => {
     expect(await print(`/other.so:${own}`, '--unset')).not.toContain('LD_AUDIT');
   });
 
+  test("keyspan env keeps the user's tunables and valgrind options", async () => {
+    const print = async (variables: Record<string, string>, ...words: string[]): Promise<string> =>
+      (await cli(['env', ...words], { home: keyspan.home, env: variables })).stdout.toString();
+    const mine = { GLIBC_TUNABLES: 'glibc.malloc.perturb=1', VALGRIND_OPTS: '-q' };
+    const both = JSON.parse(await print(mine, '--json')) as Record<string, string>;
+    expect(both['GLIBC_TUNABLES']).toMatch(/^glibc.malloc.perturb=1:glibc.rtld[^:]+$/);
+    expect(both['VALGRIND_OPTS']).toMatch(/^-q --suppressions=\S+$/);
+    expect(JSON.parse(await print(both, '--json'))).toEqual(both);
+    expect(await print(both, '--unset')).not.toMatch(/GLIBC_TUNABLES|VALGRIND_OPTS/);
+    expect(await print(keyspan.env, '--unset')).toContain('GLIBC_TUNABLES VALGRIND_OPTS');
+    const larger = { GLIBC_TUNABLES: 'glibc.rtld.optional_static_tls=65536' };
+    expect(JSON.parse(await print(larger, '--json'))).toMatchObject(larger);
+  });
+
   test('doctor says whether this shell reaches the installation', async () => {
     const diagnose = async (variables = {}): Promise<string> =>
       (await cli(['doctor'], { home: keyspan.home, env: variables })).stdout.toString();
@@ -196,5 +245,6 @@ test('run --softhsm says when no call reached Keyspan', async () => {
   const lost = await directory.run([...run, 'env', '-u', 'LD_AUDIT', ...listSlots()], env);
   expect(lost.code).toBe(0);
   expect(lost.stderr).toMatch(/^No PKCS #11 call reached Keyspan[^]*keyspan softhsm install/);
+  expect(lost.stderr).toContain('another user');
   expect(await directory.run([...run, ...listSlots()], env)).toMatchObject({ code: 0, stderr: '' });
 });
