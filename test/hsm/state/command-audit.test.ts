@@ -357,7 +357,7 @@ test('changes from another HSM are logged like direct ones', async () => {
   );
   const older = await client.ask<'users-extract'>('users-extract', { stamp: 7 }, as);
   await client.ask('user-delete', erin, { session: sessions.admin });
-  const fields = { stamp: 7, below: 7, ...older };
+  const fields = { stamp: 7, below: 7, sealed: older.sealed };
   const found = await captureEntries(() => client.ask('users-apply', fields, as));
   expect(found).toMatchObject([{ opcode: 'CN_CREATE_USER', userName: 'erin' }]);
 });
