@@ -347,7 +347,7 @@ test('joining is logged as a restore, a handover as a backup', async () => {
   ]);
 });
 
-test('changes from another HSM are logged like direct ones', async () => {
+test('changes from another HSM are logged like direct ones (needs earlier tests)', async () => {
   const as = { session: sessions.appliance };
   const erin = { username: 'erin', role: 'crypto-user' };
   await client.ask(
