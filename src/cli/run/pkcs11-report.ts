@@ -35,6 +35,8 @@ const NOT_REDIRECTED = `${NOT_REACHED}:
 const NOT_LOADED = `${NOT_REACHED}:
   - it loads another module than $KEYSPAN_PKCS11_MODULE. If that is SoftHSM2, add --softhsm.
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
+const NOT_ANSWERING =
+  'Warning: Keyspan no longer answers. If it has stopped, later programs used SoftHSM2 itself.';
 
 /** A daemon that hangs must not hold up the end of a failed run. */
 const REFUSALS_TIMEOUT_MS = 2_000;
@@ -76,6 +78,7 @@ export async function reportOnCalls(
   );
   if (seen && ended.code !== 0) printRefusals(seen.calls);
   if (expectsCalls && seen?.total === 0) note(isRedirecting ? NOT_REDIRECTED : NOT_LOADED);
+  if (isRedirecting && !seen) note(NOT_ANSWERING);
   if (options.check === undefined) return ended;
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {

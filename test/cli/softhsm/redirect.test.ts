@@ -248,3 +248,10 @@ test('run --softhsm says when no call reached Keyspan', async () => {
   expect(lost.stderr).toContain('another user');
   expect(await directory.run([...run, ...listSlots()], env)).toMatchObject({ code: 0, stderr: '' });
 });
+
+test('run --softhsm warns if Keyspan stopped before the command did', async () => {
+  using directory = new RunDirectory();
+  const stop = [process.execPath, packageFile('dist/cli/keyspan.cjs'), 'down'];
+  const { stderr } = await directory.run(['--hsms', '1', '--softhsm', '--', ...stop]);
+  expect(stderr).toContain('later programs used SoftHSM2 itself');
+});
