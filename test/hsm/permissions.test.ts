@@ -76,9 +76,11 @@ const ROWS: readonly Row[] = [
     ],
   },
   {
-    what: 'serving partitions',
+    what: 'serving partitions and directories',
     may: ['appliance-user'],
-    operations: Object.keys(HSM_OPERATIONS).filter((name) => name.startsWith('partition-')),
+    operations: Object.keys(HSM_OPERATIONS).filter((name) =>
+      /^(?:partition|directory)-/.test(name),
+    ),
   },
   {
     what: 'managing keys',

@@ -10,7 +10,7 @@ test('two copies are required once a second HSM serves, even if its request has 
   const commit = cluster.clusterRecords.changeMembership.bind(cluster.clusterRecords);
   vi.spyOn(cluster.clusterRecords, 'changeMembership').mockImplementationOnce(async (change) => {
     const record = await commit(change);
-    cluster.follow(record, await cluster.clusterRecords.hsms());
+    cluster.apply({ record, join: change.join.record });
     throw fenced;
   });
   await expect(cluster.membership.add()).rejects.toBe(fenced);
