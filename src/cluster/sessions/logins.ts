@@ -101,7 +101,9 @@ export class Logins {
     // the password was changed or the user was deleted while the login was in progress
     const otherwise = session.isLoggedOut ? 'HsmCredentialsRefused' : 'VaultUnavailable';
     this.logout(session);
-    const refusal = mostDecisive(outcomes) ?? new KeyspanError(otherwise);
+    // an HSM that missed the lockout is not asked, so its refusal must not hide the others' reason
+    const locked = users.missedBy(user.username).length > 0 ? outcomes.filter(isLockedOut) : [];
+    const refusal = mostDecisive(locked) ?? mostDecisive(outcomes) ?? new KeyspanError(otherwise);
     const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
     if (isCounted) await users.syncLock(user.username);
     throw refusal;
@@ -194,3 +196,6 @@ export class Logins {
     for (const session of this.#sessions) session.detach(hsm);
   }
 }
+
+const isLockedOut = (outcome: PromiseSettledResult<unknown>): boolean =>
+  outcome.status === 'rejected' && isKeyspanError(outcome.reason, 'HsmUserLocked');

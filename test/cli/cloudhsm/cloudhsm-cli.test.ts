@@ -380,9 +380,9 @@ describe('when HSMs change state', () => {
     await callOperator(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
     expect(await listed(name)).toMatchObject({ locked: 'inconsistent', role: 'crypto-user' });
-    // the HSM that was down still accepts the user
+    // the HSM that was down does not let the user in either
     const late = asUser(name, credentials.cryptoUser.password);
-    expect(await runInProcess(['user', 'list'], late)).toMatchObject({ error_code: 0 });
+    expect(await runInProcess(['user', 'list'], late)).toEqual(refusal);
   });
 
   test('reports that no HSM is active', async () => {
