@@ -207,7 +207,7 @@ const COMMANDS: readonly string[] = [
 /** Commands whose output is read by a program, or that print no stored text. */
 const OTHERS = [
   ...'attest down env aws ceremony cloudhsm-cli pkcs11 doctor top help'.split(' '),
-  'cloudhsm-client',
+  ...'cloudhsm-client softhsm'.split(' '),
   ...'call encrypt decrypt sign verify run completion man console load version'.split(' '),
 ];
 

@@ -33,6 +33,6 @@ function findProblem(
 ): string | undefined {
   if (!cluster) return 'does not exist';
   if (own && getFamily(cluster) === getFamily(own)) return undefined;
-  const whose = own ? `cluster ${own.id}` : 'default cluster, which does not exist';
-  return `was not created from a backup of the installation's ${whose}`;
+  const which = own ? ` ${own.id}` : ', which does not exist';
+  return `was not created from a backup of the default cluster${which}`;
 }

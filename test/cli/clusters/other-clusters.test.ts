@@ -41,7 +41,7 @@ test('the commands that status names make a new cluster active', async () => {
   ({ id } = await cluster());
   expect((await text('cluster list')).split('\n')).toEqual([
     expect.stringMatching(/^CLUSTER +STATE +HSMS +REGION +ACCOUNT +NOTE$/),
-    expect.stringMatching(/ ACTIVE +1\/1 +us-east-1 .* own, for KMS\.$/),
+    expect.stringMatching(/ ACTIVE +1\/1 +us-east-1 .* default cluster, for KMS\.$/),
     `${id}  UNINITIALIZED  0/0   eu-west-1  123456789012  Create its first HSM.`,
   ]);
   expect(await failure(`env --cluster ${id}`)).toContain('is not initialized');
