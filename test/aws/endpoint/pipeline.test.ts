@@ -10,6 +10,7 @@ import { wire, type AwsResponse } from '../../support/aws/aws-request.js';
 import { ACCOUNT, allow, policy } from '../../support/aws/s3-scene.js';
 import { presigned, signedHeaders, type SigningOptions } from '../../support/aws/sigv4-signer.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 
 const json = (target: string, action: string) => ({
   action,
@@ -281,6 +282,7 @@ test.each(BUFFERED)('%s limits the size of a body', async (service) => {
 });
 
 test('all services but S3 share one limit on requests in progress', async () => {
+  needsOneMachine("KMS's requests count on the follower, and the others on the leader");
   const stall = async (): Promise<void> => {
     const socket = open();
     socket.write('POST / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: 2\r\n\r\n');
