@@ -20,28 +20,28 @@ const isAwsError = (code) =>
 const FAMILIES = [
   {
     title: 'Returned by the service',
-    text: `The names are those of the API references of AWS KMS and AWS CloudHSM. IAM and STS
+    text: `These have the same names as on AWS. IAM and STS
 shorten some (AccessDenied, ValidationError). Clients get them as
 \`{"id", "error": {"code", "message"}}\`, as the client library's \`ServiceError\`, or on the
 command line's standard error with exit code 254.
 
-The client library repeats \`ThrottlingException\`, \`KeyUnavailableException\`,
+The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
     owns: isAwsError,
   },
   {
     title: 'Returned by EC2',
     text: `EC2 also uses \`InvalidParameterValue\`, and has its own names for the errors that all
-services share: \`AuthFailure\`,
-\`InvalidAction\`, \`InternalError\` and \`RequestLimitExceeded\`.`,
+services share: \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
+\`RequestLimitExceeded\`.`,
     owns: (code) => code in EC2_ERRORS,
   },
   {
     title: 'Installation errors',
     text: `These come from the daemon's tools, the client library and the command line. The
 command line exits with 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and
-\`KeyspanDeadlineExceeded\`, with 252 for \`KeyspanUsage\`, else with 1 (254 if the daemon
-refused).`,
+\`KeyspanDeadlineExceeded\`, with 252 for \`KeyspanUsage\`, and otherwise with 1 (254 if the
+daemon refused).`,
     owns: (code) => code.startsWith('Keyspan'),
   },
   {
@@ -51,16 +51,16 @@ refused).`,
   },
   {
     title: 'Vault errors',
-    text: `A vault is the cluster that holds the keys of KMS. Users of KMS get an error of AWS
+    text: `A vault is the cluster that holds KMS keys. Callers of KMS get an AWS error
 instead. HSM users (\`client.session\`, \`cloudhsm-cli\`) get \`VaultBusy\`,
 \`VaultNotDurable\`, \`VaultTimeout\` and \`VaultUnavailable\` unchanged; the client library
-repeats all but \`VaultNotDurable\`.`,
+retries all but \`VaultNotDurable\`.`,
     owns: (code) => code.startsWith('Vault'),
   },
   {
     title: 'HSM errors',
     text: `HSM users get these codes, or \`KeyspanRefused\` if the HSMs answered differently.
-Users of KMS get an error of AWS instead.`,
+Callers of KMS get an AWS error instead.`,
     owns: (code) => code.startsWith('Hsm'),
   },
 ];
@@ -68,7 +68,7 @@ Users of KMS get an error of AWS instead.`,
 const families = FAMILIES.map(({ title, text, owns }) => {
   const rows = Object.entries(ERRORS).filter(([code]) => owns(code));
   const lines = rows.map(([code, message]) => `| \`${code}\` | ${message} |`);
-  return `## ${title}\n\n${text}\n\n| code | means |\n|---|---|\n${lines.join('\n')}\n`;
+  return `## ${title}\n\n${text}\n\n| code | meaning |\n|---|---|\n${lines.join('\n')}\n`;
 });
 
 const orphans = Object.keys(ERRORS).filter((code) => !FAMILIES.some(({ owns }) => owns(code)));

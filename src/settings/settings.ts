@@ -107,7 +107,7 @@ export const SETTINGS = {
   seed: {
     type: types.path,
     flag: '--seed <file>',
-    help: 'create accounts, keys and tokens from a JSON or YAML file (docs/ci.md)',
+    help: 'create accounts, keys and tokens from a JSON or YAML file (docs/seeds.md)',
   },
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   startTimeoutSeconds: { type: types.integer(1, 3_600), default: 60, flag: '--start-timeout <s>' },

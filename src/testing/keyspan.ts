@@ -135,7 +135,7 @@ export class Keyspan implements AsyncDisposable {
 
   /**
    * Creates those accounts, keys and tokens of a seed that do not exist yet.
-   * @param seed the path of a seed file (docs/ci.md), or its content
+   * @param seed the path of a seed file (docs/seeds.md), or its content
    */
   async seed(seed: string | object): Promise<void> {
     if (typeof seed === 'string') {

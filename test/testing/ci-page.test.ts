@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
-import { blocksByHeading } from '../support/manual/recipes.js';
+import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 import { isUnreachable } from '../support/programs/registry.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
@@ -149,7 +149,8 @@ describe('a program', () => {
 });
 
 test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
-  expect((await runScript(blockIn('Seeds', 'sh'))).match(/"KeyId"/g)).toHaveLength(2);
+  const script = loadRecipes('docs/seeds.md')('Keys');
+  expect((await runScript(script)).match(/"KeyId"/g)).toHaveLength(2);
 });
 
 test('faults fire as the page describes', async () => {

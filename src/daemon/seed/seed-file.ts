@@ -12,8 +12,8 @@ import { strictObject } from './seed-schemas.js';
 import { readKeys, type SeededKey } from './seed-keys.js';
 
 /**
- * The contents of a seed file; docs/ci.md describes the format. Errors name fields but never quote
- * values, which may be secret.
+ * The contents of a seed file; docs/seeds.md describes the format. Errors name fields but never
+ * quote values, which may be secret.
  */
 export interface Seed {
   readonly accounts: SeededAccounts;

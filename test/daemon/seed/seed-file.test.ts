@@ -136,8 +136,8 @@ keys:
   });
 
   test('the example in the documentation', async () => {
-    const page = readFileSync(packageFile('docs/ci.md'), 'utf8');
-    const example = /## Seeds[^]*?```yaml\n([^]*?)```/.exec(page)?.[1] ?? '';
+    const page = readFileSync(packageFile('docs/seeds.md'), 'utf8');
+    const example = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? '';
     const { accounts, keys } = await parseSeed(example);
     expect(Object.values(accounts).map((kind: readonly unknown[]) => kind.length)).toEqual([
       1, 1, 1, 1, 1,
