@@ -3,11 +3,8 @@ import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
 import { ServiceError } from '../client/service-error.js';
 import type { Home } from '../core/system/home.js';
-import type {
-  CredentialsDocument,
-  DefaultToken,
-  InstallationStatus,
-} from '../protocol/keyspan/operator.js';
+import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
+import type { DefaultToken, InstallationStatus } from '../protocol/keyspan/operator.js';
 import { callOperator } from './operator-client.js';
 import { formatSocketAddress, applicationSocket } from './pkcs11/module.js';
 import { applicationModule } from './pkcs11/own-module.js';

@@ -3,7 +3,7 @@ import type { Events } from '../audit/events.js';
 import { shownBackupState, type BackupRecord } from '../cluster/backups/backup-record.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
 import { KeyspanError } from '../core/errors.js';
-import type { BackupStatus } from '../protocol/keyspan/operator.js';
+import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
 import type { OperatorHandlers } from './server.js';
 
 export interface BackupActionsOptions {

@@ -4,7 +4,7 @@ import type { ServedCluster } from '../cluster/served-cluster.js';
 import { asBuffer, wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import type { XksTenant, XksTenants } from '../aws/xks/tenants/tenants.js';
-import type { XksTenantStatus } from '../protocol/keyspan/operator.js';
+import type { XksTenantStatus } from '../protocol/keyspan/xks-actions.js';
 import type { OperatorHandlers } from './server.js';
 
 interface XksActionsOptions {

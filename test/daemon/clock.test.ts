@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../src/cli/operator-client.js';
-import type { BackupStatus } from '../../src/protocol/keyspan/operator.js';
+import type { BackupStatus } from '../../src/protocol/keyspan/backup-actions.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 

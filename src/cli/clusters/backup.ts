@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import type { BackupStatus } from '../../protocol/keyspan/operator.js';
+import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { DaemonFile } from '../files/daemon-file.js';

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/operator.js';
+import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
 import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';

@@ -1,13 +1,15 @@
-import { anything, flag, id, int, list, object, oneOf, optional, orElse, text } from '../schema.js';
+import { anything, flag, int, object, oneOf, optional, orElse, text } from '../schema.js';
 import type { ApplicationFault } from '../../core/application-faults.js';
 import type { ChainHead } from '../../core/audit-seal.js';
 import type { ListedFault } from '../../core/fault-rules.js';
-import { REGION } from '../../core/arn.js';
-import { isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
+import { BACKUP_ACTIONS, type BackupResults } from './backup-actions.js';
+import { CHECK_ACTIONS, type CheckResults } from './check-actions.js';
+import { CREDENTIAL_ACTIONS, type CredentialResults } from './credential-actions.js';
+import { XKS_ACTIONS, type XksResults } from './xks-actions.js';
 import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
 import type { NextStep } from './next-step.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
@@ -155,113 +157,6 @@ export interface PlacedFault extends ListedFault {
   readonly hsm: string;
 }
 
-/** The keys of one HSM, compared with the ledger. All numbers except `held` count discrepancies. */
-export interface HsmCheck {
-  readonly id: string;
-  readonly state: string;
-  /** false if the HSM is not in service, so its keys are unknown */
-  readonly answered: boolean;
-  readonly held: number;
-  readonly missing: number;
-  /** copies that failed their integrity check; a repair replaces them */
-  readonly damaged: number;
-  /**
-   * copies whose record is older than the committed one; they are not used until a repair replaces
-   * them
-   */
-  readonly superseded: number;
-  /** copies whose record is newer than the committed one; a repair makes it the valid record */
-  readonly ahead: number;
-  /** copies whose proof or record differs from the committed one; kept, but never used */
-  readonly conflicting: number;
-  /** copies that are not in the ledger; kept, but never used */
-  readonly unknown: number;
-  /** copies that the ledger says must be deleted */
-  readonly toDiscard: number;
-  /** ids of unknown keys, as many as fit into a response */
-  readonly unknownKeys: readonly string[];
-  /** damaged files of its token, and lost users; absent if there are none */
-  readonly tokenDamage?: readonly string[];
-}
-
-/** A live key of which no HSM has a copy. */
-export interface LostKey {
-  readonly key: string;
-  /** `token` is the file with a token's label and PINs, and `key` any other key or object */
-  readonly kind: 'kms-material' | 'token' | 'token-object' | 'key';
-  readonly token?: { readonly serial: string; readonly label: string };
-}
-
-export interface ClusterCheck {
-  /** whether the HSMs that responded need no repair */
-  readonly clean: boolean;
-  readonly live: number;
-  /** creations that are neither committed nor abandoned */
-  readonly intents: number;
-  /** deleted keys, of which copies may remain */
-  readonly buried: number;
-  /** under-replicated keys: live keys on fewer HSMs than the key-availability rule requires */
-  readonly scarce: number;
-  /** live keys on none of the HSMs that responded */
-  readonly lost: number;
-  /** the first of the keys that are lost, if there are any and every HSM responded */
-  readonly lostKeys?: readonly LostKey[];
-  readonly hsms: readonly HsmCheck[];
-}
-
-/** The copies that the operator discarded. */
-export interface DiscardedCopies {
-  readonly discarded: readonly { readonly hsm: string; readonly key: string }[];
-  /** HSMs that are not in service and may still have copies */
-  readonly unasked: readonly string[];
-}
-
-export interface CredentialsDocument {
-  /** the users of the default cluster, if it has one */
-  readonly admin?: { readonly username: string; readonly password: string };
-  readonly cryptoUser?: { readonly username: string; readonly password: string };
-  /** the access key of the account's root, for the AWS endpoint */
-  readonly rootAccessKey: { readonly accessKeyId: string; readonly secretAccessKey: string };
-}
-
-/** Temporary credentials, with the field names of AWS's SDKs. */
-export interface IssuedCredentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken: string;
-}
-
-export interface CertificateDocument {
-  readonly certificate: string;
-  readonly privateKey: string;
-  readonly serverCa: string;
-}
-
-/** A credential for AWS's CreateCustomKeyStore, as the AWS console reads it from a file. */
-export interface XksCredentialDocument {
-  readonly XksProxyUriPath: string;
-  readonly XksProxyAuthenticationCredential: {
-    readonly AccessKeyId: string;
-    readonly RawSecretAccessKey: string;
-  };
-}
-
-/** A tenant of the XKS proxy, without secrets. */
-export interface XksTenantStatus {
-  readonly path: string;
-  /** the crypto-user whose keys it uses */
-  readonly user: string;
-  /** the user's cluster, unless it is the default cluster */
-  readonly cluster?: string | undefined;
-  /** JSON */
-  readonly policy?: string | undefined;
-  readonly credentials: readonly {
-    readonly accessKeyId: string;
-    /** ISO 8601, UTC */
-    readonly created: string;
-  }[];
-}
-
 /** How many keys were created, and how many already existed and were left unchanged. */
 export interface SeedResult {
   readonly made: number;
@@ -277,17 +172,6 @@ export interface TokenSeedResult {
   readonly withOtherPin: readonly string[];
   /** the labels of the tokens that no HSM can serve; absent if there are none */
   readonly unavailable?: readonly string[];
-}
-
-export interface BackupStatus {
-  readonly id: string;
-  /** the cluster of the backup, possibly of another installation */
-  readonly cluster: string;
-  readonly account: string;
-  readonly region: string;
-  readonly state: string;
-  /** ISO 8601, UTC */
-  readonly created: string;
 }
 
 /** The simulated clock, which the operator can move. */
@@ -312,25 +196,17 @@ const hsm = object({ id: text({ max: 64 }) });
 const empty = object({});
 /** a cluster's id; if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
-/** an absolute path that the daemon reads or writes */
+/** an absolute path that the daemon reads */
 const path = text({ max: 4_096 });
-const passphrase = text({
-  min: LIMITS.backup_passphrase_min_chars,
-  max: LIMITS.backup_passphrase_max_chars,
-});
-
-/** XksProxyUriPath of the KMS API */
-const xksPath = text({ max: 128, pattern: /^(?:\/[A-Za-z0-9_-]+)*\/kms\/xks\/v1$/ });
 /** a label or PIN; the action checks its length in bytes */
 const tokenText = text({ min: 0, max: 1_024 });
-const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
 
 const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
 
 /** The actions, with the schemas of their requests. */
 export const OPERATOR_ACTIONS = {
   Status: empty,
-  Credentials: object({ cluster }),
+  ...CREDENTIAL_ACTIONS,
   AuditHead: empty,
   Shutdown: empty,
   /** creates everything in a seed that is missing */
@@ -352,39 +228,11 @@ export const OPERATOR_ACTIONS = {
   ...MACHINE_ACTIONS,
   StoreAdopt: object({ cluster }),
   ClusterEndpoints: object({ cluster }),
-  ClusterCheck: object({ cluster, repair: orElse(flag, false) }),
-  /** without `keys`: all copies that are not in the ledger */
-  ClusterDiscardUnknown: object({
-    cluster,
-    keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
-  }),
-  ClusterDiscardLost: object({ cluster }),
-  BackupList: empty,
-  BackupExport: object({ id: text({ max: 64 }), path, passphrase }),
-  BackupImport: object({
-    path,
-    passphrase,
-    region: optional(text({ max: 32, pattern: REGION })),
-  }),
+  ...CHECK_ACTIONS,
+  ...BACKUP_ACTIONS,
   ...KEY_ACTIONS,
   PolicyExplain: POLICY_QUESTION,
-  XksCredentialCreate: object({
-    cluster,
-    path: xksPath,
-    /** a crypto-user; defaults to the one that `up` creates, whose password is known */
-    user: optional(
-      object({
-        name: text({ max: LIMITS.hsm_user_name_max_chars }),
-        password: text({ max: LIMITS.hsm_password_max_chars }),
-      }),
-    ),
-    /** if absent, the tenant's policy is kept */
-    policy: optional(xksPolicy),
-  }),
-  XksCredentialList: empty,
-  XksCredentialDelete: object({ accessKeyId: text({ max: 30 }) }),
-  /** omit `policy` to remove the tenant's policy */
-  XksPolicySet: object({ path: xksPath, policy: optional(xksPolicy) }),
+  ...XKS_ACTIONS,
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */
   TokenCreate: object({ label: tokenText, soPin: tokenText, pin: optional(tokenText) }),
   /** creates the tokens whose labels do not exist yet */
@@ -411,26 +259,23 @@ export const OPERATOR_ACTIONS = {
   ...CONSOLE_ACTIONS,
   // CloudHSM's CLI
   ...HSM_SESSION_ACTIONS,
-  IssueCertificate: object({
-    principal: text({ max: 2_048 }),
-    /** validity in days */
-    days: orElse(int({ min: 1, max: 3_650 }), 365),
-  }),
-  IssueCredentials: object({
-    /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
-    principal: text({ max: 2_048 }),
-    /** validity in seconds */
-    seconds: orElse(int({ min: 1, max: 43_200 }), 3_600),
-  }),
 } as const;
 
 export type OperatorAction = keyof typeof OPERATOR_ACTIONS;
 
 /** The results of the actions. */
 export interface OperatorResults
-  extends DrillResults, MachineResults, ConsoleActionResults, HsmSessionResults, KeyResults {
+  extends
+    BackupResults,
+    CheckResults,
+    CredentialResults,
+    XksResults,
+    DrillResults,
+    MachineResults,
+    ConsoleActionResults,
+    HsmSessionResults,
+    KeyResults {
   Status: InstallationStatus;
-  Credentials: CredentialsDocument;
   /** the latest seal in the audit log's file */
   AuditHead: ChainHead;
   Shutdown: { readonly pid: number };
@@ -451,17 +296,7 @@ export interface OperatorResults
   FaultClear: Record<string, never>;
   StoreAdopt: InstallationStatus;
   ClusterEndpoints: ClusterEndpoints;
-  ClusterCheck: ClusterCheck;
-  ClusterDiscardUnknown: DiscardedCopies;
-  ClusterDiscardLost: { readonly discarded: readonly LostKey[] };
-  BackupList: { readonly backups: readonly BackupStatus[] };
-  BackupExport: BackupStatus;
-  BackupImport: BackupStatus;
   PolicyExplain: PolicyExplanation;
-  XksCredentialCreate: XksCredentialDocument;
-  XksCredentialList: { readonly tenants: readonly XksTenantStatus[] };
-  XksCredentialDelete: { readonly accessKeyId: string };
-  XksPolicySet: { readonly path: string };
   TokenCreate: TokenStatus;
   TokenSeed: TokenSeedResult;
   /** no token while no cluster is active */
@@ -480,6 +315,4 @@ export interface OperatorResults
   SnapshotList: { readonly snapshots: readonly SnapshotStatus[] };
   SnapshotRestore: SnapshotStatus;
   SnapshotDelete: { readonly id: string };
-  IssueCertificate: CertificateDocument;
-  IssueCredentials: IssuedCredentials;
 }

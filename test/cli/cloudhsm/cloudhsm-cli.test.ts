@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import type { CredentialsDocument } from '../../../src/protocol/keyspan/operator.js';
+import type { CredentialsDocument } from '../../../src/protocol/keyspan/credential-actions.js';
 import type { HsmInfo, ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import { cloudhsmCommand, type Printed } from '../../support/cluster/cloudhsm-lines.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../../support/daemon/command.js';

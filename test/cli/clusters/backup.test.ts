@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { authenticatedData, parseCiphertext } from '../../../src/aws/kms/formats/ciphertext.js';
-import type { BackupStatus } from '../../../src/protocol/keyspan/operator.js';
+import type { BackupStatus } from '../../../src/protocol/keyspan/backup-actions.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ClusterCheck } from '../../../src/protocol/keyspan/operator.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

@@ -2,10 +2,8 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
-import type {
-  StatusDocument,
-  XksCredentialDocument,
-} from '../../../src/protocol/keyspan/operator.js';
+import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
+import type { XksCredentialDocument } from '../../../src/protocol/keyspan/xks-actions.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

@@ -4,7 +4,8 @@ import type { KeyspanClient } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { monotonic } from '../../../src/core/clock.js';
 import { pause } from '../../../src/core/deadline.js';
-import type { ClusterCheck, HsmStatus } from '../../../src/protocol/keyspan/operator.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
+import type { HsmStatus } from '../../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually, type FixtureOptions } from '../daemon/daemon-fixture.js';
 
 /** An acknowledged key, and a ciphertext that it must always be able to decrypt. */

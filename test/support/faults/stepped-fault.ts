@@ -4,10 +4,10 @@ import { callOperator } from '../../../src/cli/operator-client.js';
 import type { StepName } from '../../../src/cluster/records/fault-injector.js';
 import type { FaultAction, FaultRule } from '../../../src/core/fault-rules.js';
 import { LIMITS } from '../../../src/core/limits.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
 import type {
   OperatorAction,
   OperatorResults,
-  ClusterCheck,
   HsmStatus,
 } from '../../../src/protocol/keyspan/operator.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';

@@ -1,0 +1,38 @@
+// The operator's actions on backups.
+import { REGION } from '../../core/arn.js';
+import { LIMITS } from '../../core/limits.js';
+import { object, optional, text } from '../schema.js';
+
+export interface BackupStatus {
+  readonly id: string;
+  /** the cluster of the backup, possibly of another installation */
+  readonly cluster: string;
+  readonly account: string;
+  readonly region: string;
+  readonly state: string;
+  /** ISO 8601, UTC */
+  readonly created: string;
+}
+
+/** an absolute path that the daemon reads or writes */
+const path = text({ max: 4_096 });
+const passphrase = text({
+  min: LIMITS.backup_passphrase_min_chars,
+  max: LIMITS.backup_passphrase_max_chars,
+});
+
+export const BACKUP_ACTIONS = {
+  BackupList: object({}),
+  BackupExport: object({ id: text({ max: 64 }), path, passphrase }),
+  BackupImport: object({
+    path,
+    passphrase,
+    region: optional(text({ max: 32, pattern: REGION })),
+  }),
+} as const;
+
+export interface BackupResults {
+  BackupList: { readonly backups: readonly BackupStatus[] };
+  BackupExport: BackupStatus;
+  BackupImport: BackupStatus;
+}

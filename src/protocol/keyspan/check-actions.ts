@@ -1,0 +1,84 @@
+// The operator's actions that compare a cluster's HSMs with its ledger.
+import { isHsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { flag, id, list, object, optional, orElse, text } from '../schema.js';
+
+/** The keys of one HSM, compared with the ledger. All numbers except `held` count discrepancies. */
+export interface HsmCheck {
+  readonly id: string;
+  readonly state: string;
+  /** false if the HSM is not in service, so its keys are unknown */
+  readonly answered: boolean;
+  readonly held: number;
+  readonly missing: number;
+  /** copies that failed their integrity check; a repair replaces them */
+  readonly damaged: number;
+  /**
+   * copies whose record is older than the committed one; they are not used until a repair replaces
+   * them
+   */
+  readonly superseded: number;
+  /** copies whose record is newer than the committed one; a repair makes it the valid record */
+  readonly ahead: number;
+  /** copies whose proof or record differs from the committed one; kept, but never used */
+  readonly conflicting: number;
+  /** copies that are not in the ledger; kept, but never used */
+  readonly unknown: number;
+  /** copies that the ledger says must be deleted */
+  readonly toDiscard: number;
+  /** ids of unknown keys, as many as fit into a response */
+  readonly unknownKeys: readonly string[];
+  /** damaged files of its token, and lost users; absent if there are none */
+  readonly tokenDamage?: readonly string[];
+}
+
+/** A live key of which no HSM has a copy. */
+export interface LostKey {
+  readonly key: string;
+  /** `token` is the file with a token's label and PINs, and `key` any other key or object */
+  readonly kind: 'kms-material' | 'token' | 'token-object' | 'key';
+  readonly token?: { readonly serial: string; readonly label: string };
+}
+
+export interface ClusterCheck {
+  /** whether the HSMs that responded need no repair */
+  readonly clean: boolean;
+  readonly live: number;
+  /** creations that are neither committed nor abandoned */
+  readonly intents: number;
+  /** deleted keys, of which copies may remain */
+  readonly buried: number;
+  /** under-replicated keys: live keys on fewer HSMs than the key-availability rule requires */
+  readonly scarce: number;
+  /** live keys on none of the HSMs that responded */
+  readonly lost: number;
+  /** the first of the keys that are lost, if there are any and every HSM responded */
+  readonly lostKeys?: readonly LostKey[];
+  readonly hsms: readonly HsmCheck[];
+}
+
+/** The copies that the operator discarded. */
+export interface DiscardedCopies {
+  readonly discarded: readonly { readonly hsm: string; readonly key: string }[];
+  /** HSMs that are not in service and may still have copies */
+  readonly unasked: readonly string[];
+}
+
+/** a cluster's id; if absent, the default cluster */
+const cluster = optional(text({ max: 64 }));
+
+export const CHECK_ACTIONS = {
+  ClusterCheck: object({ cluster, repair: orElse(flag, false) }),
+  /** without `keys`: all copies that are not in the ledger */
+  ClusterDiscardUnknown: object({
+    cluster,
+    keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
+  }),
+  ClusterDiscardLost: object({ cluster }),
+} as const;
+
+export interface CheckResults {
+  ClusterCheck: ClusterCheck;
+  ClusterDiscardUnknown: DiscardedCopies;
+  ClusterDiscardLost: { readonly discarded: readonly LostKey[] };
+}

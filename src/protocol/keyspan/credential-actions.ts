@@ -1,0 +1,47 @@
+// The operator's actions that show or issue credentials.
+import { int, object, optional, orElse, text } from '../schema.js';
+
+export interface CredentialsDocument {
+  /** the users of the default cluster, if it has one */
+  readonly admin?: { readonly username: string; readonly password: string };
+  readonly cryptoUser?: { readonly username: string; readonly password: string };
+  /** the access key of the account's root, for the AWS endpoint */
+  readonly rootAccessKey: { readonly accessKeyId: string; readonly secretAccessKey: string };
+}
+
+/** Temporary credentials, with the field names of AWS's SDKs. */
+export interface IssuedCredentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken: string;
+}
+
+export interface CertificateDocument {
+  readonly certificate: string;
+  readonly privateKey: string;
+  readonly serverCa: string;
+}
+
+/** a cluster's id; if absent, the default cluster */
+const cluster = optional(text({ max: 64 }));
+
+export const CREDENTIAL_ACTIONS = {
+  Credentials: object({ cluster }),
+  IssueCertificate: object({
+    principal: text({ max: 2_048 }),
+    /** validity in days */
+    days: orElse(int({ min: 1, max: 3_650 }), 365),
+  }),
+  IssueCredentials: object({
+    /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
+    principal: text({ max: 2_048 }),
+    /** validity in seconds */
+    seconds: orElse(int({ min: 1, max: 43_200 }), 3_600),
+  }),
+} as const;
+
+export interface CredentialResults {
+  Credentials: CredentialsDocument;
+  IssueCertificate: CertificateDocument;
+  IssueCredentials: IssuedCredentials;
+}

@@ -1,0 +1,61 @@
+// The operator's actions on the tenants of the XKS proxy.
+import { LIMITS } from '../../core/limits.js';
+import { object, optional, text } from '../schema.js';
+
+/** A credential for AWS's CreateCustomKeyStore, as the AWS console reads it from a file. */
+export interface XksCredentialDocument {
+  readonly XksProxyUriPath: string;
+  readonly XksProxyAuthenticationCredential: {
+    readonly AccessKeyId: string;
+    readonly RawSecretAccessKey: string;
+  };
+}
+
+/** A tenant of the XKS proxy, without secrets. */
+export interface XksTenantStatus {
+  readonly path: string;
+  /** the crypto-user whose keys it uses */
+  readonly user: string;
+  /** the user's cluster, unless it is the default cluster */
+  readonly cluster?: string | undefined;
+  /** JSON */
+  readonly policy?: string | undefined;
+  readonly credentials: readonly {
+    readonly accessKeyId: string;
+    /** ISO 8601, UTC */
+    readonly created: string;
+  }[];
+}
+
+/** a cluster's id; if absent, the default cluster */
+const cluster = optional(text({ max: 64 }));
+/** XksProxyUriPath of the KMS API */
+const xksPath = text({ max: 128, pattern: /^(?:\/[A-Za-z0-9_-]+)*\/kms\/xks\/v1$/ });
+const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
+
+export const XKS_ACTIONS = {
+  XksCredentialCreate: object({
+    cluster,
+    path: xksPath,
+    /** a crypto-user; defaults to the one that `up` creates, whose password is known */
+    user: optional(
+      object({
+        name: text({ max: LIMITS.hsm_user_name_max_chars }),
+        password: text({ max: LIMITS.hsm_password_max_chars }),
+      }),
+    ),
+    /** if absent, the tenant's policy is kept */
+    policy: optional(xksPolicy),
+  }),
+  XksCredentialList: object({}),
+  XksCredentialDelete: object({ accessKeyId: text({ max: 30 }) }),
+  /** omit `policy` to remove the tenant's policy */
+  XksPolicySet: object({ path: xksPath, policy: optional(xksPolicy) }),
+} as const;
+
+export interface XksResults {
+  XksCredentialCreate: XksCredentialDocument;
+  XksCredentialList: { readonly tenants: readonly XksTenantStatus[] };
+  XksCredentialDelete: { readonly accessKeyId: string };
+  XksPolicySet: { readonly path: string };
+}
