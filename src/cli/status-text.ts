@@ -5,6 +5,7 @@ import type {
   TokenStatus,
 } from '../protocol/keyspan/operator.js';
 import { line } from '../core/text/printable-text.js';
+import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
 import { table } from './terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 
@@ -61,7 +62,7 @@ const inOneLine = (text: string): string => text.replace(/[\p{C}\p{Z}]+/gu, ' ')
 
 /** Formats the status. */
 export function statusText(status: InstallationStatus): string {
-  const { cluster, clusters, tokens } = status;
+  const { cluster, clusters, tokens, keyStores } = status;
   const profile = status.settings?.['pkcs11Profile'];
   const kind = status.ephemeral ? ', ephemeral' : '';
   const lines = [
@@ -81,6 +82,8 @@ export function statusText(status: InstallationStatus): string {
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
     ...(tokens ? ['', tokenTable(tokens)] : []),
+    ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
+    ...(keyStores ?? []).flatMap((store) => describeTrouble(store, clusters)),
   ];
   if (cluster && !cluster.keyAvailabilityCheck) {
     lines.push(
@@ -94,5 +97,12 @@ export function statusText(status: InstallationStatus): string {
   return lines.join('\n');
 }
 
-const formatClusterHeading = ({ id, state, region, account }: ClusterStatus): string =>
-  line`cluster   ${id} is ${state}, ${region}, account ${account}`;
+const formatClusterHeading = ({
+  id,
+  state,
+  region,
+  account,
+  mtlsEnforced,
+}: ClusterStatus): string =>
+  line`cluster   ${id} is ${state}, ${region}, account ${account}` +
+  (mtlsEnforced ? ', mutual TLS enforced' : '');

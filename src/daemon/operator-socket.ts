@@ -52,7 +52,7 @@ export async function openOperatorSocket(
   { hsms, dataPlane, xks, tracing, status }: OperatorParts,
 ): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
-  const { clusters, backups, account } = hsms;
+  const { clusters } = hsms;
   const handlers: Omit<
     OperatorHandlers,
     ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault'
@@ -62,7 +62,7 @@ export async function openOperatorSocket(
     ...clusterHandlers(clusters, events, status, context.locateEni),
     ...faultHandlers(context.faults, clusters),
     ...drillHandlers(context, clusters),
-    ...backupHandlers({ ...context, backups, account, region: config.region }),
+    ...backupHandlers({ ...context, ...hsms, region: config.region }),
     ...certificateHandlers(config.home, secrets, events),
     ...csrHandlers(hsms.control, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),

@@ -21,7 +21,7 @@ import { openPkcs11 } from './pkcs11/endpoint.js';
 import { createTracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from './seed/apply-seed.js';
 import type { Seed } from './seed/seed-file.js';
-import { collectStatus } from './status.js';
+import { collectStatus, type KeyStoreSource } from './status.js';
 import { XksEndpoint } from './xks/endpoint.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */
@@ -54,13 +54,15 @@ export async function startServices(
   await Promise.all(clusters.all.map((cluster) => cluster.start()));
 
   // these open while the HSM processes start, so that they do not delay startup
-  const status = (): Promise<InstallationStatus> => collectStatus(context, hsms);
+  const opened: { kms?: KeyStoreSource } = {};
+  const status = (): Promise<InstallationStatus> => collectStatus(context, hsms, opened.kms);
   const tracing = createTracing(clusters, context.log);
 
   const operator = await openOperatorSocket(context, { hsms, dataPlane, xks, tracing, status });
   cleanup.use(tracing.tracer);
   const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
   const served = await openKmsServices(context, hsms);
+  opened.kms = served.kms;
   const aws = await openAwsEndpoint({ ...context, ...served, hsms });
   operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
   operator.add(pkcs11.handlers);

@@ -1,17 +1,26 @@
+import type { Kms } from '../aws/kms/kms.js';
+import { connectionState } from '../aws/kms/records/key-store-records.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { listTokens } from '../operator/token-actions.js';
 import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { KeyStoreSummary } from '../protocol/keyspan/key-stores.js';
 import { findNextStep } from '../protocol/keyspan/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { ServedClusters } from './clusters/startup.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 
-/** Collects the data that `keyspan status` shows. */
+export type KeyStoreSource = Pick<Kms, 'listKeyStores'>;
+
+/**
+ * Collects the data that `keyspan status` shows.
+ * @param kms undefined while the daemon starts
+ */
 export async function collectStatus(
   context: DaemonContext,
   hsms: ServedClusters,
+  kms: KeyStoreSource | undefined,
 ): Promise<InstallationStatus> {
   const { config, version } = context;
   const { own } = hsms.clusters;
@@ -27,6 +36,7 @@ export async function collectStatus(
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
+  const keyStores = kms ? summarizeKeyStores(kms, nowMs) : [];
   const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,
@@ -37,6 +47,7 @@ export async function collectStatus(
     account: cluster?.account ?? config.account,
     ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
+    ...(keyStores.length > 0 && { keyStores }),
     ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms.clusters.all) }),
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
     endpoints,
@@ -52,7 +63,14 @@ async function clusterStatus(
   const { id, region, account } = cluster.record;
   const hsms = await cluster.status();
   const { record } = cluster;
-  const status = { id, state: shownState(record, nowMs), region, account, hsms };
+  const status: ClusterStatus = {
+    id,
+    state: shownState(record, nowMs),
+    region,
+    account,
+    hsms,
+    ...(cluster.mtls.isEnforced && { mtlsEnforced: true }),
+  };
   // the installation initializes and activates the default cluster
   if (record.origin === 'installation') return status;
   const nextStep = findNextStep({
@@ -64,6 +82,14 @@ async function clusterStatus(
   });
   return { ...status, ...(nextStep && { nextStep }) };
 }
+
+export const summarizeKeyStores = (kms: KeyStoreSource, nowMs: number): KeyStoreSummary[] =>
+  kms.listKeyStores().map((store) => {
+    const { id, name, account, region, failure: error, place } = store;
+    const summary = { id, name, account, region, state: connectionState(store, nowMs), error };
+    if (place.type === 'AWS_CLOUDHSM') return { ...summary, cluster: place.cluster };
+    return { ...summary, proxy: place.endpoint + place.path };
+  });
 
 const describeHealth = (
   own: ServedCluster,

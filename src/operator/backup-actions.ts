@@ -1,13 +1,17 @@
 import { isAbsolute } from 'node:path';
 import type { Events } from '../audit/events.js';
 import { shownBackupState, type BackupRecord } from '../cluster/backups/backup-record.js';
+import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
+import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { KeyspanError } from '../core/errors.js';
-import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
+import type { BackupResults, BackupStatus } from '../protocol/keyspan/backup-actions.js';
 import type { OperatorHandlers } from './server.js';
 
 export interface BackupActionsOptions {
   readonly backups: BackupRequests;
+  readonly jobs: Pick<BackupJobs, 'create'>;
+  readonly control: Pick<ControlPlane, 'find'>;
   readonly events: Events;
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;
@@ -19,8 +23,8 @@ export interface BackupActionsOptions {
 /** The operator's actions on backups. The daemon reads and writes the files itself. */
 export function backupHandlers(
   options: BackupActionsOptions,
-): Pick<OperatorHandlers, 'BackupList' | 'BackupExport' | 'BackupImport'> {
-  const { backups, events, simulated } = options;
+): Pick<OperatorHandlers, keyof BackupResults> {
+  const { backups, jobs, control, events, simulated } = options;
   const toBackupStatus = (record: BackupRecord): BackupStatus => ({
     id: record.id,
     cluster: record.cluster,
@@ -30,6 +34,11 @@ export function backupHandlers(
     created: new Date(record.createdMs).toISOString(),
   });
   return {
+    BackupCreate: async ({ cluster }) => {
+      const record = await jobs.create(control.find(cluster));
+      events.operatorEvent({ action: 'backup create', target: record.id });
+      return toBackupStatus(record);
+    },
     BackupList: async () => {
       const records = backups.present().toSorted((a, b) => a.createdMs - b.createdMs);
       return { backups: records.map(toBackupStatus) };

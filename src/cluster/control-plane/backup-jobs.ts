@@ -72,6 +72,22 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   /**
+   * Takes a backup at the operator's request.
+   * @throws KeyspanError KeyspanRefused unless the backup would contain all live keys
+   */
+  async create(cluster: RunningCluster): Promise<BackupRecord> {
+    const refusal = (why: string): KeyspanError =>
+      new KeyspanError('KeyspanRefused', `${cluster.id} cannot be backed up: ${why}.`);
+    const obstacle = findObstacle(cluster);
+    if (obstacle) throw refusal(obstacle);
+    const { record, lost } = await this.#take(cluster);
+    if (lost === 0) return record;
+    await this.#options.backups.remove(record.id);
+    const check = `keyspan cluster check --cluster ${cluster.id}`;
+    throw refusal(`no HSM in service has ${lost} of its keys. Find them with ${check}`);
+  }
+
+  /**
    * Takes a backup that contains all live keys. If that fails, falls back to the latest backup,
    * provided that it contains them all.
    * @throws KeyspanError KeyspanRefused if no backup has all keys
@@ -130,15 +146,9 @@ export class BackupJobs implements AsyncDisposable {
     }
   }
 
-  #canBackUp({ id, record, members }: RunningCluster): boolean {
-    const retry = this.#retries.get(id);
-    return (
-      isActivated(record) &&
-      record.certificate !== null &&
-      record.restoreFrom === null &&
-      members.some(({ channel }) => channel) &&
-      (retry === undefined || hasPassed(retry.until))
-    );
+  #canBackUp(cluster: RunningCluster): boolean {
+    const retry = this.#retries.get(cluster.id);
+    return !findObstacle(cluster) && (retry === undefined || hasPassed(retry.until));
   }
 
   #isDue(cluster: RunningCluster): boolean {
@@ -219,6 +229,13 @@ export class BackupJobs implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#job[Symbol.asyncDispose]();
   }
+}
+
+/** Says why a cluster cannot be backed up now, if it cannot. */
+function findObstacle({ record, members }: RunningCluster): string | undefined {
+  if (!isActivated(record) || record.certificate === null) return 'it is not active';
+  if (record.restoreFrom !== null) return 'it is still being restored';
+  return members.some(({ channel }) => channel) ? undefined : 'none of its HSMs is in service';
 }
 
 /**

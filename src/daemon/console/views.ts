@@ -8,8 +8,8 @@ import { inspectClaim, verifyHsmIdentity } from '../../console/server/certificat
 import type { ViewHandlers } from '../../console/server/page-actions.js';
 import type { DataPlane } from '../../hsm-users/data-plane.js';
 import { parsePrincipal } from '../../auth/principal.js';
-import { connectionState } from '../../aws/kms/records/key-store-records.js';
 import { createAwsServices, type AwsOptions } from '../aws/services.js';
+import { summarizeKeyStores } from '../status.js';
 import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
 import type { ServiceViews } from './console-parts.js';
@@ -24,15 +24,7 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
   ...objectViews(parts.s3),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),
-  KeyStoreList: async () => ({
-    stores: parts.kms.listKeyStores().map((store) => {
-      const { id, name, account, region, failure: error, place } = store;
-      const state = connectionState(store, parts.simulated());
-      const summary = { id, name, account, region, state, error };
-      if (place.type === 'AWS_CLOUDHSM') return { ...summary, cluster: place.cluster };
-      return { ...summary, proxy: place.endpoint + place.path };
-    }),
-  }),
+  KeyStoreList: async () => ({ stores: summarizeKeyStores(parts.kms, parts.simulated()) }),
   PrincipalList: async ({ account }) => {
     const { directory } = parts.callers;
     const arns = [...directory.users(account), ...directory.roles(account)].map(({ arn }) => arn);

@@ -26,7 +26,7 @@ import { openKms } from '../kms/kms-services.js';
 import { OperatorClock } from '../operator-clock.js';
 import { openPkcs11 } from '../pkcs11/endpoint.js';
 import { createTracing } from '../pkcs11/tracing.js';
-import { collectStatus } from '../status.js';
+import { collectStatus, type KeyStoreSource } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
 import { auditHandlers } from './audit-files.js';
 import { WRITE_USAGE } from './calls.js';
@@ -67,8 +67,9 @@ export async function startFollower(
   const xks = cleanup.use(await XksEndpoint.open(context, clusters));
   await hsms.start();
 
+  const opened: { kms?: KeyStoreSource } = {};
   const status = async (): Promise<InstallationStatus> =>
-    await completeStatus(await collectStatus(context, hsms), machine);
+    await completeStatus(await collectStatus(context, hsms, opened.kms), machine);
   const handlers = { ...forwardOperator(machine), ...daemonHandlers(context, status) };
   const operator = new OperatorServer({ handlers, metrics: events.metrics, log });
   operator.add(faultHandlers(context.faults));
@@ -80,6 +81,7 @@ export async function startFollower(
 
   const keyStores = new CloudHsmOpener(() => hsms.control.present());
   const { kms, callers } = await openKms(context, hsms, keyStores, forwardKms(machine));
+  opened.kms = kms;
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
   // caches that were being opened took no part in the leader's waits
   await machine.reach(await currentRevision(machine.store));

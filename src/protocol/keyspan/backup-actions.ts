@@ -22,6 +22,8 @@ const passphrase = text({
 });
 
 export const BACKUP_ACTIONS = {
+  /** takes a backup now; without `cluster`, of the default cluster or else the only one */
+  BackupCreate: object({ cluster: optional(text({ max: 64 })) }),
   BackupList: object({}),
   BackupExport: object({ id: text({ max: 64 }), path, passphrase }),
   BackupImport: object({
@@ -32,6 +34,7 @@ export const BACKUP_ACTIONS = {
 } as const;
 
 export interface BackupResults {
+  BackupCreate: BackupStatus;
   BackupList: { readonly backups: readonly BackupStatus[] };
   BackupExport: BackupStatus;
   BackupImport: BackupStatus;

@@ -13,6 +13,7 @@ import {
   type JsonRequest,
 } from '../schema.js';
 import type { OPERATOR_ACTIONS, OperatorAction, OperatorResults } from './operator.js';
+import type { KeyStoreSummary } from './key-stores.js';
 import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
 
 /**
@@ -30,6 +31,7 @@ export const READING_ACTIONS = [
 
 /** The actions behind buttons, which the audit log records with the page's address. */
 export const BUTTON_ACTIONS = [
+  'BackupCreate',
   'ClockAdvance',
   'ClockReset',
   'ClusterActivate',
@@ -124,19 +126,6 @@ export interface DecodedCertificate {
 export interface CertificateReport {
   readonly certificates: readonly DecodedCertificate[];
   readonly checks: readonly { readonly text: string; readonly passed: boolean }[];
-}
-
-export interface KeyStoreSummary {
-  readonly id: string;
-  readonly name: string;
-  readonly account: string;
-  readonly region: string;
-  readonly state: string;
-  /** KMS's ConnectionErrorCode */
-  readonly error?: string | undefined;
-  /** one of the two is present */
-  readonly cluster?: string | undefined;
-  readonly proxy?: string | undefined;
 }
 
 export interface ViewResults extends ObjectViewResults {

@@ -11,6 +11,7 @@ import { CHECK_ACTIONS, type CheckResults } from './check-actions.js';
 import { CREDENTIAL_ACTIONS, type CredentialResults } from './credential-actions.js';
 import { XKS_ACTIONS, type XksResults } from './xks-actions.js';
 import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
+import type { KeyStoreSummary } from './key-stores.js';
 import type { NextStep } from './next-step.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
@@ -89,6 +90,8 @@ export interface ClusterStatus {
   readonly hsms: readonly HsmStatus[];
   /** only while the cluster is not active yet */
   readonly nextStep?: NextStep | undefined;
+  /** whether only clients with a certificate from a registered trust anchor are admitted */
+  readonly mtlsEnforced?: true;
 }
 
 /** How clients connect to a cluster's HSMs. */
@@ -120,6 +123,8 @@ export interface StatusDocument {
   };
   /** clusters created with CreateCluster */
   readonly clusters: readonly ClusterStatus[];
+  /** the custom key stores of all accounts and regions; absent if there are none */
+  readonly keyStores?: readonly KeyStoreSummary[];
   /** the name of this machine, and all machines; only with etcd */
   readonly machine?: string;
   readonly machines?: readonly MachineStatus[];

@@ -1,4 +1,4 @@
-import type { KeyStoreSummary } from '../../../protocol/keyspan/console-api.js';
+import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionButton } from '../components/action-button.js';
 import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { Status } from '../components/status.js';

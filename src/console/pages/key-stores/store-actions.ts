@@ -1,4 +1,4 @@
-import type { KeyStoreSummary } from '../../../protocol/keyspan/console-api.js';
+import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import type { Action } from '../state/actions.js';
 import { call } from '../state/api.js';
 import { callerAt, cloudhsmCli, withLogin, type Place } from '../state/callers.js';

@@ -1,0 +1,90 @@
+// Custom key stores as the operator sees them, in the status and in the console.
+
+export interface KeyStoreSummary {
+  readonly id: string;
+  readonly name: string;
+  readonly account: string;
+  readonly region: string;
+  readonly state: string;
+  /** KMS's ConnectionErrorCode */
+  readonly error?: string | undefined;
+  /** one of the two is present */
+  readonly cluster?: string | undefined;
+  readonly proxy?: string | undefined;
+}
+
+/** What to do about a key store that failed to connect. */
+export interface KeyStoreRepair {
+  readonly text: string;
+  /** shell commands; words in capitals stand for ids that the earlier commands print */
+  readonly commands: readonly string[];
+}
+
+/** The cause of each ConnectionErrorCode, and what to do about it (docs/key-stores.md). */
+const ADVICE: Readonly<Record<string, string>> = {
+  INVALID_CREDENTIALS:
+    "The store's password is not that of kmsuser on every active HSM. Set a new one for both.",
+  USER_LOCKED_OUT:
+    'An HSM has seen five wrong passwords for kmsuser. Only a new password unlocks it.',
+  USER_NOT_FOUND:
+    'An active HSM has no crypto-user named kmsuser. Create the user, and ' +
+    'give the store its password.',
+  USER_LOGGED_IN: 'Someone else is logged in as kmsuser. Log that session out, and then reconnect.',
+  INSUFFICIENT_CLOUDHSM_HSMS:
+    'No HSM of the cluster is active. Start one, and reconnect once it is ACTIVE.',
+  CLUSTER_NOT_FOUND:
+    'The cluster was deleted. Create a cluster from its backup, and move the store to it.',
+  NETWORK_ERRORS:
+    "KMS cannot reach the HSMs. Check the cluster's security group and any injected " +
+    'faults, and then reconnect.',
+  SUBNET_NOT_FOUND:
+    'A subnet of the cluster was deleted. Create a cluster from its backup, ' +
+    'and move the store to it.',
+  INSUFFICIENT_FREE_ADDRESSES_IN_SUBNET:
+    'A subnet of the cluster has no free address for KMS. Free one, and then reconnect.',
+  XKS_PROXY_ACCESS_DENIED:
+    "The proxy denied the request. Correct the proxy's policy, and then reconnect.",
+  XKS_PROXY_INVALID_CONFIGURATION:
+    'The proxy does not serve this path. Correct the path with ' +
+    'UpdateCustomKeyStore, and then reconnect.',
+  XKS_PROXY_INVALID_RESPONSE:
+    'The response does not follow the XKS proxy API. Find the fault with keyspan xks ' +
+    'check, and then reconnect.',
+  XKS_PROXY_INVALID_TLS_CONFIGURATION:
+    "KMS and the proxy do not trust each other's certificates. Check the setting " +
+    'keyStoreCa, and then reconnect.',
+  XKS_PROXY_NOT_REACHABLE:
+    'Nothing is listening, or the setting keyStoreAddresses does not allow the address. ' +
+    'Start the proxy, and then reconnect.',
+  XKS_PROXY_TIMED_OUT:
+    'The proxy did not respond in time. Speed it up or raise ' +
+    'keyStoreTimeoutMs, and then reconnect.',
+};
+const UNKNOWN =
+  'The log of the daemon has the reason: run keyspan logs. Remove the cause, and then reconnect.';
+
+const USER_CHANGES: Readonly<Record<string, 'create' | 'change-password'>> = {
+  INVALID_CREDENTIALS: 'change-password',
+  USER_LOCKED_OUT: 'change-password',
+  USER_NOT_FOUND: 'create',
+};
+
+/** @param error a ConnectionErrorCode */
+export const adviseOn = (error: string): string => ADVICE[error] ?? UNKNOWN;
+
+/** The change of `kmsuser` that repairs an error, if there is one. */
+export const findKmsUserChange = (error: string): 'create' | 'change-password' | undefined =>
+  USER_CHANGES[error];
+
+export const needsNewCluster = (error: string): boolean =>
+  error === 'CLUSTER_NOT_FOUND' || error === 'SUBNET_NOT_FOUND';
+
+/** @returns undefined unless the store has failed */
+export function findRepair({ id, error }: KeyStoreSummary): KeyStoreRepair | undefined {
+  if (error === undefined) return undefined;
+  const [text, connect] = [adviseOn(error), `keyspan key-store connect ${id}`];
+  if (findKmsUserChange(error)) return { text, commands: [`${connect} --reset-password`] };
+  if (!needsNewCluster(error)) return { text, commands: [connect] };
+  const restore = ['keyspan backup list', 'keyspan cluster create --from-backup BACKUP'];
+  return { text, commands: [...restore, `${connect} --cluster CLUSTER`] };
+}
