@@ -1,5 +1,9 @@
 import { printable } from '../../core/text/printable-text.js';
-import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
+import {
+  formatConstraints,
+  type KeyDetails,
+  type KeySummary,
+} from '../../protocol/keyspan/key-actions.js';
 import { table } from '../terminal/output.js';
 import { formatUsage } from './key-kinds.js';
 
@@ -90,12 +94,14 @@ function formatMaterials({ materials }: KeyDetails): string {
 }
 
 function formatGrants({ grants, hasMoreGrants }: KeyDetails): string {
-  const rows = grants.map(({ id, name = '-', grantee, operations }) => [
-    `${id.slice(0, 16)}…`,
-    name,
-    grantee,
-    operations.join(','),
+  const rows = grants.map((grant) => [
+    `${grant.id.slice(0, 16)}…`,
+    grant.name ?? '-',
+    grant.grantee,
+    grant.operations.join(','),
+    formatConstraints(grant) || '-',
   ]);
+  const head = ['GRANT', 'NAME', 'GRANTEE', 'OPERATIONS', 'CONSTRAINTS'];
   const more = hasMoreGrants ? '\nThere are more grants: see `keyspan call ListGrants`.' : '';
-  return rows.length === 0 ? '' : table(['GRANT', 'NAME', 'GRANTEE', 'OPERATIONS'], rows) + more;
+  return rows.length === 0 ? '' : table(head, rows) + more;
 }

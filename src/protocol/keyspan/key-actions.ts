@@ -69,11 +69,19 @@ export interface MaterialSummary {
   readonly hsms: readonly string[];
 }
 
+/** As in ListGrants. */
+export interface GrantConstraints {
+  readonly EncryptionContextEquals?: Readonly<Record<string, string>>;
+  readonly EncryptionContextSubset?: Readonly<Record<string, string>>;
+  readonly SourceArn?: string;
+}
+
 export interface GrantSummary {
   readonly id: string;
   readonly name?: string | undefined;
   readonly grantee: string;
   readonly operations: readonly string[];
+  readonly constraints?: GrantConstraints | undefined;
 }
 
 export interface KeyDetails extends KeySummary {
@@ -112,4 +120,20 @@ const ALMOST_AN_ID = /^(?:mrk-[\da-f]+|[\da-f]{8}-[\da-f-]{20,})$/i;
 export function toKeyReference(given: string): string {
   const isName = /^[\w/-]+$/.test(given) && !given.startsWith('alias/');
   return isName && !isKmsKeyId(given) && !ALMOST_AN_ID.test(given) ? `alias/${given}` : given;
+}
+
+/** Says what a request must have for a grant to apply. Empty if the grant has no constraints. */
+export function formatConstraints({ constraints = {} }: GrantSummary): string {
+  const { EncryptionContextEquals: equals, EncryptionContextSubset: subset } = constraints;
+  const formatPairs = (context: Readonly<Record<string, string>>): string =>
+    Object.entries(context)
+      .map((pair) => pair.join('='))
+      .join(', ');
+  return [
+    equals && `context is ${formatPairs(equals) || 'empty'}`,
+    subset && `context includes ${formatPairs(subset) || 'anything'}`,
+    constraints.SourceArn && `source is ${constraints.SourceArn}`,
+  ]
+    .filter(Boolean)
+    .join('; ');
 }

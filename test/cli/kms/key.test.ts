@@ -183,6 +183,21 @@ test('policy explain takes --as and short names, and advises only on a terminal'
   expect(await failure(`policy explain --as a --principal ${long}`)).toContain('cannot be used');
 });
 
+test('key show says what the constraints of a grant require', async () => {
+  const KeyId = await text('key create');
+  const SourceArn = 'arn:aws:s3::123456789012:reports';
+  for (const Constraints of [
+    { EncryptionContextEquals: { tenant: 'blue', app: 'web' } },
+    { EncryptionContextSubset: { tenant: 'red' }, SourceArn },
+  ]) {
+    const grant = { KeyId, GranteePrincipal: OTHER_ROOT, Operations: ['Decrypt'], Constraints };
+    await text(['call', 'CreateGrant', JSON.stringify(grant)]);
+  }
+  const shown = await text(`key show ${KeyId}`);
+  expect(shown).toMatch(/Decrypt +context is (?=.*tenant=blue)(?=.*app=web)/);
+  expect(shown).toContain(`context includes tenant=red; source is ${SourceArn}\n`);
+});
+
 test('key show names the active HSMs that hold the key, and its grants', async () => {
   const [a, ...others] = await daemon.hsms();
   expect(await text('hsm kill a')).toBe(`${a?.id} is KILLED`);
@@ -191,7 +206,7 @@ test('key show names the active HSMs that hold the key, and its grants', async (
   await text(['call', 'CreateGrant', JSON.stringify(grant)]);
   const shown = await text('key show late');
   expect(shown).toMatch(new RegExp(` yes +${others.map(({ id }) => id).join(',')}\n`));
-  expect(shown).toMatch(/ theirs +arn:aws:iam::444455556666:root +Decrypt\n/);
+  expect(shown).toMatch(/ theirs +arn:aws:iam::444455556666:root +Decrypt +-\n/);
   expect(shown).toContain('"Sid": "Enable IAM User Permissions"');
 });
 

@@ -3,6 +3,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
 import type { StoredGrant } from '../records/grant-records.js';
+import { describeConstraints } from '../grants/grant-constraints.js';
 import { readGrantPrincipal } from '../grants/grant-terms.js';
 import { findGrant } from './grants.js';
 import { invalid } from '../formats/key-spec.js';
@@ -133,8 +134,7 @@ const servicesOnly = (field: string): KeyspanError =>
 
 /** KMS API, GrantListEntry */
 function toListEntry(grant: StoredGrant): KmsResponse {
-  const { equals, subset, sourceArn } = grant.constraints;
-  const isConstrained = (equals ?? subset ?? sourceArn) !== undefined;
+  const constraints = describeConstraints(grant.constraints);
   const grantee = grant.grantee ?? grant.granteeService;
   const retiring = grant.retiring ?? grant.retiringService;
   return {
@@ -146,13 +146,7 @@ function toListEntry(grant: StoredGrant): KmsResponse {
     ...(retiring !== undefined && { RetiringPrincipal: retiring }),
     IssuingAccount: grant.issuer,
     Operations: grant.operations,
-    ...(isConstrained && {
-      Constraints: {
-        ...(equals && { EncryptionContextEquals: Object.fromEntries(equals) }),
-        ...(subset && { EncryptionContextSubset: Object.fromEntries(subset) }),
-        ...(sourceArn !== undefined && { SourceArn: sourceArn }),
-      },
-    }),
+    ...(constraints && { Constraints: constraints }),
     ...(grant.granteeService !== undefined && { GranteeServicePrincipal: grant.granteeService }),
     ...(grant.retiringService !== undefined && { RetiringServicePrincipal: grant.retiringService }),
   };

@@ -1,3 +1,4 @@
+import type { GrantConstraints } from '../../../protocol/keyspan/key-actions.js';
 import type { GrantOperation } from '../../../protocol/aws/kms-fields.js';
 import type { EncryptionContext } from '../formats/ciphertext.js';
 import type { GrantRecord, GrantTerms } from '../records/grant-records.js';
@@ -89,4 +90,15 @@ export function constraintIndexKeys(
 /** The index keys of all grants whose constraints a request can meet. */
 export function requestIndexKeys({ pairs, all, sourceArn }: ComparableRequest): readonly string[] {
   return ['', ...(sourceArn === undefined ? [] : [`@${sourceArn}`]), all, ...pairs];
+}
+
+/** The constraints as the API shows them; undefined if there are none. */
+export function describeConstraints(constraints: Constraints): GrantConstraints | undefined {
+  const { equals, subset, sourceArn } = constraints;
+  if (!equals && !subset && sourceArn === undefined) return undefined;
+  return {
+    ...(equals && { EncryptionContextEquals: Object.fromEntries(equals) }),
+    ...(subset && { EncryptionContextSubset: Object.fromEntries(subset) }),
+    ...(sourceArn !== undefined && { SourceArn: sourceArn }),
+  };
 }

@@ -10,6 +10,7 @@ import type {
 } from '../../../protocol/keyspan/key-actions.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import { algorithmFields } from '../formats/key-spec.js';
+import { describeConstraints } from '../grants/grant-constraints.js';
 import { simulatedMs, type StoredKey } from '../records/records.js';
 import { findKey } from './key-lookup.js';
 
@@ -95,9 +96,13 @@ export class KeyInventory {
       grants: grants
         .slice(0, max)
         .filter(({ endedAt }) => endedAt === undefined)
-        .map(({ id, name, grantee, granteeService = '', operations }) => {
-          return { id, name, grantee: grantee ?? granteeService, operations };
-        }),
+        .map(({ id, name, grantee, granteeService = '', operations, constraints }) => ({
+          id,
+          name,
+          grantee: grantee ?? granteeService,
+          operations,
+          constraints: describeConstraints(constraints),
+        })),
       hasMoreGrants: grants.length > max,
     };
   }
