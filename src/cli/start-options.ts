@@ -3,9 +3,24 @@ import { InvalidArgumentError, Option } from 'commander';
 import { FLAGS } from '../settings/flags.js';
 import type { SettingType } from '../settings/setting-types.js';
 import type { Command } from './command.js';
+import { groupOptions, type OptionGroups } from './help/layout.js';
 import { each, integer } from './terminal/option-values.js';
 
-/** Adds the options that `up` and `run` pass to the daemon. */
+/** They need etcd, which a temporary installation cannot use. */
+export const MACHINE_OPTIONS = 'store join advertise shared zone machine';
+
+const GROUPS: OptionGroups = [
+  ['Common options:', 'detach softhsm token seed port region hsms faults keep-logs home json'],
+  ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
+  ['Drills:', 'drill drill-report drill-junit drill-timeout'],
+  ['PKCS #11:', 'pkcs11-profile cloudhsm-client pkcs11-group'],
+  ['AWS:', 'account auth no-cluster check-principals s3-require-tls time-scale'],
+  ['Beside another emulator:', 'per-service except with'],
+  ['Network:', 'bind name eni-mode xks-port metrics'],
+  ['Several machines:', MACHINE_OPTIONS],
+];
+
+/** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
 export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
   for (const { name, flag, help, type } of flags) {
     if (help === undefined) continue;
@@ -21,7 +36,9 @@ export function withStartOptions(command: Command, flags: typeof FLAGS): Command
   const token = 'create a token as in SoftHSM2, and select the softhsm profile; repeatable';
   command.option('--token <label:pin[:so_pin]>', token, each);
   const help = 'how long to wait until it is ready; 60 by default';
-  return command.option('--timeout <seconds>', help, integer(1, 3600));
+  command.option('--timeout <seconds>', help, integer(1, 3600));
+  groupOptions(command, GROUPS);
+  return command;
 }
 
 function parseValue({ schema, expected }: SettingType, text: string): unknown {

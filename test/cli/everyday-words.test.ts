@@ -33,14 +33,17 @@ describe('an error', () => {
   });
 
   test('of usage stays plain text in a pipe', async () => {
-    expect(await piped('hsm lsit')).toBe("error: unknown command 'lsit'\n(Did you mean list?)\n");
+    expect(await piped('key list --regoin x')).toBe(
+      "error: unknown option '--regoin'\n(Did you mean --region?)\n",
+    );
   });
 
   test.each([
-    ['kye list', "Unknown command 'kye'.", 'Did you mean `keyspan key`?'],
-    ['kill a', "Unknown command 'kill'.", 'Did you mean `keyspan hsm kill`?'],
-    ['key rm app', "Unknown command 'rm'.", 'Did you mean `keyspan key delete`?'],
-    ['create-key', "Unknown command 'create-key'.", 'Did you mean `keyspan call CreateKey`?'],
+    [
+      'kye list',
+      "Unknown command 'kye'.",
+      'Did you mean `keyspan key`? `keyspan --help` lists all commands.',
+    ],
     ['key list --regoin x', "Unknown option '--regoin'.", 'Did you mean --region?'],
     [
       'key show',

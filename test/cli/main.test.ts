@@ -37,7 +37,7 @@ test('--help lists every command', async () => {
 
 test('each command is available when only its own part of the program is loaded', async () => {
   const { stdout } = await keyspan(['--help']);
-  const [, listed = ''] = stdout.toString().split('Commands:');
+  const [, listed = ''] = stdout.toString().split('Starting and watching:');
   const names = listed.matchAll(/^ {2}([a-z][a-z0-9-]+)/gm);
   const program = JSON.stringify(packageFile('dist/cli/program.js'));
   const source = `import { runProgram } from ${program};
@@ -101,7 +101,7 @@ describe('a usage error exits with 252', () => {
   });
 
   test.each([
-    ['hsm lsit --json', "unknown command 'lsit' (Did you mean list?)"],
+    ['hsm lsit --json', "unknown command 'lsit' (Did you mean `keyspan hsm list`?"],
     ['--json hsm', 'a command is missing'],
     ['up --hsms x --json', "argument 'x' is invalid"],
     ['policy explain --json --principal p --action sqs:SendMessage', 'such as kms:Decrypt'],

@@ -5,18 +5,8 @@ import { SCRIPTS, type Shell } from './scripts.js';
 
 const SHELLS: readonly Shell[] = ['bash', 'zsh', 'fish'];
 
-/** Shown in the help before the list of commands. */
-const FIRST = `
-  keyspan up --detach             start an installation
-  eval "$(keyspan env)"           let the programs of this shell use it
-  keyspan key create --alias app  create a KMS key
-  keyspan down                    stop it
-  keyspan run -- npm test         run a command with a cluster of its own
-`;
-
-/** Adds `keyspan completion`, `keyspan man` and the introduction of `keyspan --help`. */
+/** Adds `keyspan completion` and `keyspan man`. */
 export function define(program: Command): void {
-  program.addHelpText('beforeAll', ({ command }) => (command === program ? FIRST.slice(1) : ''));
   program
     .command('completion')
     .description('print a shell completion script: eval "$(keyspan completion bash)"')

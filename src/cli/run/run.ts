@@ -24,7 +24,7 @@ import type { Command } from '../command.js';
 import { openSeed } from '../daemon-process.js';
 import type { RoutingOptions } from '../service-endpoints.js';
 import { withRouting } from '../shared-options.js';
-import { withStartOptions } from '../start-options.js';
+import { MACHINE_OPTIONS, withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, printError } from '../terminal/output.js';
 import { takeDrillOptions, withDrillOptions, type DrillOptions } from './drill/options.js';
 import type { Venue } from './drill/stage.js';
@@ -106,6 +106,9 @@ export function define(program: Command): void {
     // the options before `run` name the caller's own installation, which it leaves alone
     run({ ...command.opts<RunOptions>(), command: words }),
   );
+  // they are still parsed, so that the daemon can say why it refuses them
+  const refused = MACHINE_OPTIONS.split(' ');
+  for (const option of command.options) if (refused.includes(option.name())) option.hideHelp();
 }
 
 /**

@@ -12,7 +12,7 @@ interface OneSnapshot extends SharedOptions {
 export function define(program: Command): void {
   const snapshot = program.add(
     'snapshot',
-    'undo what a test changed: keys, policies, users and the simulated time',
+    "undo a test's changes to keys, policies, users and time",
   );
   snapshot.add('take', "save the current state and print the snapshot's id").handle(takeSnapshot);
   snapshot

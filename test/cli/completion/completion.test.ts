@@ -95,9 +95,3 @@ test('the manual page has all commands, and man reads it without a warning', asy
   }
   expect(read.stdout).not.toContain('keyspan complete ');
 });
-
-test('the help starts with the most common commands', async () => {
-  const { stdout } = await keyspan(['--help']);
-  expect(stdout.toString()).toMatch(/^ {2}keyspan up --detach [^]*keyspan down [^]*\n\nUsage:/);
-  expect((await keyspan(['hsm', '--help'])).stdout.toString()).toMatch(/^Usage: keyspan hsm/);
-});

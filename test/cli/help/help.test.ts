@@ -1,0 +1,97 @@
+import { describe, expect, test } from 'vitest';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+
+async function piped(line: string): Promise<string> {
+  const { stdout, stderr } = await quickKeyspan(line.split(' '), { home: '/nonexistent/home' });
+  return stdout.toString() + stderr;
+}
+
+const listHeadings = (help: string): string[] => help.match(/^\S.*:$/gm) ?? [];
+
+describe('the help', () => {
+  test('begins with a first command for each kind of user', async () => {
+    const [introduction] = (await piped('--help')).split('\nUsage:');
+    expect(introduction).toMatch(/run --softhsm [^]*key-store create [^]*backup create /);
+    expect(await piped('hsm --help')).toMatch(/^Usage: keyspan hsm/);
+  });
+
+  test('has every command under a heading, with the verbs of each group', async () => {
+    const help = await piped('--help');
+    expect(listHeadings(help)).not.toContain('Commands:');
+    expect(help).toMatch(/^Simulation:\n {2}snapshot [^:]*: take,\s+restore,\s+list/m);
+    expect(help.split('\n').filter((line) => line.length > 80)).toEqual([]);
+  });
+
+  test.each([
+    ['up', '-d, --detach'],
+    ['run', '--softhsm'],
+  ])('of %s groups the options, with the common ones first', async (command, first) => {
+    const help = await piped(`${command} --help`);
+    expect(help).toContain(`\nCommon options:\n  ${first} `);
+    expect(listHeadings(help).filter((heading) => /options:/i.test(heading))).toEqual([
+      'Common options:',
+      'Other options:',
+    ]);
+  });
+
+  test('of run, and its completion, leave out the options for several machines', async () => {
+    expect(await piped('up --help')).toMatch(/^Several machines:\n {2}--store /m);
+    expect(await piped('run --help')).not.toMatch(/Several machines|--store|--join|--zone/);
+    expect(await piped('complete -- run --jo')).toBe('');
+  });
+});
+
+describe('a wrong guess', () => {
+  const listGuesses = (error: string): string[] =>
+    /Did you mean (.*?)\? /.exec(error)?.[1]?.match(/(?<=`keyspan )[^`]+/g) ?? [];
+
+  test.each([
+    ['init', 'up'],
+    ['kill a', 'down', 'hsm kill'],
+    ['keys', 'key list'],
+    ['keys create', 'key create'],
+    ['list keys', 'key list'],
+    ['rm hsm a', 'hsm remove'],
+    ['rotate app', 'key rotate'],
+    ['create-key', 'key create', 'call CreateKey'],
+    ['DescribeKey', 'key show', 'call DescribeKey'],
+    ['describe-clusters', 'cluster list'],
+    ['generate-datakey', 'call GenerateDataKey'],
+    ['kms list-keys', 'aws kms'],
+    ['stauts', 'status'],
+    ['snapshot create', 'snapshot take'],
+    ['key describe app', 'key show'],
+    ['key rm app', 'key delete'],
+    ['key encrypt', 'encrypt', 'call Encrypt'],
+    ['key create-grant', 'call CreateGrant'],
+    ['hsm create', 'hsm add'],
+    ['hsm show a', 'hsm list'],
+    ['hsm lsit', 'hsm list'],
+    ['audit ls', 'audit tail'],
+    ['cluster stop', 'down'],
+    ['xks list', 'xks credential list'],
+    ['xks credential rm', 'xks credential delete'],
+  ])('`%s` names %s', async (line, ...meant) => {
+    expect(listGuesses(await piped(line))).toEqual(meant);
+  });
+
+  test.each([
+    ['ls', 'key list'],
+    ['rm', 'key delete'],
+    ['describe', 'key show'],
+  ])('the bare verb `%s` names several, such as %s', async (line, meant) => {
+    expect(listGuesses(await piped(line))).toContain(meant);
+  });
+
+  test.each([
+    ['dance', "error: unknown command 'dance'\n(`keyspan --help` lists all commands.)\n"],
+    ['load dance', "error: unknown command 'dance'\n(`keyspan load` has: start, stop.)\n"],
+  ])('`%s`, which resembles nothing, leads to all commands', async (line, error) => {
+    expect(await piped(line)).toBe(error);
+  });
+
+  test('a stray word leads to the option that takes it, or to the help', async () => {
+    expect(await piped('key create app')).toContain('`keyspan key create --alias NAME`');
+    expect(await piped('console open')).toContain('`keyspan console --help`');
+  });
+});
