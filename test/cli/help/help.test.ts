@@ -18,7 +18,7 @@ describe('the help', () => {
   test('has every command under a heading, with the verbs of each group', async () => {
     const help = await piped('--help');
     expect(listHeadings(help)).not.toContain('Commands:');
-    expect(help).toMatch(/^Simulation:\n {2}snapshot [^:]*: take,\s+restore,\s+list/m);
+    expect(help).toMatch(/^Simulation:\n {2}snapshot [^:]*:\s+take,\s+restore,\s+list/m);
     expect(help.split('\n').filter((line) => line.length > 80)).toEqual([]);
   });
 
