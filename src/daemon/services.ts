@@ -89,7 +89,7 @@ export async function startServices(
   const parts = { ...context, ...served, hsms, operator, dataPlane, status };
   const loadViews = async (): Promise<ServiceViews> =>
     (await import('./console/views.js')).createViews(parts);
-  if (!context.isUnlisted) await prepareConsole({ ...parts, loadViews });
+  if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, loadViews };
 }
 

@@ -1,22 +1,5 @@
 import { printable } from '../../core/text/printable-text.js';
-import type { TracedCall, TraceFields, TraceValue } from '../../protocol/keyspan/pkcs11-trace.js';
-
-/** Matches the fields that hold text from the application rather than the name of a constant. */
-const TEXT_FIELD = /^(?:label|CKA_LABEL|CKA_APPLICATION)/;
-
-function formatValue(value: TraceValue, name = ''): string {
-  if (value === null) return 'NULL';
-  if (typeof value === 'string') return TEXT_FIELD.test(name) ? JSON.stringify(value) : value;
-  if (typeof value !== 'object') return String(value);
-  if (Array.isArray(value)) return `[${value.map((one) => formatValue(one)).join(', ')}]`;
-  const { bytes } = value as TraceFields;
-  return typeof bytes === 'number' ? `<${bytes} bytes>` : `{${formatFields(value as TraceFields)}}`;
-}
-
-const formatFields = (fields: TraceFields): string =>
-  Object.entries(fields)
-    .map(([name, value]) => `${name}=${formatValue(value, name)}`)
-    .join(', ');
+import { formatFields, type TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 
 /** Formats the function name and its arguments on one line. */
 export const formatCall = (call: TracedCall): string =>

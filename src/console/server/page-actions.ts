@@ -72,11 +72,14 @@ const LOGGED_CHARS = 128;
 
 /** Picks the fields that are never secret. The parameters have not been validated. */
 function describeTarget(params: unknown): { target: string | undefined; principal: string } {
-  const { id, action, username, key, cluster, as } = (params ?? {}) as Record<string, unknown>;
+  const { id, action, username, key, cluster, label, serial, as } = (params ?? {}) as Record<
+    string,
+    unknown
+  >;
   const firstText = (...values: unknown[]): string | undefined =>
     values.find((value) => typeof value === 'string')?.slice(0, LOGGED_CHARS);
   return {
-    target: firstText(id, action, username, key, cluster),
+    target: firstText(id, action, username, key, cluster, label, serial),
     principal: firstText(as) ?? 'operator',
   };
 }

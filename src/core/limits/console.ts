@@ -21,6 +21,9 @@ export const CONSOLE_LIMITS = {
   /** how much of the audit log a search reads, and how much an update of its result reads */
   console_audit_search_max_bytes: 64 << 20,
   console_audit_update_max_bytes: 2 << 20,
+  /** the newest PKCS #11 calls in one update of the trace, and the time between updates */
+  console_trace_calls_max: 200,
+  console_trace_interval_ms: 500,
   console_due_max: 50,
   console_principals_max: 500,
   /** attempts that are recorded for one request */

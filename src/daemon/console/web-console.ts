@@ -11,6 +11,7 @@ import { listPageActions, type ViewHandlers } from '../../console/server/page-ac
 import { ConsoleServer, type PageAction } from '../../console/server/server.js';
 import { TrafficMeter, type TrafficReading } from '../../console/server/traffic-meter.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
+import { applicationViews } from './application-views.js';
 import {
   forgetConsole,
   readSavedConsole,
@@ -64,6 +65,7 @@ export class WebConsole implements AsyncDisposable {
     };
     const views: ViewHandlers = {
       ...serviceViews,
+      ...applicationViews(parts),
       AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
     };
     this.#actions = listPageActions({ operator, views, events, pressed });

@@ -9,7 +9,6 @@ import { forwardChanges } from '../../machines/hsms/forwarded-changes.js';
 import { faultHandlers } from '../../operator/fault-actions.js';
 import { OperatorServer } from '../../operator/server.js';
 import { listTokens } from '../../operator/token-actions.js';
-import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { currentRevision } from '../../store/revision.js';
 import type { Store } from '../../store/store.js';
@@ -24,7 +23,7 @@ import { prepareEnis, type Enis } from '../enis/enis.js';
 import { publishCertificates, readAddressBlock } from '../home/installation.js';
 import { openKms } from '../kms/kms-services.js';
 import { OperatorClock } from '../operator-clock.js';
-import { openPkcs11 } from '../pkcs11/endpoint.js';
+import { openPkcs11, type Pkcs11Services } from '../pkcs11/endpoint.js';
 import { createTracing } from '../pkcs11/tracing.js';
 import { collectStatus, type KeyStoreSource } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
@@ -94,8 +93,8 @@ export async function startFollower(
     },
   );
   await listenForAws(aws, { ...context, callers, store: local });
-  enis.admit({ kms, callers, faults: context.faults }, pkcs11);
-  const shown = { ...context, kms, hsms, operator, status };
+  enis.admit({ kms, callers, faults: context.faults }, pkcs11.endpoint);
+  const shown = { ...context, kms, hsms, pkcs11, operator, status };
   await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) });
   return { hsms, status, open: () => openListeners(enis, xks) };
 }
@@ -167,15 +166,15 @@ async function serveApplications(
   context: DaemonContext,
   { clusters }: ServedClusters,
   operator: OperatorServer,
-): Promise<P11Endpoint> {
+): Promise<Pkcs11Services> {
   const tracing = createTracing(clusters, context.log);
   context.cleanup.use(tracing.tracer);
-  const { endpoint, handlers } = await openPkcs11(context, clusters, tracing.tracer);
+  const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
   operator.add({
     ...tracing.handlers,
     TokenList: async () => ({ tokens: listTokens(clusters.all) }),
   });
   // the leader has applied the seed, and remembers its token
-  if (context.config.pkcs11Profile !== 'softhsm') operator.add(handlers);
-  return endpoint;
+  if (context.config.pkcs11Profile !== 'softhsm') operator.add(pkcs11.handlers);
+  return pkcs11;
 }

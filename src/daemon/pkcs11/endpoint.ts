@@ -5,15 +5,17 @@ import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { storeShownPassword } from '../../hsm-users/user-change.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
-import type { CallObserver, Slot } from '../../pkcs11/server/application.js';
+import type { Slot } from '../../pkcs11/server/application.js';
+import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { DefaultToken } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from './seeded-tokens.js';
 import { registerForSoftHsm } from './softhsm-registration.js';
 
-interface Pkcs11Services {
+export interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
+  readonly tracer: Tracer;
   readonly tokens: SeededTokens;
   readonly handlers: Pick<OperatorHandlers, 'TokenDefault'>;
 }
@@ -22,13 +24,13 @@ interface Pkcs11Services {
 export async function openPkcs11(
   context: DaemonContext,
   clusters: ClusterSet,
-  observer: CallObserver,
+  tracer: Tracer,
 ): Promise<Pkcs11Services> {
   const { config, secrets, events, log, version } = context;
   const listSlots = numberSlots(context, clusters);
   const endpoint = new P11Endpoint({
     clusters: listSlots,
-    observer,
+    observer: tracer,
     faults: context.faults,
     events,
     log,
@@ -56,6 +58,7 @@ export async function openPkcs11(
   };
   return {
     endpoint,
+    tracer,
     tokens,
     handlers: { TokenDefault: async ({ cluster }) => ({ token: findDefault(cluster) }) },
   };

@@ -28,8 +28,8 @@ export function createTracing(clusters: ClusterSet, log: Logger): Tracing {
       Pkcs11Refusals: async () => ({ calls: await tracer.lastRefusals(), total: tracer.total }),
       Pkcs11CheckStart: async ({ target }) => {
         const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
+        if (!check) tracer.listen((call) => check?.check(call));
         check = new loaded.CloudHsmCheck(target);
-        tracer.listen((call) => check?.check(call));
         return {};
       },
       Pkcs11CheckReport: async () => {

@@ -7,7 +7,7 @@ import type { Problem } from './problem.js';
 
 /** Collects what CloudHSM would refuse or do differently, for `keyspan run --check cloudhsm`. */
 export class CloudHsmCheck {
-  readonly #applications = new WeakMap<Application, ApplicationCheck>();
+  #applications = new WeakMap<Application, ApplicationCheck>();
   readonly #findings = new Map<string, Finding>();
   readonly #target: CheckTarget;
   #calls = 0;
@@ -38,6 +38,16 @@ export class CloudHsmCheck {
     for (const problem of check.check(finished)) {
       if (problem) this.#add(problem, finished);
     }
+  }
+
+  forgetFindings(): void {
+    this.#findings.clear();
+    [this.#calls, this.#omitted] = [0, 0];
+  }
+
+  /** Must be called if calls go unchecked, since those may replace keys and operations. */
+  forgetApplications(): void {
+    this.#applications = new WeakMap();
   }
 
   #startChecking(application: Application): ApplicationCheck {

@@ -92,6 +92,7 @@ export class Application {
   static #count = 0;
   /** identifies it in the trace */
   readonly id = ++Application.#count;
+  readonly connectedMs = Date.now();
   /** known only if it uses Keyspan's module */
   program: Program | undefined;
   /** the request whose handler is starting; handlers use `call` before they first await */

@@ -181,6 +181,11 @@ export class P11Connection {
     stream.once('close', () => this.end());
   }
 
+  /** undefined until the client has sent its version */
+  get application(): Application | undefined {
+    return this.#application;
+  }
+
   /** Whether the application has sessions on a cluster that it can no longer see. */
   hasLostSlot(): boolean {
     const visible = new Set(this.#options.slots().map(({ id }) => id));

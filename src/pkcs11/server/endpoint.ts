@@ -2,6 +2,7 @@ import { chmodSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
+import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
 import type { P11Server, P11ServerOptions, RemoteClient } from './server.js';
 
 /**
@@ -25,6 +26,14 @@ export class P11Endpoint implements AsyncDisposable {
   /** the number of open connections */
   get size(): number {
     return this.#served?.size ?? 0;
+  }
+
+  listApplications(): ConnectedApplication[] {
+    return this.#served?.listApplications() ?? [];
+  }
+
+  listSlots(): ReturnType<P11ServerOptions['clusters']> {
+    return this.#options.clusters();
   }
 
   /**

@@ -1,10 +1,12 @@
 import type { Duplex } from 'node:stream';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
+import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
 import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { Slot } from './application.js';
 import { Catalogs } from '../../cluster/objects/catalog.js';
 import { P11Connection, type ConnectionOptions } from './connection.js';
+import { describeApplication } from './describe-application.js';
 import type { P11User } from './token-view.js';
 
 export type P11ServerOptions = Omit<ConnectionOptions, 'slots' | 'catalogs' | 'isLocal'> & {
@@ -44,6 +46,12 @@ export class P11Server implements Disposable {
   /** the number of open connections */
   get size(): number {
     return this.#connections.size;
+  }
+
+  listApplications(): ConnectedApplication[] {
+    return [...this.#connections.values()].flatMap(({ application }) =>
+      application ? [describeApplication(application)] : [],
+    );
   }
 
   /**

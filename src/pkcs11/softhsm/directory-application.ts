@@ -47,6 +47,11 @@ export class DirectoryApplication extends TokenApplication {
     this.inherit(original, (slot, { serial, info }) => this.#serve(slot, serial, info));
   }
 
+  /** the token directory */
+  get path(): string {
+    return this.#directory.path;
+  }
+
   /** @throws P11Failure GENERAL_ERROR, as SoftHSM2 does for any wrong configuration */
   async initialize(): Promise<void> {
     try {

@@ -62,7 +62,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
   readonly #undecided = new WeakMap<Application, PendingCall>();
   #total = 0;
   readonly #softHsm = new SoftHsmExplainer();
-  #listener: ((call: FinishedCall) => void) | undefined;
+  readonly #listeners = new Set<(call: FinishedCall) => void>();
 
   constructor(options: TracerOptions) {
     this.#options = options;
@@ -73,7 +73,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
    * because the module retries failed direct calls through the daemon.
    */
   get needsEveryCall(): boolean {
-    return this.#calls.hasReader || this.#listener !== undefined;
+    return this.#calls.hasReader || this.#listeners.size > 0;
   }
 
   /** the number of calls since the daemon started */
@@ -87,10 +87,14 @@ export class Tracer implements CallObserver, AsyncDisposable {
     return this.#calls.read(from);
   }
 
-  /** Passes all future calls to `listener`, which replaces any previous listener. */
-  listen(listener: (call: FinishedCall) => void): void {
-    this.#listener = listener;
+  /**
+   * Passes all future calls to `listener`.
+   * @returns a function that stops this
+   */
+  listen(listener: (call: FinishedCall) => void): () => void {
+    this.#listeners.add(listener);
     this.#options.revokeDirectUse();
+    return () => void this.#listeners.delete(listener);
   }
 
   lastRefusals(): Promise<TracedCall[]> {
@@ -133,7 +137,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
       if (mayBeValueProbe(request, rv)) this.#undecided.set(application, call);
       else this.#keepRefusal(call);
     } else if (isError) this.#errors.add(call);
-    this.#listener?.({ application, request, result, rv });
+    for (const listener of this.#listeners) listener({ application, request, result, rv });
   }
 
   /** An application that stops reading attributes after a refused value needed that value. */

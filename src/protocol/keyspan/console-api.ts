@@ -12,6 +12,7 @@ import {
   type Json,
   type JsonRequest,
 } from '../schema.js';
+import { APPLICATION_VIEWS, type ApplicationViewResults } from './application-views.js';
 import type { OPERATOR_ACTIONS, OperatorAction, OperatorResults } from './operator.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
@@ -26,6 +27,7 @@ export const READING_ACTIONS = [
   'KeyList',
   'KeyShow',
   'PolicyExplain',
+  'TokenList',
   'UserList',
 ] as const satisfies readonly OperatorAction[];
 
@@ -47,6 +49,8 @@ export const BUTTON_ACTIONS = [
   'LoadStart',
   'LoadStop',
   'SignClusterCsr',
+  'TokenCreate',
+  'TokenDelete',
   'UserChangePassword',
   'UserCreate',
   'UserLogin',
@@ -58,6 +62,7 @@ const pem = text({ max: LIMITS.trust_anchor_max_bytes });
 
 /** The actions that only the console has, with the schemas of their requests. */
 export const CONSOLE_VIEWS = {
+  ...APPLICATION_VIEWS,
   ...OBJECT_VIEWS,
   /** the newest matching records of the audit log */
   AuditSearch: object({
@@ -86,7 +91,7 @@ export const CONSOLE_VIEWS = {
 export type ConsoleView = keyof typeof CONSOLE_VIEWS;
 
 /** The views that are behind buttons. */
-export const BUTTON_VIEWS = ['CloudHsmCall', 'VerifyHsmIdentity'] as const;
+export const BUTTON_VIEWS = ['CloudHsmCall', 'ConnectionSecrets', 'VerifyHsmIdentity'] as const;
 
 export interface AuditPage {
   /** newest first */
@@ -128,7 +133,7 @@ export interface CertificateReport {
   readonly checks: readonly { readonly text: string; readonly passed: boolean }[];
 }
 
-export interface ViewResults extends ObjectViewResults {
+export interface ViewResults extends ApplicationViewResults, ObjectViewResults {
   AuditSearch: AuditPage;
   CloudHsmCall: object;
   DueList: { readonly items: readonly DueItem[] };

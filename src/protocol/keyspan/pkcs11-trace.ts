@@ -5,6 +5,24 @@ export interface TraceFields {
   readonly [name: string]: TraceValue;
 }
 
+/** Matches the fields that hold text from the application rather than the name of a constant. */
+const TEXT_FIELD = /^(?:label|CKA_LABEL|CKA_APPLICATION)/;
+
+function formatValue(value: TraceValue, name = ''): string {
+  if (value === null) return 'NULL';
+  if (typeof value === 'string') return TEXT_FIELD.test(name) ? JSON.stringify(value) : value;
+  if (typeof value !== 'object') return String(value);
+  if (Array.isArray(value)) return `[${value.map((one) => formatValue(one)).join(', ')}]`;
+  const { bytes } = value as TraceFields;
+  return typeof bytes === 'number' ? `<${bytes} bytes>` : `{${formatFields(value as TraceFields)}}`;
+}
+
+/** The result may contain control characters from labels. */
+export const formatFields = (fields: TraceFields): string =>
+  Object.entries(fields)
+    .map(([name, value]) => `${name}=${formatValue(value, name)}`)
+    .join(', ');
+
 /** One finished PKCS #11 call (docs/pkcs11-trace.md). */
 export interface TracedCall {
   /** ISO 8601 */
