@@ -1,12 +1,18 @@
+/** Joiners and variation selectors, which are invisible but shape emoji and many scripts. */
+const SHAPING = String.raw`[\u200c\u200d\p{Variation_Selector}]`;
+const SHAPED = [
+  String.raw`\p{Extended_Pictographic}\ufe0f?`,
+  String.raw`\p{Emoji_Modifier}`,
+  String.raw`[^\p{sc=Latn}\p{sc=Grek}\p{sc=Cyrl}\p{sc=Zyyy}\p{sc=Zinh}\p{C}\p{S}\p{DI}]\p{Dia}?`,
+].join('|');
+
 /**
  * Characters that control a terminal or disguise text: control characters (C0, DEL, C1), direction
- * marks (UAX #9), Unicode line separators, invisible characters, and lone surrogates.
+ * marks (UAX #9), Unicode line separators, invisible characters, and lone surrogates. Those that
+ * shape the character before them are exempt.
  */
 const UNPRINTABLE = new RegExp(
-  [
-    String.raw`[\p{Cc}\p{Zl}\p{Zp}\p{Cs}\u00ad\u061c\u180e\u200b\u200e\u200f\u202a-\u202e`,
-    String.raw`\u2060-\u206f\ufeff\ufff9-\ufffb\u{e0000}-\u{e007f}]`,
-  ].join(''),
+  String.raw`[\p{Cc}\p{Zl}\p{Zp}\p{Cs}\p{DI}\u2800\ufff9-\ufffc](?<!(?:${SHAPED})${SHAPING})`,
   'gu',
 );
 const ANY = new RegExp(UNPRINTABLE.source, 'u');

@@ -8,11 +8,14 @@ test.each([
   ['\u202eabc\u2066\u200f\u061c', String.raw`\u202eabc\u2066\u200f\u061c`],
   ['a\u2028b\u2029c\ufeff\u200b', String.raw`a\u2028b\u2029c\ufeff\u200b`],
   ['\u{e0041}\ud800', String.raw`\udb40\udc41\ud800`],
+  ['ad\u200dmin\u200c é\ufe0f', String.raw`ad\u200dmin\u200c é\ufe0f`],
+  ['\u3164\u034f\u2800\u{e0100}', String.raw`\u3164\u034f\u2800\udb40\udd00`],
+  ['👩\u200d\u200d', '👩\u200d\\u200d'],
 ])('escapes %j', (text, expected) => {
   expect(printable(text)).toBe(expected);
 });
 
-const READABLE = ['Köln', 'Größe \\ "x"', '日本語', 'שלום', '👩‍💻', ''];
+const READABLE = ['Köln', 'Größe \\ "x"', '日本語', 'שלום', '👩‍💻', '❤️‍🔥', 'می\u200cروم', ''];
 
 test.each(READABLE)('keeps %s', (text) => {
   expect([printable(text), printableLines(text)]).toEqual([text, text]);
