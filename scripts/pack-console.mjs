@@ -1,5 +1,5 @@
-// Bundles the web console into the four files that the daemon serves.
-import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+// Bundles the web console into the files that the daemon serves.
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { rolldown } from 'rolldown';
 
 const [SOURCE, TARGET] = ['src/console/pages', 'dist/console/pages'];
@@ -15,8 +15,20 @@ export async function packConsole() {
       throw new Error(warning.message);
     },
   });
-  const { output } = await bundle.write({ file: `${TARGET}/console.js`, minify: true });
+  const { output } = await bundle.write({
+    dir: TARGET,
+    entryFileNames: 'console.js',
+    // with the hash, a tab that outlives an upgrade cannot mix the code of two versions
+    chunkFileNames: '[name]-[hash].js',
+    // what the shell needs is one file, and not one for each set of pages that share a part of it
+    codeSplitting: { groups: [{ name: 'shell', tags: ['$initial'] }] },
+    minify: true,
+  });
   await bundle.close();
+  const written = new Set(output.map(({ fileName }) => fileName));
+  for (const file of readdirSync(TARGET)) {
+    if (file.endsWith('.js') && !written.has(file)) rmSync(`${TARGET}/${file}`);
+  }
   for (const file of ['page.html', 'icon.svg'])
     copyFileSync(`${SOURCE}/${file}`, `${TARGET}/${file}`);
   writeFileSync(`${TARGET}/console.css`, readStyles());

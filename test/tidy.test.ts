@@ -94,7 +94,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
     'ws',
   ),
   'console/server': rule('core protocol audit cluster operator'),
-  'console/pages': rule('protocol', 'preact @preact/signals'),
+  'console/pages': rule('core protocol', 'preact @preact/signals'),
   machines: rule('core protocol store hsm/supervision cluster'),
   settings: rule('core protocol'),
   daemon: rule(

@@ -2,7 +2,6 @@ import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSy
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
@@ -47,13 +46,7 @@ beforeAll(async () => {
 
 afterAll(() => installation?.[Symbol.asyncDispose]());
 
-test('the console is under 100 kB compressed, and not part of what the daemon starts with', () => {
-  const folder = packageFile('dist/console/pages');
-  const sizes = readdirSync(folder).map(
-    (file) => gzipSync(readFileSync(join(folder, file))).length,
-  );
-  expect(sizes).toHaveLength(4);
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(100_000);
+test('the console is not part of what the daemon starts with', () => {
   const daemon = packageFile('dist/daemon');
   const chunks = readdirSync(daemon).filter((file) => file.endsWith('.cjs'));
   const hasServer = (file: string): boolean =>

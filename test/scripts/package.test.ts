@@ -159,7 +159,10 @@ describe('the package, installed into an empty folder', () => {
     ]);
     const files = readdirSync(join(root, 'dist'), { recursive: true, encoding: 'utf8' });
     const unbundled = /\.(?:map|js)$|^cache|^(?!library).*\.d\.ts$/;
-    expect(files.filter((name) => unbundled.test(name))).toEqual(['console/pages/console.js']);
+    const scripts = readdirSync(packageFile('dist/console/pages'))
+      .filter((name) => name.endsWith('.js'))
+      .map((name) => `console/pages/${name}`);
+    expect(files.filter((name) => unbundled.test(name)).toSorted()).toEqual(scripts.toSorted());
     const code = readFiles(packageFile('.'), ['src']).map(({ text }) => text);
     const named = code.join('').match(/(?<=')dist\/[\w./-]+(?=')/g) ?? [];
     // configurations of earlier versions have this path

@@ -1,13 +1,13 @@
 import { useSignal, useSignalEffect } from '@preact/signals';
-import { useEffect, useErrorBoundary } from 'preact/hooks';
 import { CommandBar } from './components/command-bar.js';
 import { Command } from './components/command.js';
-import { Empty, Notice } from './components/layout.js';
+import { Notice } from './components/layout.js';
 import { Status } from './components/status.js';
+import { CurrentPage } from './current-page.js';
+import { Navigation } from './navigation.js';
 import { PAGES } from './pages.js';
-import { clearCommandBar } from './state/actions.js';
 import { connection, installation } from './state/live.js';
-import { currentPage, link } from './state/route.js';
+import { currentPage } from './state/route.js';
 import { secret } from './state/secret.js';
 
 export function Shell() {
@@ -20,16 +20,7 @@ export function Shell() {
       </button>
       <header class="sidebar">
         <Brand />
-        <nav aria-label="Pages">
-          {PAGES.map(({ path, title, icon }) => (
-            <a key={path} href={link(path)} aria-current={path === page.path ? 'page' : undefined}>
-              <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">
-                <path d={icon} />
-              </svg>
-              {title}
-            </a>
-          ))}
-        </nav>
+        <Navigation current={page} />
         <Installation />
       </header>
       <div class="content">
@@ -41,16 +32,6 @@ export function Shell() {
       </div>
     </div>
   );
-}
-
-function CurrentPage({ page }: { page: (typeof PAGES)[number] }) {
-  const [error] = useErrorBoundary() as [unknown, unknown];
-  useEffect(() => {
-    document.title = `${page.title} · Keyspan`;
-    return clearCommandBar;
-  }, [page]);
-  if (error instanceof Error) return <Empty title="This page failed">{error.message}</Empty>;
-  return <page.component />;
 }
 
 const Brand = () => (

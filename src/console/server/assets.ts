@@ -1,4 +1,5 @@
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
+import { extname, join } from 'node:path';
 import { packageFile } from '../../core/package-file.js';
 
 export interface Asset {
@@ -6,19 +7,25 @@ export interface Asset {
   readonly content: Buffer;
 }
 
-/** The files that scripts/pack-console.mjs writes, by their paths on the server. */
-const FILES = [
-  ['/', 'page.html', 'text/html; charset=utf-8'],
-  ['/console.js', 'console.js', 'text/javascript; charset=utf-8'],
-  ['/console.css', 'console.css', 'text/css; charset=utf-8'],
-  ['/icon.svg', 'icon.svg', 'image/svg+xml'],
-] as const;
+/** The kinds of files that scripts/pack-console.mjs writes. */
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
+};
 
-/** Reads all files at once, so that no request ever names a file. */
+/**
+ * Reads all files at once, so that no request ever names a file.
+ * @returns the files by their paths on the server
+ */
 export async function readAssets(): Promise<ReadonlyMap<string, Asset>> {
-  const assets = FILES.map(async ([path, file, type]) => {
-    const content = await readFile(packageFile(`dist/console/pages/${file}`));
-    return [path, { type, content }] as const;
-  });
-  return new Map(await Promise.all(assets));
+  const folder = packageFile('dist/console/pages');
+  const assets = new Map<string, Asset>();
+  for (const file of await readdir(folder)) {
+    const type = TYPES[extname(file)];
+    const path = file === 'page.html' ? '/' : `/${file}`;
+    if (type) assets.set(path, { type, content: await readFile(join(folder, file)) });
+  }
+  return assets;
 }

@@ -95,7 +95,9 @@ export class ConsolePage {
   async press(name: string): Promise<void> {
     await this.button(name).click();
     await this.sees(/^(Done|Failed)$/, this.page.locator('.command-line'));
-    expect(await this.page.locator('.failure').allTextContents()).toEqual([]);
+    const outcome = await this.page.locator('.command-line [role=status]').textContent();
+    const errors = await this.page.getByRole('alert').allTextContents();
+    expect(outcome, errors.join('\n')).not.toBe('Failed');
   }
 
   /** Presses Tab until the element has the focus, and checks that the focus is visible. */

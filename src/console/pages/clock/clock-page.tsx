@@ -2,7 +2,8 @@ import type { DueItem } from '../../../protocol/keyspan/console-api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
-import { Table, type Column } from '../components/table.js';
+import { List } from '../components/list.js';
+import type { Column } from '../components/table.js';
 import { defineAction } from '../state/actions.js';
 import { formatDateTime, formatDuration, shortenArn } from '../state/format.js';
 import { frame, simulatedMs } from '../state/live.js';
@@ -29,13 +30,15 @@ const KINDS: Readonly<Record<DueItem['kind'], string>> = {
 const COLUMNS: readonly Column<DueItem>[] = [
   {
     title: 'Due in',
+    value: ({ atMs }) => atMs,
     cell: ({ atMs }) => (atMs > simulatedMs() ? formatDuration(atMs - simulatedMs()) : 'overdue'),
   },
   { title: 'Time (UTC)', class: 'muted wide', cell: ({ atMs }) => formatDateTime(atMs) },
-  { title: 'Event', cell: ({ kind }) => KINDS[kind] },
+  { title: 'Event', cell: ({ kind }) => KINDS[kind], value: ({ kind }) => KINDS[kind] },
   {
     title: 'Resource',
     class: 'fill',
+    value: ({ resource, name }) => name ?? shortenArn(resource),
     cell: ({ resource, name }) =>
       resource.startsWith('arn:') ? (
         <a href={link('keys', { key: resource })}>{name ?? shortenArn(resource)}</a>
@@ -59,20 +62,21 @@ export function ClockPage() {
       </div>
       <ErrorNotice error={error} />
       {data && (
-        <Panel title="Due next" aside="Earliest first" flush>
-          {data.items.length > 0 ? (
-            <Table
-              label="Due next"
-              columns={COLUMNS}
-              rows={data.items}
-              rowKey={({ kind, resource }) => kind + resource}
-            />
-          ) : (
+        <List
+          title="Due next"
+          noun="event"
+          name="due"
+          sort="Due in"
+          columns={COLUMNS}
+          rows={data.items}
+          rowKey={({ kind, resource }) => kind + resource}
+          searchText={({ atMs, resource }) => `${formatDateTime(atMs)} ${resource}`}
+          empty={
             <Empty title="Nothing is due">
               Schedule the deletion or the rotation of a key, and it appears here.
             </Empty>
-          )}
-        </Panel>
+          }
+        />
       )}
     </Page>
   );

@@ -1,7 +1,8 @@
 import type { ComponentChildren as Children } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { offer, perform, type Action } from '../state/actions.js';
 import { Command, copyText } from './command.js';
+import { CurrentForm, FormButtons } from './form-buttons.js';
 
 interface ActionProps<T> {
   readonly action: Action<T>;
@@ -14,10 +15,11 @@ interface ActionProps<T> {
 function useAction<T>({ action, onDone, blocked }: ActionProps<T>) {
   const [isRunning, setRunning] = useState(false);
   const hasEntered = useRef(false);
+  const form = useContext(CurrentForm);
   const start = (): void => {
     if (isRunning || blocked) return;
     setRunning(true);
-    void perform(action, onDone).finally(() => setRunning(false));
+    void perform(action, onDone, form).finally(() => setRunning(false));
   };
   const button = {
     // a disabled button would lose the focus, and could not explain itself
@@ -118,23 +120,27 @@ export function ActionSwitch<T>(props: ActionProps<T> & { isOn: boolean; childre
   );
 }
 
-/** Fields, the command that they amount to, and the button that runs it. */
-export function ActionForm<T>(props: ActionProps<T> & { submit: string; children?: Children }) {
+/** Fields, the command that they amount to, and the button that runs it, below any error. */
+export const ActionForm = <T,>(props: ActionProps<T> & { submit: string; children?: Children }) => (
+  <form class="stack" aria-label={props.submit} onSubmit={(event) => event.preventDefault()}>
+    {props.children}
+    <Command text={props.action.command} />
+    <FormButtons>
+      <Submit {...props} />
+      {props.blocked && <span class="muted">{props.blocked}</span>}
+    </FormButtons>
+  </form>
+);
+
+function Submit<T>(props: ActionProps<T> & { submit: string }) {
   const { start, button } = useAction(props);
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    start();
+  // Enter in a field also clicks this button
+  const submit = ({ currentTarget }: { currentTarget: HTMLButtonElement }): void => {
+    if (currentTarget.form?.checkValidity()) start();
   };
   return (
-    <form class="stack" aria-label={props.submit} onSubmit={submit}>
-      {props.children}
-      <Command text={props.action.command} />
-      <div class="row">
-        <button type="submit" class="primary" {...button}>
-          {props.submit}
-        </button>
-        {props.blocked && <span class="muted">{props.blocked}</span>}
-      </div>
-    </form>
+    <button type="submit" class="primary" {...button} onClick={submit}>
+      {props.submit}
+    </button>
   );
 }

@@ -10,14 +10,17 @@ const PHASES = {
   failed: <Mark tone="bad">Failed</Mark>,
 };
 
-/** The strip at the bottom of every page, with a button's command and its outcome. */
+/**
+ * The strip at the bottom of every page, with a button's command and its outcome. It shows the
+ * errors that no form does.
+ */
 export function CommandBar() {
   const shown = shownCommand.value;
   return (
     <footer class="command-bar">
-      {failure.value && (
+      {failure.value && !failure.value.form?.value && (
         <div class="failure">
-          <ErrorNotice error={failure.value} />
+          <ErrorNotice error={failure.value.error} />
           <button type="button" onClick={() => (failure.value = undefined)}>
             Dismiss
           </button>

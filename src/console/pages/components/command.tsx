@@ -1,7 +1,10 @@
 import { useEffect, useState } from 'preact/hooks';
+import { reveal } from '../state/visible-text.js';
 
-/** The Clipboard API is missing on plain HTTP from another machine. */
-export async function copyText(text: string): Promise<void> {
+/** Copies a text as the page shows it. */
+export async function copyText(original: string): Promise<void> {
+  const text = reveal(original);
+  // the Clipboard API is missing on plain HTTP from another machine
   if (isSecureContext) return await navigator.clipboard.writeText(text);
   const fill = (event: ClipboardEvent): void => {
     event.clipboardData?.setData('text/plain', text);
@@ -44,7 +47,9 @@ export const Command = ({ text }: { text: string }) => (
   <div class="command">
     <code tabIndex={0}>
       {/* a line may break between words, but not at the hyphens inside them */}
-      {text.split(/(\s+)/).map((part, at) => (at % 2 === 0 ? <span key={at}>{part}</span> : part))}
+      {reveal(text)
+        .split(/(\s+)/)
+        .map((part, at) => (at % 2 === 0 ? <span key={at}>{part}</span> : part))}
     </code>
     <CopyButton text={text} what="the command" />
   </div>

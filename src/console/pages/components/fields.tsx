@@ -1,4 +1,6 @@
 import { useId, useState } from 'preact/hooks';
+import { hasHiddenCharacters } from '../state/visible-text.js';
+import { Mark } from './status.js';
 
 interface Bound {
   readonly value: string;
@@ -19,29 +21,52 @@ interface FieldProps extends Bound {
 
 const NO_CORRECTIONS = { spellcheck: false, autocapitalize: 'off', autocomplete: 'off' } as const;
 
-export function TextField(
-  props: FieldProps & { type?: 'password' | 'search'; suggestions?: readonly string[] },
-) {
-  const { label, onInput, suggestions, type = 'text', ...rest } = props;
-  const id = useId();
-  const kind: object = { type, list: suggestions && id };
+/** A field must keep its value as it is, so the lines that hide something are repeated below it. */
+function HiddenCharacters({ value }: { value: string }) {
+  const lines = value.split(/\r?\n/).filter(hasHiddenCharacters);
+  return lines.length > 0 ? (
+    <Mark tone="warn">
+      Has hidden characters: <code>{lines.join(' … ')}</code>
+    </Mark>
+  ) : null;
+}
+
+interface TextFieldProps extends FieldProps {
+  readonly type?: 'password' | 'search';
+  readonly suggestions?: readonly string[];
+  /** only screen readers are told the label */
+  readonly isCompact?: boolean;
+}
+
+export function TextField(props: TextFieldProps) {
+  const { label, onInput, suggestions, isCompact, type = 'text', ...rest } = props;
+  const [id, listId] = [useId(), useId()];
+  const kind: object = { type, list: suggestions && listId };
   return (
-    <label class="field">
-      <span>{label}</span>
+    <div class="field">
+      <label for={id} class={isCompact ? 'unseen' : undefined}>
+        {label}
+      </label>
       <input
+        id={id}
         {...NO_CORRECTIONS}
         {...rest}
         {...kind}
         onInput={(event) => onInput(event.currentTarget.value)}
       />
       {suggestions && (
-        <datalist id={id}>
+        <datalist id={listId}>
           {suggestions.map((value) => (
-            <option key={value} value={value} />
+            <option
+              key={value}
+              value={value}
+              label={hasHiddenCharacters(value) ? value : undefined}
+            />
           ))}
         </datalist>
       )}
-    </label>
+      {type !== 'password' && <HiddenCharacters value={props.value} />}
+    </div>
   );
 }
 
@@ -56,6 +81,7 @@ export function TextArea({ label, onInput, ...rest }: FieldProps & { rows: numbe
         {...rest}
         onInput={(event) => onInput(event.currentTarget.value)}
       />
+      <HiddenCharacters value={rest.value} />
     </div>
   );
 }

@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { formatCount } from '../state/format.js';
 
 export const PAGE_ROWS = 50;
@@ -32,6 +32,10 @@ export function Pager({
   next: string | undefined;
 }) {
   const { cursors, setCursors } = paging;
+  // the last page can lose its rows while it is shown
+  useEffect(() => {
+    if (rows === 0 && cursors.length > 0) setCursors([]);
+  }, [rows]);
   if (cursors.length === 0 && next === undefined) return null;
   const skipped = cursors.length * PAGE_ROWS;
   return (

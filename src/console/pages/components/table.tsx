@@ -1,10 +1,16 @@
 import { Fragment, type ComponentChildren } from 'preact';
+import type { Sortable } from '../../../core/text/list-order.js';
+import type { Order } from '../state/list-view.js';
 
 export interface Column<Row> {
   readonly title: string;
   /** shown in place of the title */
   readonly heading?: ComponentChildren;
   readonly cell: (row: Row) => ComponentChildren;
+  /** what a `List` sorts by. Its filter searches the values that are strings. */
+  readonly value?: (row: Row) => Sortable;
+  /** in a list that the daemon pages, what it sorts by */
+  readonly field?: string;
   /**
    * `mono` for ids, `end` to align right, `wide` to hide it on a phone, `fill` to take the rest,
    * `wrap` for several lines
@@ -12,25 +18,25 @@ export interface Column<Row> {
   readonly class?: string;
 }
 
-interface TableProps<Row> {
+export interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
   readonly rowKey: (row: Row) => string;
   /** content that spans the table below a row */
   readonly below?: (row: Row) => ComponentChildren;
+  /** the order that the rows are in. It turns the headings of sortable columns into buttons. */
+  readonly order?: Order;
 }
 
 /** Draws every row, so the caller has to page long lists. */
-export const Table = <Row,>({ label, columns, rows, rowKey, below }: TableProps<Row>) => (
+export const Table = <Row,>({ label, columns, rows, rowKey, below, order }: TableProps<Row>) => (
   <div class="table" tabIndex={0} role="group" aria-label={label}>
     <table aria-label={label}>
       <thead>
         <tr>
           {columns.map((column) => (
-            <th key={column.title} scope="col" class={column.class}>
-              {column.heading ?? column.title}
-            </th>
+            <Heading key={column.title} column={column} order={order} />
           ))}
         </tr>
       </thead>
@@ -51,6 +57,25 @@ export const Table = <Row,>({ label, columns, rows, rowKey, below }: TableProps<
     </table>
   </div>
 );
+
+function Heading<Row>({ column, order }: { column: Column<Row>; order: Order | undefined }) {
+  const { title, heading = title, value, field } = column;
+  const direction = order?.isDescending ? 'descending' : 'ascending';
+  return (
+    <th scope="col" class={column.class} aria-sort={order?.title === title ? direction : undefined}>
+      {order && (value ?? field) ? (
+        <button type="button" class="sort" onClick={() => order.sortBy(title)}>
+          {heading}
+          <svg class="shape" viewBox="0 0 12 12" aria-hidden="true">
+            <path d="M3 7.5l3-3l3 3" />
+          </svg>
+        </button>
+      ) : (
+        heading
+      )}
+    </th>
+  );
+}
 
 const Spanning = ({ columns, children }: { columns: number; children: ComponentChildren }) =>
   children ? (

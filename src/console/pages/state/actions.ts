@@ -1,4 +1,4 @@
-import { signal } from '@preact/signals';
+import { signal, type ReadonlySignal } from '@preact/signals';
 import type {
   ConsoleAction,
   ConsoleRequest,
@@ -38,7 +38,13 @@ export const shownCommand = signal<{
 }>();
 
 /** The latest failure, until it is dismissed or another action starts. */
-export const failure = signal<ApiError>();
+export const failure = signal<{
+  readonly error: ApiError;
+  readonly form?: FormPresence | undefined;
+}>();
+
+/** Identifies a form, and tells whether it is still on the page to show its own errors. */
+export type FormPresence = ReadonlySignal<boolean>;
 
 export function clearCommandBar(): void {
   shownCommand.value = undefined;
@@ -53,6 +59,7 @@ export function offer({ command }: Action): void {
 export async function perform<T>(
   { command, run }: Action<T>,
   onDone?: (result: T) => void,
+  form?: FormPresence,
 ): Promise<void> {
   failure.value = undefined;
   shownCommand.value = { command, phase: 'running' };
@@ -62,7 +69,7 @@ export async function perform<T>(
     onDone?.(result);
   } catch (error) {
     shownCommand.value = { command, phase: 'failed' };
-    failure.value = error as ApiError;
+    failure.value = { error: error as ApiError, form };
   }
   refreshQueries();
 }

@@ -20,16 +20,27 @@ export function setParams(changed: Params): void {
   history.replaceState(null, '', link(currentPage.value, params.value));
 }
 
+let hasNavigated = false;
+
 export function followAddress(): void {
   readAddress();
   addEventListener('hashchange', () => {
     readAddress();
-    // a screen reader then announces the new view, and Tab continues from its top
-    setTimeout(() => {
-      scrollTo(0, 0);
-      document.querySelector('h1')?.focus({ preventScroll: true });
-    });
+    hasNavigated = true;
+    setTimeout(focusNewView);
   });
+}
+
+/**
+ * Focuses the heading after a navigation, as soon as there is one. A screen reader then announces
+ * the new view, and Tab continues from its top.
+ */
+export function focusNewView(): void {
+  const heading = document.querySelector('h1');
+  if (!hasNavigated || !heading) return;
+  hasNavigated = false;
+  scrollTo(0, 0);
+  heading.focus({ preventScroll: true });
 }
 
 function readAddress(): void {

@@ -1,15 +1,13 @@
+import { printable } from '../../../core/text/printable-text.js';
+
 const PLAIN = /^[\w@%+=:,./-]+$/;
-/** Control characters, and those that change the direction of text. */
-const INVISIBLE = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/u;
 
 /** Quotes a value, so that a shell passes it on as one unchanged argument. */
 function quote(value: string): string {
   if (PLAIN.test(value)) return value;
-  if (!INVISIBLE.test(value)) return `'${value.replaceAll("'", `'\\''`)}'`;
-  // a terminal would interpret such characters when they are pasted, even inside quotes
-  const escaped = value
-    .replaceAll(/['\\]/g, '\\$&')
-    .replaceAll(new RegExp(INVISIBLE, 'gu'), toEscapes);
+  if (printable(value) === value) return `'${value.replaceAll("'", `'\\''`)}'`;
+  // a terminal would interpret control characters when they are pasted, even inside quotes
+  const escaped = value.replaceAll(/['\\]/g, '\\$&').replaceAll(/[^ -~]/gu, toEscapes);
   return `$'${escaped}'`;
 }
 

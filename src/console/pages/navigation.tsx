@@ -1,0 +1,37 @@
+import { useState } from 'preact/hooks';
+import { GROUPS, PAGES, type PageEntry } from './pages.js';
+import { link } from './state/route.js';
+
+/** The links to all pages. On a phone they are behind a button. */
+export function Navigation({ current }: { current: PageEntry }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <button type="button" class="menu" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+        Menu
+      </button>
+      <nav aria-label="Pages" onClick={() => setOpen(false)}>
+        {GROUPS.map((group) => (
+          <Group key={group} name={group} current={current} />
+        ))}
+      </nav>
+    </>
+  );
+}
+
+function Group({ name, current }: { name: string; current: PageEntry }) {
+  const pages = PAGES.filter(({ group }) => group === name);
+  return pages.length === 0 ? null : (
+    <div role="group" aria-label={`Pages: ${name}`}>
+      <p aria-hidden="true">{name}</p>
+      {pages.map(({ path, title, icon }) => (
+        <a key={path} href={link(path)} aria-current={path === current.path ? 'page' : undefined}>
+          <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">
+            <path d={icon} />
+          </svg>
+          {title}
+        </a>
+      ))}
+    </div>
+  );
+}
