@@ -88,7 +88,7 @@ function readRequest(pem: string): { subject: Buffer; key: KeyObject; isSigned: 
 }
 
 /** Node has no string for an empty name. */
-const formatName = (name: string | undefined): string =>
+export const formatName = (name: string | undefined): string =>
   (name ?? '').replaceAll('\\,', ',').replaceAll('\n', ', ');
 
 const describePublicKey = (key: KeyObject): { publicKey: string; keyDigest: string } => ({

@@ -1,4 +1,5 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
+import { LIMITS } from '../../core/limits.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
 import type {
@@ -45,7 +46,8 @@ export class LiveView {
   takeFrame(): LiveFrame | undefined {
     if (!this.#status) return undefined;
     const { state, version, home, region, account, cluster: own, clusters } = this.#status;
-    const { machine, machines, warnings } = this.#status;
+    const { machine, machines, warnings, keyStores = [], endpoints } = this.#status;
+    const failed = keyStores.filter((store) => store.state === 'FAILED');
     const { hsms: loads, ...traffic } = this.#sources.readTraffic();
     const all = own ? [own, ...clusters] : clusters;
     const atMs = Date.now();
@@ -61,6 +63,8 @@ export class LiveView {
       atMs,
       offsetMs: this.#sources.simulated() - atMs,
       clusters: all.flatMap((one) => this.#describe({ ...one, isOwn: one === own }, loads)),
+      failedKeyStores: failed.slice(0, LIMITS.console_recent_max),
+      xksProxy: endpoints.xks,
       ...traffic,
       changes: this.#changes,
       load: this.#sources.load(),

@@ -12,6 +12,7 @@ import { createAwsServices, type AwsOptions } from '../aws/services.js';
 import { summarizeKeyStores } from '../status.js';
 import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
+import { userViews } from './user-views.js';
 import type { ServiceViews } from './console-parts.js';
 
 interface ViewParts extends AwsOptions {
@@ -22,6 +23,7 @@ interface ViewParts extends AwsOptions {
 export const createViews = (parts: ViewParts): ServiceViews => ({
   ...certificateViews(parts),
   ...objectViews(parts.s3),
+  ...userViews(parts.hsms.control),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),
   KeyStoreList: async () => ({ stores: summarizeKeyStores(parts.kms, parts.simulated()) }),

@@ -16,6 +16,7 @@ import { APPLICATION_VIEWS, type ApplicationViewResults } from './application-vi
 import type { OPERATOR_ACTIONS, OperatorAction, OperatorResults } from './operator.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
+import { USER_VIEWS, type UserViewResults } from './user-views.js';
 
 /**
  * The API of the console's pages: `POST /api/<Action>`, in the same format as on the operator's
@@ -23,6 +24,7 @@ import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
  * @see src/console/DESIGN.md
  */
 export const READING_ACTIONS = [
+  'BackupList',
   'KeyFind',
   'KeyList',
   'KeyShow',
@@ -40,6 +42,7 @@ export const BUTTON_ACTIONS = [
   'HsmAdd',
   'HsmKill',
   'HsmPause',
+  'HsmRemove',
   'HsmResume',
   'HsmStart',
   'HsmWipe',
@@ -53,6 +56,7 @@ export const BUTTON_ACTIONS = [
   'TokenDelete',
   'UserChangePassword',
   'UserCreate',
+  'UserDelete',
   'UserLogin',
   'UserLogout',
 ] as const satisfies readonly OperatorAction[];
@@ -64,6 +68,7 @@ const pem = text({ max: LIMITS.trust_anchor_max_bytes });
 export const CONSOLE_VIEWS = {
   ...APPLICATION_VIEWS,
   ...OBJECT_VIEWS,
+  ...USER_VIEWS,
   /** the newest matching records of the audit log */
   AuditSearch: object({
     text: orElse(text({ min: 0, max: 256 }), ''),
@@ -133,7 +138,7 @@ export interface CertificateReport {
   readonly checks: readonly { readonly text: string; readonly passed: boolean }[];
 }
 
-export interface ViewResults extends ApplicationViewResults, ObjectViewResults {
+export interface ViewResults extends ApplicationViewResults, ObjectViewResults, UserViewResults {
   AuditSearch: AuditPage;
   CloudHsmCall: object;
   DueList: { readonly items: readonly DueItem[] };

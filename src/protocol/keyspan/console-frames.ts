@@ -1,5 +1,6 @@
 import type { ClusterStatus, HsmStatus, InstallationStatus } from './operator.js';
 import type { LoadStatus } from './console-actions.js';
+import type { KeyStoreSummary } from './key-stores.js';
 
 /**
  * What the console's pages receive from `GET /api/live`: one JSON object per line. Each frame is
@@ -15,6 +16,10 @@ export interface LiveFrame extends Pick<
   readonly offsetMs: number;
   /** the default cluster comes first */
   readonly clusters: readonly LiveCluster[];
+  /** at most `console_recent_max` of them */
+  readonly failedKeyStores: readonly KeyStoreSummary[];
+  /** the URL of this machine's XKS proxy, if it has one */
+  readonly xksProxy?: string | undefined;
   readonly traffic: Traffic;
   /** newest first, like the next two lists */
   readonly requests: readonly SampledRequest[];

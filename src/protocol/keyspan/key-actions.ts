@@ -13,6 +13,8 @@ export const KEY_ACTIONS = {
   KeyList: object({
     account,
     region,
+    /** the id of a custom key store */
+    keyStore: optional(text({ max: 64 })),
     /** part of an id, ARN, alias or description, in any case */
     search: optional(text({ min: 0, max: 2_048 })),
     /** the previous page's `next` */

@@ -21,6 +21,7 @@ interface Place {
 type SomePlace = { readonly [K in keyof Place]?: string | undefined };
 
 export interface KeyQuery extends SomePlace {
+  readonly keyStore?: string | undefined;
   readonly search?: string | undefined;
   readonly after?: string | undefined;
   readonly limit: number;
@@ -39,12 +40,13 @@ export class KeyInventory {
     this.#records = records;
   }
 
-  list({ account, region, search = '', after = '', limit }: KeyQuery): KeyPage {
+  list({ account, region, keyStore, search = '', after = '', limit }: KeyQuery): KeyPage {
     const wanted = search.toLowerCase();
     const matching = this.#records
       .allKeys()
       .filter((key) => key.account === (account ?? key.account))
       .filter((key) => key.region === (region ?? key.region))
+      .filter((key) => key.keyStore === (keyStore ?? key.keyStore))
       .filter((key) => wanted === '' || this.#matches(key, wanted));
     const rest = matching.filter(({ path }) => path > after);
     const page = rest.slice(0, limit);
