@@ -12,12 +12,8 @@ import type { P11CallName } from '../../protocol/p11/calls.js';
 import type { MechanismInfo, Profile } from '../../protocol/p11/mechanism-table.js';
 import { nameAttribute } from '../../protocol/p11/names.js';
 import { P11Failure } from '../server/failure.js';
-import {
-  readDerivedType,
-  PUBLIC_PARTS,
-  readPairSpec,
-  readSecretSpec,
-} from '../server/calls/key-calls.js';
+import { PUBLIC_PARTS, readPairSpec, readSecretSpec } from '../server/calls/generation-calls.js';
+import { readDerivedType } from '../server/calls/derivation-calls.js';
 import { findColumn } from '../server/cloudhsm/attribute-tables.js';
 import { listDefaults, listNewObjects, type NewObject } from '../server/cloudhsm/creation.js';
 import type { Rules } from '../server/cloudhsm/refusal.js';

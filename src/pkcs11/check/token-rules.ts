@@ -2,7 +2,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { CKU } from '../../core/pkcs11.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
-import { findHandler } from '../server/connection.js';
+import { findHandler } from '../server/call-table.js';
 import { P11Failure } from '../server/failure.js';
 import { readPin } from '../server/calls/session-calls.js';
 import { CLOUDHSM_LABEL } from '../server/token-identity.js';

@@ -38,18 +38,17 @@ import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { TokenSession } from '../softhsm/token-client.js';
 import type { TokenCall } from '../softhsm/token-session.js';
 import { Application, type ObservedRequest, type P11Options } from './application.js';
-import { CRYPT_CALLS } from './calls/crypt-calls.js';
-import { DIRECT_CALLS } from './calls/direct-calls.js';
+import {
+  findHandler,
+  LIBRARY_CALLS,
+  MANAGEMENT,
+  READS_OBJECTS,
+  type AnyHandler,
+} from './call-table.js';
 import { P11Failure, blameLostLogin, fail, returnValue } from './failure.js';
-import { GENERAL_CALLS } from './calls/general-calls.js';
-import { isJce, requireUser, type Handlers } from './calls/handlers.js';
+import { isJce, requireUser } from './calls/handlers.js';
 import { JCE_CALLS } from './calls/jce-calls.js';
 import { InjectedFaults } from './injected-faults.js';
-import { KEY_CALLS } from './calls/key-calls.js';
-import { CALLS_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mechanism-table.js';
-import { OBJECT_CALLS } from './calls/object-calls.js';
-import { SESSION_CALLS } from './calls/session-calls.js';
-import { guardHandler } from './cloudhsm/guards.js';
 import type { P11Session } from './session.js';
 
 const VERSION_MAX = 2;
@@ -61,79 +60,6 @@ export interface ConnectionOptions extends P11Options {
   /** present with `--faults` */
   readonly faults?: ApplicationFaults | undefined;
 }
-
-type AnyHandler = (application: Application, args: readonly unknown[]) => unknown;
-
-const HANDLERS = {
-  ...GENERAL_CALLS,
-  ...SESSION_CALLS,
-  ...OBJECT_CALLS,
-  ...KEY_CALLS,
-  ...CRYPT_CALLS,
-  ...DIRECT_CALLS,
-} as Handlers as Readonly<Record<string, AnyHandler | undefined>>;
-
-const CLOUDHSM_HANDLERS: typeof HANDLERS = Object.fromEntries(
-  Object.entries(HANDLERS)
-    .filter(([call]) => !CALLS_NOT_IN_CLOUDHSM.has(call))
-    .map(([call, handler]) => [call, handler && guardHandler(call as P11CallName, handler)]),
-);
-
-/** @returns undefined if the profile does not have the call */
-export const findHandler = (call: P11CallName, profile: Profile): AnyHandler | undefined =>
-  profile === 'cloudhsm' ? CLOUDHSM_HANDLERS[call] : HANDLERS[call];
-
-/** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
-const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
-  'C_InitToken',
-  'C_InitToken2',
-  'C_InitPIN',
-  'C_SetPIN',
-  'C_CreateObject',
-  'C_CopyObject',
-  'C_DestroyObject',
-  'C_SetAttributeValue',
-  'C_GenerateKey',
-  'C_GenerateKeyPair',
-  'C_WrapKey',
-  'C_UnwrapKey',
-  'C_DeriveKey',
-  'C_DeriveKey2',
-  'C_DeriveSecret',
-  'C_ExtractKey',
-]);
-
-/** The calls that are the same in all profiles. */
-const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
-  'C_Initialize',
-  'C_Finalize',
-  'C_GetInfo',
-  'C_WaitForSlotEvent',
-  'C_LocalAnswer',
-  'C_HasFaults',
-]);
-
-/** Calls that read cached objects, so the cache must be up to date first. */
-const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
-  'C_CopyObject',
-  'C_DecryptInit',
-  'C_DeriveKey',
-  'C_DeriveKey2',
-  'C_DeriveSecret',
-  'C_DestroyObject',
-  'C_DigestKey',
-  'C_DirectUse',
-  'C_EncryptInit',
-  'C_ExtractKey',
-  'C_FindObjectsInit',
-  'C_GetAttributeValue',
-  'C_GetObjectSize',
-  'C_SetAttributeValue',
-  'C_SignInit',
-  'C_UnwrapKey',
-  'C_VerifyInit',
-  'C_WrapKey',
-]);
 
 /**
  * One p11-kit RPC connection, which represents one PKCS #11 application. Calls on the same session

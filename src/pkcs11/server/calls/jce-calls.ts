@@ -4,7 +4,7 @@ import type { Application } from '../application.js';
 import { fail, withReturnValues } from '../failure.js';
 import { CKD_NULL } from '../operations/parameters.js';
 import type { Handler, Handlers } from './handlers.js';
-import { KEY_CALLS } from './key-calls.js';
+import { DERIVATION_CALLS } from './derivation-calls.js';
 import { OBJECT_CALLS } from './object-calls.js';
 
 const EXTRACTION_OFF = 'run configure-jce --enable-clear-key-extraction-in-software first';
@@ -19,7 +19,7 @@ const SHARED_SECRET = [
   { type: CKA.KEY_TYPE, value: CKK.GENERIC_SECRET },
 ];
 
-const deriveKey = KEY_CALLS.C_DeriveKey as Handler<'C_DeriveKey'>;
+const deriveKey = DERIVATION_CALLS.C_DeriveKey as Handler<'C_DeriveKey'>;
 const destroyObject = OBJECT_CALLS.C_DestroyObject as Handler<'C_DestroyObject'>;
 
 async function extract(application: Application, handle: number, at: number): Promise<Uint8Array> {
