@@ -51,6 +51,7 @@ package_of() {
     apt-get:openssl.h) printf libssl-dev ;;
     apk:openssl.h) printf openssl-dev ;;
     *:openssl.h) printf openssl-devel ;;
+    apt-get:apache2) printf apache2-bin ;;
     apt-get:pkcs11.h) printf libp11-kit-dev ;;
     apk:pkcs11.h) printf p11-kit-dev ;;
     brew:pkcs11.h) printf p11-kit ;;
@@ -123,7 +124,7 @@ missing_tools() {
       pkcs11.h) [[ -f /usr/include/p11-kit-1/p11-kit/pkcs11.h ]] || printf '%s ' "$tool" ;;
       pkcs11-provider) have_library 'ossl-modules/pkcs11.so' || printf '%s ' "$tool" ;;
       pkcs11-engine) have_library 'engines*/pkcs11.so' || printf '%s ' "$tool" ;;
-      sshd | nginx | ip | nft | haproxy)
+      sshd | nginx | ip | nft | haproxy | apache2)
         have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool"
         ;;
       jdk) have_jdk || printf '%s ' "$tool" ;;

@@ -9,6 +9,7 @@ import { connect, type SecureVersion } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { referencePem } from '../../../src/cli/cloudhsm/files/reference-pem.js';
 import { contentOfPem } from '../../../src/core/cryptography/der.js';
+import { packageFile } from '../../../src/core/package-file.js';
 import { referenceIn } from '../../support/cluster/reference-file.js';
 import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { freePort } from '../../support/free-port.js';
@@ -100,6 +101,23 @@ test("both answer the checks of AWS's guide", () => {
   const folder = `${env['KEYSPAN_CLOUDHSM_PREFIX']}/lib`;
   expect(succeed(`openssl list -providers -provider-path ${folder} -provider cloudhsm`)).toMatch(
     /name: AWS CloudHSM OpenSSL Provider\s+version: 5.*\s+status: active/,
+  );
+});
+
+test('installed in /opt/cloudhsm, both are found without any variable', () => {
+  const folders = ['-e', '-m'].map((option) => /"(.+)"/.exec(succeed(`openssl version ${option}`)));
+  const hidden = ['/opt', ...folders.map((found) => found?.[1] ?? '')];
+  const mounts = ['--dev-bind', '/', '/', ...hidden.flatMap((folder) => ['--tmpfs', folder])];
+  const script = [
+    '"$@" cloudhsm-client install',
+    `cp ${env['KEYSPAN_CLOUDHSM_PREFIX']}/etc/*.cfg /opt/cloudhsm/etc`,
+    'openssl engine -t cloudhsm',
+    'openssl list -providers -provider cloudhsm',
+  ].join('\n');
+  const command = ['sh', '-ec', script, '-', process.execPath, packageFile('dist/cli/keyspan.cjs')];
+  const options = { env: { PATH: process.env['PATH'], KEYSPAN_HOME: daemon.home.root } };
+  expect(execFileSync('bwrap', [...mounts, ...command], options).toString()).toMatch(
+    /Engine\s+\[ available[^]*OpenSSL Provider/,
   );
 });
 
@@ -207,19 +225,25 @@ const shakeHandsInEveryWay = (port: number): Promise<unknown> =>
 async function serve(command: readonly string[], port: number, variables = {}): Promise<void> {
   const [program = '', ...args] = command;
   const options = { env: { ...env, ...variables }, cwd: path('.') };
-  const server = spawn(program, args, { ...options, stdio: ['ignore', 'ignore', 'inherit'] });
+  // when it stops, Apache signals its whole process group
+  const server = spawn(program, args, {
+    ...options,
+    detached: true,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
   const exited = once(server, 'exit');
   onTestFinished(async () => void (server.kill(), await exited));
   await expect.poll(() => shakeHands(port, 'ec', 'TLSv1.3')).toBeUndefined();
 }
 
+const forEachKind = (lines: string): string =>
+  KINDS.map((kind) => lines.replaceAll('web', kind)).join('\n');
+
 async function startNginx(firstLine: string, variables = {}): Promise<number> {
   const port = await freePort();
   const settings = nginxSettings(PAGE, port)
     .replace('ssl_engine cloudhsm;', firstLine)
-    .replace(/ssl_certificate web.*\n.*/, (lines) =>
-      KINDS.map((kind) => lines.replaceAll('web', kind)).join('\n'),
-    );
+    .replace(/ssl_certificate web.*\n.*/, forEachKind);
   writeFileSync(path('nginx.conf'), `daemon off;\n${settings}`);
   await serve([NGINX, '-p', path('.'), '-e', 'stderr', '-c', 'nginx.conf'], port, variables);
   return port;
@@ -237,6 +261,22 @@ test('HAProxy does too, from a worker that cannot start programs', async () => {
   const settings = blocks(PAGE, 'haproxy').join('').replace('8443', String(port));
   writeFileSync(path('haproxy.cfg'), settings.replace('global', `global\n${confinement}`));
   await serve(['/usr/sbin/haproxy', '-W', '-q', '-f', 'haproxy.cfg'], port);
+  await expect(shakeHandsInEveryWay(port)).resolves.toHaveLength(4);
+});
+
+test('Apache does too, through the engine', async () => {
+  const port = await freePort();
+  const modules = ['mpm_event', 'authz_core', 'ssl'].map(
+    (name) => `LoadModule ${name}_module /usr/lib/apache2/modules/mod_${name}.so`,
+  );
+  const user = process.getuid?.() === 0 ? ['User www-data', 'Group www-data'] : [];
+  const own = ['ServerName localhost', 'PidFile apache.pid', 'ErrorLog apache.log'];
+  const settings = blocks(PAGE, 'apache')
+    .join('')
+    .replace('8443', String(port))
+    .replace(/SSLCertificateFile.*\n.*/, forEachKind);
+  writeFileSync(path('apache.conf'), [...modules, ...user, ...own, settings].join('\n'));
+  await serve(['/usr/sbin/apache2', '-d', path('.'), '-f', 'apache.conf', '-DFOREGROUND'], port);
   await expect(shakeHandsInEveryWay(port)).resolves.toHaveLength(4);
 });
 
