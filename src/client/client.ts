@@ -86,8 +86,7 @@ export type ClientOptions = ConnectOptions & ClientIdentity;
  * their deadline; mutating requests carry an idempotency token.
  *
  * The server is trusted if its certificate chains to `ca` and its common name begins with `HSM:`.
- * The address is not checked, because a cluster's certificate may have no subjectAltName (see
- * `checkHsmIdentity`).
+ * The address is not checked, because a cluster's certificate may have no subjectAltName.
  */
 export class KeyspanClient {
   /** the typed KMS API */

@@ -28,10 +28,12 @@ export class HsmQuorum {
     return tokens.map(({ hsm, token }) => ({ hsm, token: decodeBlob(token) }));
   }
 
+  /** Lists the current tokens. */
   async list(options?: CallOptions): Promise<readonly ListedToken[]> {
     return (await this.#login.call('QuorumList', {}, options)).tokens;
   }
 
+  /** Returns the number of approvals that each service requires. */
   values(options?: CallOptions): Promise<QuorumValues> {
     return this.#login.call('QuorumListValues', {}, options);
   }

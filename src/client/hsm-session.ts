@@ -72,7 +72,10 @@ export class HsmSession implements AsyncDisposable {
     this.quorum = new HsmQuorum(login);
   }
 
-  /** @throws ServiceError HsmCredentialsRefused, HsmUserLocked, HsmBusy, ... */
+  /**
+   * @throws ServiceError HsmCredentialsRefused, HsmUserLocked, HsmBusy, ...
+   * @internal
+   */
   static async open(caller: SessionCaller, options: SessionOptions): Promise<HsmSession> {
     const login = new HsmLogin(caller, options);
     await login.logIn();
@@ -94,6 +97,7 @@ export class HsmSession implements AsyncDisposable {
     return this.#login.call('KeyFind', request, options);
   }
 
+  /** Generates an AES key or a generic secret. */
   async generateKey(request: GenerateKeyRequest, options?: CallOptions): Promise<DescribedKey> {
     return (await this.#login.call('KeyGenerate', request, options)).key;
   }
@@ -123,10 +127,12 @@ export class HsmSession implements AsyncDisposable {
     return { data: decodeBlob(data), ...(iv === undefined ? {} : { iv: decodeBlob(iv) }) };
   }
 
+  /** Imports a wrapped key. */
   async unwrapKey(request: UnwrapKeyRequest, options?: CallOptions): Promise<DescribedKey> {
     return (await this.#login.call('KeyUnwrap', request, options)).key;
   }
 
+  /** Signs data, or a digest if `digested` is set. */
   sign(request: SignRequest, options?: CallOptions): Promise<Uint8Array> {
     // not async, for speed: applications sign thousands of times a second
     const answer = this.#login.call('KeySign', request, options);
@@ -138,6 +144,7 @@ export class HsmSession implements AsyncDisposable {
     return (await this.#login.call('KeyVerify', request, options)).valid;
   }
 
+  /** Changes an attribute of the user's own key. Only an admin can set `trusted`. */
   async setAttribute(request: SetAttributeRequest, options?: CallOptions): Promise<void> {
     await this.#login.call('KeySetAttribute', request, options);
   }
@@ -147,15 +154,18 @@ export class HsmSession implements AsyncDisposable {
     await this.#login.call('KeyShare', request, options);
   }
 
+  /** Withdraws what `share` allowed. */
   async unshare(request: ShareRequest, options?: CallOptions): Promise<void> {
     await this.#login.call('KeyUnshare', request, options);
   }
 
+  /** Deletes the user's own key from every HSM. */
   async deleteKey(reference: string, options?: CallOptions): Promise<void> {
     await this.#login.call('KeyDelete', { key: reference }, options);
   }
 
   /**
+   * Copies a key to another cluster.
    * @param to a session of the same user, or of an admin, on a cluster with the same backup history
    */
   async replicateKey(
@@ -166,14 +176,17 @@ export class HsmSession implements AsyncDisposable {
     return (await this.#login.callTo('KeyReplicate', to.#login, { key: reference }, options)).key;
   }
 
+  /** Lists the users of all active HSMs. */
   async listUsers(options?: CallOptions): Promise<readonly ListedUser[]> {
     return (await this.#login.call('UserList', { cluster: this.#cluster }, options)).users;
   }
 
+  /** Creates a user on every active HSM. Admins only. */
   createUser(request: CreateUserRequest, options?: CallOptions): Promise<ChangedUser> {
     return this.#login.call('UserCreate', request, options);
   }
 
+  /** Deletes a user. Admins only. */
   deleteUser(request: DeleteUserRequest, options?: CallOptions): Promise<ChangedUser> {
     // pick the fields, because callers may pass the object used to create the user, which includes
     // the password
@@ -182,12 +195,16 @@ export class HsmSession implements AsyncDisposable {
     return this.#login.call('UserDelete', user, options);
   }
 
-  /** @param to a session of an admin on a cluster with the same backup history */
+  /**
+   * Copies a user to another cluster. Admins only.
+   * @param to a session of an admin on a cluster with the same backup history
+   */
   async replicateUser(user: CliUser, to: HsmSession, options?: CallOptions): Promise<ListedUser> {
     const { username, role } = user;
     return (await this.#login.callTo('UserReplicate', to.#login, { username, role }, options)).user;
   }
 
+  /** Changes the user's own password or, for admins, that of any user, which also unlocks them. */
   async changePassword(
     request: ChangePasswordRequest,
     options?: CallOptions,
@@ -199,7 +216,7 @@ export class HsmSession implements AsyncDisposable {
 
   /**
    * Registers or removes a key as the second factor. Registering needs signed tokens from
-   * `quorum.generate('registration')`.
+   * `quorum.generate({ service: 'registration' })`.
    */
   changeMfa(request: ChangeMfaRequest, options?: CallOptions): Promise<ChangedUser> {
     return this.#login.call('UserChangeMfa', request, options);

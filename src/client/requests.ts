@@ -13,6 +13,7 @@ export interface Answer {
 
 /** Options of one request. */
 export interface CallOptions {
+  /** replaces the client's `requestTimeoutMs` */
   readonly timeoutMs?: number;
   /**
    * The idempotency token. A request that is sent twice with the same token within ten minutes runs

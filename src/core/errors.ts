@@ -168,6 +168,7 @@ export const ERRORS = {
   KeyspanFileFormat: 'the file was not written by `keyspan encrypt`, or it was changed',
 } as const;
 
+/** One of the codes in docs/errors.md. */
 export type ErrorCode = keyof typeof ERRORS;
 
 /**

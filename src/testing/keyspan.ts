@@ -33,16 +33,17 @@ export interface TestAccount {
 /** A fault needs one of `call`, `action` and `hsm`, which is `a` for the HSM in zone a. */
 export interface TestFault extends Partial<FaultSettings> {}
 
-/** A running installation, for tests. */
+/** A running installation, as `startKeyspan` and `connectKeyspan` return it. */
 export class Keyspan implements AsyncDisposable {
+  /** the installation's directory, for `keyspan --home` */
   readonly home: string;
   /** the AWS SDK configuration for the account's root */
   readonly aws: AwsAccess;
   /** the installation's account, twelve digits */
   readonly accountId: string;
-  /** `websocket`, `aws`, `pkcs11` */
+  /** where the installation listens */
   readonly endpoints: InstallationStatus['endpoints'];
-  /** what `keyspan env` prints */
+  /** what `keyspan env` prints: the variables for AWS clients and PKCS #11 applications */
   readonly env: Readonly<Record<string, string>>;
   readonly clock: SimulatedClock;
   readonly #home: Home;
@@ -76,6 +77,7 @@ export class Keyspan implements AsyncDisposable {
    * @param end what `stop` does after it has closed the clients
    * @param added more variables for `env`
    * @throws the errors of `callOperator`
+   * @internal
    */
   static async at(
     home: Home,
@@ -86,7 +88,10 @@ export class Keyspan implements AsyncDisposable {
     return new Keyspan(home, { status, env: { ...variables, ...added } }, end);
   }
 
-  /** @param name `a` for the HSM in zone a, or an id */
+  /**
+   * Selects an HSM, to take it down and bring it back.
+   * @param name `a` for the HSM in zone a, or an id
+   */
   hsm(name: string): TestHsm {
     return new TestHsm(this.#home, name);
   }
@@ -108,6 +113,7 @@ export class Keyspan implements AsyncDisposable {
     return (await callOperator(this.#home, 'FaultList')).faults;
   }
 
+  /** Removes all faults. */
   async clearFaults(): Promise<void> {
     await callOperator(this.#home, 'FaultClear');
   }
@@ -134,7 +140,7 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Creates those accounts, keys and tokens of a seed that do not exist yet.
+   * Applies a seed, which adds whatever does not exist yet.
    * @param seed the path of a seed file (docs/seeds.md), or its content
    */
   async seed(seed: string | object): Promise<void> {
@@ -163,8 +169,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /** Undoes everything since a snapshot. Keys that were destroyed in the meantime work again. */
-  async restore({ id }: Pick<InstallationSnapshot, 'id'>): Promise<void> {
-    await callLongRunning(this.#home, 'SnapshotRestore', { id });
+  async restore(snapshot: Pick<InstallationSnapshot, 'id'>): Promise<void> {
+    await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
   }
 
   /** Closes the clients, and stops the installation if this process started it. */

@@ -14,6 +14,7 @@ export class SimulatedClock {
     this.#home = home;
   }
 
+  /** Returns the simulated time. */
   async now(): Promise<Date> {
     return new Date((await callOperator(this.#home, 'ClockShow')).civil);
   }

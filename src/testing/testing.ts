@@ -14,7 +14,10 @@ export type { SimulatedClock, SimulatedClock as CivilClock } from './simulated-c
 export type { InstallationSnapshot } from './installation-snapshot.js';
 export type { TestHsm } from './test-hsm.js';
 
-/** The same options as `keyspan run`, except that fault injection is on by default. */
+/**
+ * The options of `keyspan run` that describe the installation. Unlike there, `faults` is on by
+ * default.
+ */
 export interface KeyspanOptions extends Omit<EphemeralOptions, 'seed' | 'ephemeral'> {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;

@@ -1,0 +1,50 @@
+// Writes docs/api.md from the types and doc comments of the package's exports:
+// node scripts/api-page.mjs [FILE], after a build. It uses the compiler's own API, because TypeDoc
+// does not support TypeScript 7.
+import { writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { API, SymbolFlags } from 'typescript/unstable/sync';
+import { formatPage } from './api-page/markdown.mjs';
+import { ExportReader } from './api-page/read-exports.mjs';
+
+const locate = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
+
+const MODULES = [
+  { name: 'keyspan/testing', source: 'src/testing/testing.ts' },
+  { name: 'keyspan/testing/setup', source: 'src/testing/global-setup.ts' },
+  { name: 'keyspan', source: 'src/client/client.ts' },
+];
+
+const HEAD = `# JavaScript API
+
+This page lists everything that the package exports, for both \`import\` and \`require\`. For
+examples, see [Testing and CI](ci.md#javascript) and [the client library](client.md).
+
+<!-- generated from the types and doc comments: node scripts/api-page.mjs -->
+`;
+
+/** Leaves out the functions and constants that `export type *` names, but nobody can import. */
+async function findExports({ program, checker }, { name, source }) {
+  const values = await import(name);
+  const module = checker.getSymbolAtLocation(program.getSourceFile(locate(source)));
+  const exported = checker.getExportsOfModule(module).map((symbol) => ({
+    name: symbol.name,
+    symbol: symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol,
+  }));
+  return exported.filter((each) => each.symbol.flags & SymbolFlags.Type || each.name in values);
+}
+
+const api = new API({ cwd: locate('') });
+try {
+  const openProjects = [locate('scripts/tsconfig.library.json')];
+  const [project] = api.updateSnapshot({ openProjects }).getProjects();
+  const found = await Promise.all(MODULES.map((module) => findExports(project, module)));
+  const reader = new ExportReader(project.checker, found.flat());
+  const modules = MODULES.map(({ name }, at) => ({
+    name,
+    entries: found[at].map((exported) => reader.read(exported)),
+  }));
+  writeFileSync(process.argv[2] ?? locate('docs/api.md'), formatPage(HEAD, modules));
+} finally {
+  api.close();
+}
