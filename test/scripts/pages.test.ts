@@ -1,9 +1,12 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, normalize } from 'node:path';
+import { basename, dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
 import { VARIABLES } from '../../src/cli/client-variables.js';
+import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { anchorsIn, readFiles } from '../support/runner/tidy.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
 const docs = readdirSync(packageFile('docs')).map((name) => `docs/${name}`);
@@ -45,4 +48,37 @@ test('one page lists all environment variables', () => {
   expect(found.length).toBeGreaterThan(20);
   expect([...new Set(found)].filter((name) => name !== 'PATH' && !told.has(name))).toEqual([]);
   expect([...told].filter((name) => !source.includes(name ?? ''))).toEqual([]);
+});
+
+test('the index links to every page', () => {
+  const index = read('docs/README.md');
+  const names = pages.filter((page) => page.startsWith('docs/')).map((page) => basename(page));
+  expect(names.filter((name) => !index.includes(`](${name})`))).toEqual(['README.md']);
+});
+
+test('the reference of the JavaScript API is current', () => {
+  const generated = join(temporaryDirectory(), 'api.md');
+  execFileSync(process.execPath, [packageFile('scripts/api-page.mjs'), generated]);
+  const advice = 'run node scripts/api-page.mjs';
+  expect(read('docs/api.md'), advice).toBe(readFileSync(generated, 'utf8'));
+});
+
+/** The units of docs/limits.md, as multiples of the units that the limits' names end in. */
+const UNITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  bytes: { bytes: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
+  ms: { s: 1_000, minutes: 60_000 },
+  chars: { characters: 1 },
+};
+
+test('every number on the page of limits is that of the limit named beside it', () => {
+  const cells = read('docs/limits.md').matchAll(/^\| .+? \| (?!limit \|)(.+?) \|/gm);
+  const numbers = [...cells].flatMap(([, cell = '']) => [
+    ...cell.matchAll(/(?<digits>\d[\d,]*)(?: (?<unit>\w+))?(?: <!-- (?<name>\w+) -->)?/g),
+  ]);
+  expect(numbers.length).toBeGreaterThan(50);
+  for (const { 0: text, groups: { digits = '', unit = '', name = '' } = {} } of numbers) {
+    const units = UNITS[name.split('_').at(-1) ?? ''] ?? { '': 1 };
+    const value = Number(digits.replaceAll(',', '')) * (units[unit] ?? Number.NaN);
+    expect.soft(value, text).toBe(LIMITS[name as keyof typeof LIMITS]);
+  }
 });
