@@ -15,11 +15,13 @@ import type { SharedOptions } from '../global-options.js';
 import { integer } from '../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
 import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
-import { explainEntry, isDenied, mentionsDenial } from './denials.js';
+import { explainEntry, isDenied, isFailure, mentionsDenial } from './denials.js';
 import { OtherMachines } from './other-machines.js';
 
 const POLL_MS = 200;
 const READ_BYTES = 64 * 1024;
+/** Spares parsing the lines that cannot be failures. */
+const ERROR_FIELD = /"(?:errorCode|code)":/;
 
 const formatFileName = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
@@ -29,6 +31,7 @@ export function define(program: Command): void {
     .add('tail', 'print the last lines: time, caller, action, resource, result, HSM')
     .option('-f, --follow', 'wait for new lines')
     .option('-n, --lines <n>', 'number of lines', integer(1, LIMITS.audit_tail_max_lines), 20)
+    .option('--errors', 'only requests that failed, each with its message')
     .option('--denied', 'only denials, each with its reason and the statement that would allow it')
     .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
     .option('--key <key>', 'only this key or alias: an ARN, an id, or a part of either')
@@ -127,6 +130,8 @@ const anchored = ({ anchored: isPresent }: ChainReport): string =>
 
 export interface TailOptions extends SharedOptions {
   readonly follow?: boolean;
+  /** only failures, including denials, with their messages */
+  readonly errors?: boolean;
   /** only denials, with their explanations */
   readonly denied?: boolean;
   /** number of lines */
@@ -150,7 +155,8 @@ async function tailAudit(options: TailOptions): Promise<number> {
     const others = new OtherMachines(home);
     const last = await addOthers(lastLines(files, options), others, options);
     for (const line of last) show(line, options);
-    if (options.denied && last.length === 0 && !options.json) note('No denied request was found.');
+    const wanted = options.denied ? 'denied' : options.errors && 'failed';
+    if (wanted && last.length === 0 && !options.json) note(`No ${wanted} request was found.`);
     for (;;) {
       if (!follower) return EXIT.ok;
       const own = (await follower.read()).filter((line) => isWanted(line, options));
@@ -197,10 +203,11 @@ function parseEntry(line: string): Entry | undefined {
 }
 
 /** Whether a line passes the filters. Seals are shown only if requested by event name. */
-function isWanted(line: string, { event, key, denied }: TailOptions): boolean {
+function isWanted(line: string, { event, key, denied, errors }: TailOptions): boolean {
   if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
   if (key !== undefined && !line.includes(key)) return false;
   if (denied && !(mentionsDenial(line) && isDenied(parseEntry(line) ?? {}))) return false;
+  if (errors && !(ERROR_FIELD.test(line) && isFailure(parseEntry(line) ?? {}))) return false;
   if (event === undefined && key === undefined) return true;
   const entry = parseEntry(line) ?? {};
   if (event !== undefined && ![entry['eventName'], entry['event'], entry['action']].includes(event))
@@ -222,9 +229,9 @@ function listResourceNames({
   return all.filter((name) => typeof name === 'string');
 }
 
-function show(line: string, { json, denied }: TailOptions): void {
+function show(line: string, { json, denied, errors }: TailOptions): void {
   print(json ? line : formatAuditLine(line));
-  if (json || !denied) return;
+  if (json || !(denied || errors)) return;
   const explanation = explainEntry(parseEntry(line) ?? {}).map((text) => `  ${text}\n`);
   print(explanation.join(''));
 }

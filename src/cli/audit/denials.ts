@@ -24,13 +24,16 @@ export const mentionsDenial = (text: string): boolean =>
 const getCode = ({ errorCode, code = errorCode }: DeniedEntry): string =>
   typeof code === 'string' ? code : '';
 
+export const isFailure = (entry: DeniedEntry): boolean => getCode(entry) !== '';
+
 export const isDenied = (entry: DeniedEntry): boolean => mentionsDenial(getCode(entry));
 
-/** The lines that say why a request was denied, and what would allow it. */
+/** The lines that say why a request failed and, for a denial, what would allow it. */
 export function explainEntry(entry: DeniedEntry): string[] {
   const denial = entry.additionalEventData?.denial ?? entry.denial;
   if (denial) return formatDenial(denial);
   const message = typeof entry.errorMessage === 'string' ? [printable(entry.errorMessage)] : [];
+  if (!isDenied(entry)) return message;
   const advice = NOT_AUTHORIZED.test(getCode(entry))
     ? 'This record does not say which statement would allow it.'
     : 'No statement can allow this request, because its credentials were refused.';

@@ -1,9 +1,12 @@
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { createInterface } from 'node:readline';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { serviceRecord } from '../../../src/audit/service-event.js';
 import { formatAuditLine } from '../../../src/cli/audit/audit.js';
 import type { ChainReport } from '../../../src/cli/audit/audit-chain.js';
+import { packageFile } from '../../../src/core/package-file.js';
 import { findHome, type Home } from '../../../src/core/system/home.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
@@ -33,6 +36,9 @@ const splitLines = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd(
 const verify = (home: Home, ...more: string[]): Promise<Outcome> =>
   quickKeyspan(['audit', 'verify', ...more], { home: home.root });
 
+const login = (user: string, code?: string): string =>
+  `${JSON.stringify({ time: '2026-01-01T00:00:00.000Z', event: 'user.login', user, code })}\n`;
+
 /** Copies the log into a home that has no daemon. */
 function copyOfLog(): { home: Home; path: string } {
   const home = findHome(join(temporaryDirectory(), 'home'));
@@ -60,6 +66,34 @@ describe('audit tail', () => {
     expect(started).toEqual([expect.stringContaining('daemon.step  step="started"')]);
     expect(splitLines(await tail('-n', '1000')).join('\n')).not.toContain('audit.seal');
     expect((await tail('-n', '0')).code).toBe(252);
+  });
+
+  test('--errors shows failures with their messages, and -n counts only those', async () => {
+    const { home, path } = copyOfLog();
+    const errors = (...more: string[]): Promise<Outcome> =>
+      quickKeyspan(['audit', 'tail', '--errors', ...more], { home: home.root });
+    appendFileSync(path, login('mallory', 'HsmLoginFailed') + login('alice').repeat(30));
+    expect(splitLines(await errors('-n', '2'))).toEqual([
+      expect.stringMatching(/Encrypt {2}NotFoundException$/),
+      expect.stringMatching(/^ {2}Alias .*alias\/absent is not found/),
+      '',
+      expect.stringContaining('user="mallory"'),
+    ]);
+    expect(splitLines(await errors('-n', '1', '--json'))).toEqual([
+      login('mallory', 'HsmLoginFailed').trim(),
+    ]);
+    expect((await errors('--event', 'CreateKey')).stderr).toBe('No failed request was found.\n');
+  });
+
+  test('--errors --follow prints only the failures that come later', async () => {
+    const { home, path } = copyOfLog();
+    const args = ['audit', 'tail', '--errors', '-f', '--json', '--home', home.root];
+    const child = spawn(process.execPath, [packageFile('dist/cli/keyspan.cjs'), ...args]);
+    onTestFinished(() => void child.kill());
+    const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+    expect((await lines.next()).value).toContain('NotFoundException');
+    appendFileSync(path, login('alice') + login('mallory', 'HsmLoginFailed'));
+    expect((await lines.next()).value).toContain('mallory');
   });
 });
 
