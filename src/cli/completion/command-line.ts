@@ -81,6 +81,7 @@ function getIdKind(one: Option | Argument | undefined, command: Command): Contin
   const name = 'long' in one ? one.long : one.name();
   if (name === '--hsm' || (name === 'id' && command.parent?.name() === 'hsm')) return 'hsms';
   if (name === '--cluster') return 'clusters';
-  const isKey = name === '--key' || (name === 'key' && command.parent?.name() === 'key');
+  const isInKeyGroup = ['key', 'alias'].includes(command.parent?.name() ?? '');
+  const isKey = name === '--key' || (name === 'key' && isInKeyGroup);
   return isKey ? 'keys' : undefined;
 }

@@ -2,10 +2,12 @@ import { ServiceError } from '../../client/service-error.js';
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKeyStoreId } from '../../core/ids.js';
+import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';
 import { ENVIRONMENT } from '../caller.js';
 import { readPolicyFile } from '../files/policy-file.js';
+import { callOperator } from '../operator-client.js';
 import { withHint } from '../terminal/error-text.js';
 import { printResult } from '../terminal/output.js';
 import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
@@ -28,7 +30,8 @@ export interface CreateOptions extends PlaceOptions {
 }
 
 /** Creates a key with its aliases. In a pipe it prints only the id: KEY=$(keyspan key create). */
-export async function createKey(options: CreateOptions): Promise<number> {
+export async function createKey(given: CreateOptions): Promise<number> {
+  const options = { ...(await locateKeyStore(given)), ...given };
   const aliases = [...new Set(options.alias)];
   const tags = Object.entries(options.tag ?? {}).map(([TagKey, TagValue]) => ({
     TagKey,
@@ -53,13 +56,34 @@ export async function createKey(options: CreateOptions): Promise<number> {
   return printResult(options, key, process.stdout.isTTY ? text : key.id);
 }
 
+/** The place of a key store that exists in only one account and region. */
+async function locateKeyStore({
+  home,
+  keyStore,
+  region,
+  as,
+}: CreateOptions): Promise<PlaceOptions> {
+  if (keyStore === undefined) return {};
+  const { keyStores = [] } = await callOperator(findHome(home), 'Status');
+  const [store, another] = keyStores.filter(
+    (one) => [one.id, one.name].includes(keyStore) && one.region === (region ?? one.region),
+  );
+  if (!store || another) return {};
+  return { region: store.region, ...(as === undefined && { account: store.account }) };
+}
+
 async function findKeyStore(options: CreateOptions): Promise<object> {
   const { keyStore } = options;
   if (keyStore === undefined) return {};
   const field = isKeyStoreId(keyStore) ? 'CustomKeyStoreId' : 'CustomKeyStoreName';
   const found = await callKms(options, 'DescribeCustomKeyStores', { [field]: keyStore });
   const [store] = found['CustomKeyStores'] as Record<string, string>[];
-  return { CustomKeyStoreId: store?.['CustomKeyStoreId'], Origin: store?.['CustomKeyStoreType'] };
+  const Origin = store?.['CustomKeyStoreType'];
+  if (Origin === 'EXTERNAL_KEY_STORE' && options.xksKey === undefined) {
+    const message = line`${keyStore} is an external key store. Name its key with --xks-key ID.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  return { CustomKeyStoreId: store?.['CustomKeyStoreId'], Origin };
 }
 
 /** Checks an alias beforehand, because KMS cannot delete a key at once if its alias fails. */
@@ -83,6 +107,6 @@ async function addAlias(options: CreateOptions, alias: string, arn: string): Pro
     if (error instanceof Error) {
       error.message = `${arn} was created, but without ${alias}: ${error.message}`;
     }
-    throw withHint(error, 'Add it with `keyspan call CreateAlias`, or use `keyspan key delete`.');
+    throw withHint(error, 'Add it with `keyspan key alias add`, or use `keyspan key delete`.');
   }
 }

@@ -15,7 +15,8 @@ const KINDS = `
 Without --spec and --usage, the key is symmetric. Either of them implies the other, except that an
 RSA key needs --usage:
   keyspan key create --alias app
-  keyspan key create --spec RSA_2048 --usage sign --alias release`;
+  keyspan key create --spec RSA_2048 --usage sign --alias release
+  keyspan key create --key-store NAME --alias in-my-hsms`;
 
 export function define(program: Command): void {
   const group = program.add('key', 'manage KMS keys');
@@ -27,9 +28,7 @@ export function define(program: Command): void {
     .handleLazily(async () => (await load()).listKeys);
   addCreate(group);
   const onKey = (verb: string, handler: Handler, help: string): Command =>
-    withPlace(group.add(verb, help), "the key's")
-      .argument('<key>', 'key id, ARN or alias, with or without alias/')
-      .handleLazily(async () => (await load())[handler]);
+    withKey(group.add(verb, help)).handleLazily(async () => (await load())[handler]);
   onKey(
     'show',
     'showKey',
@@ -53,6 +52,29 @@ export function define(program: Command): void {
     )
     .addOption(new Option('--cancel', 'cancel the deletion instead').conflicts('days'))
     .addOption(caller());
+  addPublicKey(group);
+  addAliasVerbs(group.add('alias', "a key's other names; key list shows them"));
+}
+
+function addPublicKey(group: Command): void {
+  const format = 'pem by default, or der for a file that ends in .der';
+  withKey(group.add('public-key', 'export the public key of a key pair, as PEM or DER'))
+    .addOption(oneOf('--format <format>', format, ['pem', 'der'], (text) => text.toLowerCase()))
+    .option('-o, --output <file>', 'write it to a file')
+    .addOption(caller())
+    .handleLazily(async () => (await import('./public-key.js')).exportPublicKey);
+}
+
+function addAliasVerbs(group: Command): void {
+  const name = 'the alias, with or without alias/';
+  withKey(group.add('add', 'give a key another alias'))
+    .argument('<name>', name, parseAlias)
+    .addOption(caller())
+    .handleLazily(async () => (await import('./key-aliases.js')).addAlias);
+  withPlace(group.add('remove', 'remove an alias, and keep its key'), "the alias's")
+    .argument('<name>', name, parseAlias)
+    .addOption(caller())
+    .handleLazily(async () => (await import('./key-aliases.js')).removeAlias);
 }
 
 function addCreate(group: Command): void {
@@ -72,7 +94,11 @@ function addCreate(group: Command): void {
     .option('--multi-region', 'make it a multi-Region primary key')
     .option('--key-store <name>', 'the name or id of a custom key store to create it in')
     .option('--xks-key <id>', 'its key in an external key store')
-    .option('--region <region>', "by default the installation's", checked(isRegion, 'a region'))
+    .option(
+      '--region <region>',
+      "by default the installation's, or the key store's",
+      checked(isRegion, 'a region'),
+    )
     .addOption(caller())
     .addHelpText('after', KINDS)
     .handleLazily(async () => (await import('./key-creation.js')).createKey);
@@ -82,6 +108,9 @@ const withPlace = (command: Command, whose: string): Command =>
   command
     .option('--region <region>', `${whose} region`, checked(isRegion, 'a region'))
     .option('--account <id>', `${whose} account`, checked(isAccount, 'twelve digits'));
+
+const withKey = (command: Command): Command =>
+  withPlace(command, "the key's").argument('<key>', 'key id, ARN or alias, with or without alias/');
 
 /** An option with choices that also accepts the other spellings that `normalize` knows. */
 function oneOf(
@@ -94,9 +123,12 @@ function oneOf(
   return new Option(flags, help).choices(choices).argParser((text) => check(normalize(text)));
 }
 
-function addAlias(text: string, before?: readonly string[]): string[] {
+const addAlias = (text: string, before?: readonly string[]): string[] =>
+  each(parseAlias(text), before);
+
+function parseAlias(text: string): string {
   const name = text.replace(/^alias\//, '');
-  if (/^(?!aws\/)[\w/-]{1,250}$/.test(name)) return each(`alias/${name}`, before);
+  if (/^(?!aws\/)[\w/-]{1,250}$/.test(name)) return `alias/${name}`;
   throw new InvalidArgumentError(
     'It must be up to 250 letters, digits, /, _ and -, and must not begin with aws/.',
   );

@@ -1,4 +1,5 @@
-import { writeFileSync } from 'node:fs';
+import { createPublicKey, verify } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
@@ -181,6 +182,49 @@ test('policy explain takes --as and short names, and advises only on a terminal'
   expect(screen).toMatch(/add to an identity policy of .*alice:\n {2}\{"Effect":"Allow"/);
   expect(await failure('policy explain --action Sign')).toContain('--principal');
   expect(await failure(`policy explain --as a --principal ${long}`)).toContain('cannot be used');
+});
+
+describe('key alias', () => {
+  test("adds and removes an alias in the key's own region", async () => {
+    const id = await text('key create --region eu-north-1');
+    expect(await text(`key alias add ${id} north`)).toBe(`alias/north now names the key ${id}.`);
+    const both = await json('key alias add north alias/up --region eu-north-1');
+    expect(both).toMatchObject({ id, aliases: ['alias/north', 'alias/up'] });
+    expect(await failure(`key alias add ${id} up`)).toMatch(/^AlreadyExistsException/);
+    expect(await failure('key alias remove north')).toMatch(/^NotFoundException/);
+    const left = await json('key alias remove north --region eu-north-1');
+    expect(left).toMatchObject({ id, aliases: ['alias/up'], state: 'Enabled' });
+  });
+
+  test('is a request of the caller, and refuses a reserved name', async () => {
+    const stranger = `key alias add release theirs --as ${OTHER_ROOT}`;
+    expect((await run(stranger)).code).toBe(254);
+    expect(await failure('key alias add release aws/s3')).toContain('must not begin with aws/');
+  });
+});
+
+describe('key public-key', () => {
+  test('exports PEM or DER, which verifies what the key signed', async () => {
+    const [file, der] = [join(home, 'signed'), join(home, 'public.der')];
+    await text('key create --usage sign --alias exported');
+    writeFileSync(file, 'a message');
+    await text(`sign ${file} --key exported -o ${file}.sig`);
+    const { stdout: pem } = await run('key public-key exported');
+    expect(verify('sha256', readFileSync(file), pem, readFileSync(`${file}.sig`))).toBe(true);
+    const key = createPublicKey(pem);
+    expect(pem).toBe(key.export({ type: 'spki', format: 'pem' }));
+    expect(await text(`key public-key exported -o ${der}`)).toBe('');
+    expect(readFileSync(der)).toEqual(key.export({ type: 'spki', format: 'der' }));
+    const { publicKey } = await json('key public-key exported --format DER');
+    expect(publicKey).toBe(readFileSync(der, 'base64'));
+  });
+
+  test('refuses a symmetric key, and DER on a terminal', async () => {
+    const id = await text('key create');
+    expect(await failure(`key public-key ${id}`)).toContain('so it has no public key');
+    const [code, screen] = await onScreen(home, 'key public-key exported --format der');
+    expect([code, screen]).toEqual([252, expect.stringContaining('-o FILE')]);
+  });
 });
 
 test('key show says what the constraints of a grant require', async () => {

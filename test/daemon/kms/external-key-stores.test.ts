@@ -20,6 +20,7 @@ import { openExternalKeyStores } from '../../../src/daemon/kms/external-key-stor
 import { MemoryStore } from '../../../src/store/memory.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
 import { kmsClient } from '../../support/kms/kms-client.js';
 import { silentLog } from '../../support/silent-log.js';
@@ -149,6 +150,30 @@ describe('KMS of one installation (needs earlier tests)', () => {
     await expect(decrypted(blob)).rejects.toThrow('does not exist');
     await callOperator(ours.home, 'SnapshotRestore', { id });
     expect(await decrypted(blob)).toBe('a plaintext');
+  });
+
+  test('key create finds a store in another region by its name, and asks for its key', async () => {
+    const run = (...args: string[]): Promise<Outcome> =>
+      quickKeyspan(args, { home: ours.home.root });
+    const call = async (action: string, params: object): Promise<object> =>
+      JSON.parse(
+        await succeeded(run('call', action, JSON.stringify(params), '--region', 'eu-west-1')),
+      );
+    const store = await call('CreateCustomKeyStore', {
+      ...JSON.parse(readFileSync(credential, 'utf8')),
+      CustomKeyStoreName: 'abroad',
+      CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+      XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+      XksProxyUriEndpoint: endpoint,
+    });
+    await call('ConnectCustomKeyStore', store);
+    const create = ['key', 'create', '--key-store', 'abroad', '--json'];
+    expect((await run(...create)).stderr).toContain('Name its key with --xks-key ID.');
+    const key = await eventually(async () => {
+      const { code, stdout } = await run(...create, '--xks-key', 'orders');
+      return code === 0 ? (JSON.parse(stdout.toString()) as object) : undefined;
+    }, 'the store is connected');
+    expect(key).toMatchObject({ region: 'eu-west-1', origin: 'EXTERNAL_KEY_STORE' });
   });
 
   test('reconnects after a restart', async () => {

@@ -1,0 +1,40 @@
+import { KeyspanError } from '../../core/errors.js';
+import { line } from '../../core/text/printable-text.js';
+import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
+import { withHint } from '../terminal/error-text.js';
+import { EXIT, printJson } from '../terminal/output.js';
+import { nameKey } from './key-text.js';
+import { callKms, findKey, type KeyOptions } from './key-verbs.js';
+
+interface PublicKeyOptions extends KeyOptions {
+  readonly format?: 'pem' | 'der';
+  readonly output?: string;
+}
+
+/** Exports a key's SubjectPublicKeyInfo. */
+export async function exportPublicKey(options: PublicKeyOptions): Promise<number> {
+  const { output = '-', json, format = output.endsWith('.der') ? 'der' : 'pem' } = options;
+  const toFile = output !== '-' && !reachesStandardOutput(output);
+  if (format === 'der' && !toFile && !json && process.stdout.isTTY) {
+    throw new KeyspanError('KeyspanUsage', 'DER is binary. Write it to a file with -o FILE.');
+  }
+  const key = await findKey(options);
+  const { arn, region, account, spec, usage } = key;
+  if (/^(?:SYMMETRIC|HMAC)_/.test(spec)) {
+    const message = line`${nameKey(key)} is a symmetric key (${spec}), so it has no public key.`;
+    const hint = '`keyspan key create --usage sign` creates a key pair.';
+    throw withHint(new KeyspanError('UnsupportedOperationException', message), hint);
+  }
+  const result = await callKms({ ...options, region, account }, 'GetPublicKey', { KeyId: arn });
+  const base64 = result['PublicKey'] as string;
+  const publicKey = format === 'pem' ? toPem(base64) : base64;
+  const content = Buffer.from(publicKey, format === 'pem' ? 'ascii' : 'base64');
+  if (toFile) writeOutputFile(output, content);
+  if (json) printJson({ arn, spec, usage, publicKey });
+  else if (!toFile) process.stdout.write(content);
+  return EXIT.ok;
+}
+
+/** Node.js would have to parse the key to do this, and cannot parse every spec. */
+const toPem = (base64: string): string =>
+  `-----BEGIN PUBLIC KEY-----\n${base64.replaceAll(/.{1,64}/g, '$&\n')}-----END PUBLIC KEY-----\n`;
