@@ -31,6 +31,8 @@ export interface ApplicationCall {
   readonly session?: string | undefined;
   /** whether it only asks for the length of its output */
   readonly isLengthQuery?: boolean;
+  /** whether the JCE provider has made it */
+  readonly isJce?: boolean;
   /** finds the HSM on which its session depends most */
   readonly findHsm?: () => string | undefined;
   /** names an error of the call as the application sees it; by default its `code` */
@@ -64,6 +66,9 @@ export interface ApplicationFaults {
   list(): ApplicationFault[];
   clear(): void;
 }
+
+/** Ends the reason that the JCE provider gets for a fault, if the call has had its effect. */
+export const AFTER_THE_CALL = ' after the call';
 
 /** Its code is in the terms of the caller's interface, and need not be one of `ERRORS`. */
 export class InjectedError extends KeyspanError {

@@ -6,16 +6,23 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture, signal } from '../support/daemon/daemon-fixture.js';
+import { RunDirectory } from '../support/daemon/run-directory.js';
 import { installClient, type InstalledClient } from '../support/pkcs11/client-layout.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { javaOptions } from '../support/programs/java.js';
 
 const QUICK_START = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
 const PROVIDER = 'com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider';
 const MESSAGE = Buffer.from('an order');
 const KEYSPAN = packageFile('dist/cli/keyspan.cjs');
+const JDKS = [
+  ['the JDK on the PATH', (): string => 'java'],
+  ["conda-forge's newest JDK", (): string => join(condaPackages('openjdk'), 'lib/jvm/bin/java')],
+] as const;
+const STORE_OPTIONS = '-storetype CLOUDHSM -storepass changeit -keypass changeit';
 
 let daemon: DaemonFixture;
 let client: InstalledClient;
@@ -30,6 +37,9 @@ const environment = (more: object = {}): NodeJS.ProcessEnv => ({
   ...more,
 });
 
+/** For the runs that load the compiler of the JDK on the PATH. */
+const compilerEnv = (): object => ({ JAVA_TOOL_OPTIONS: javaOptions() });
+
 async function run(program: string, args: readonly string[], env: object = {}): Promise<string> {
   const options = { env: environment(env), cwd: daemon.home.root, timeout: 120_000 };
   return (await promisify(execFile)(program, args, options)).stdout;
@@ -37,6 +47,9 @@ async function run(program: string, args: readonly string[], env: object = {}): 
 
 const keyspan = (line: string): Promise<string> =>
   run(process.execPath, [KEYSPAN, ...line.split(' ')]);
+
+const runStoreTool = (name: string, line: string): Promise<string> =>
+  run(name, ['-J-cp', `-J${jar}`, ...`${STORE_OPTIONS} ${line}`.split(' ')]);
 
 /** Expects a program to pass this many checks, and to fail none. */
 function expectChecks(output: string, count: number): void {
@@ -52,7 +65,11 @@ beforeAll(async () => {
   classPath = `classes:${jar}`;
   const folder = packageFile('test/java/programs');
   const sources = readdirSync(folder).map((name) => join(folder, name));
-  await run('javac', ['-encoding', 'UTF-8', '-cp', jar, '-d', 'classes', ...sources]);
+  await run(
+    'javac',
+    ['-encoding', 'UTF-8', '-cp', jar, '-d', 'classes', ...sources],
+    compilerEnv(),
+  );
 }, 180_000);
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
@@ -61,33 +78,61 @@ test("it refuses what AWS's provider refuses", async () => {
   expectChecks(await run('java', args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 5);
 });
 
-test.each([
-  ['the JDK on the PATH', (): string => 'java'],
-  ["conda-forge's newest JDK", (): string => join(condaPackages('openjdk'), 'lib/jvm/bin/java')],
-])(
-  'every algorithm agrees with %s',
-  async (_, findJava) => {
-    const switches = ['clear-key-extraction-in-software', 'ecdh-without-kdf'];
-    await client.configure('jce', ...switches.map((name) => `--enable-${name}`));
-    onTestFinished(() => client.configure('jce', ...switches.map((name) => `--disable-${name}`)));
-    expectChecks(await run(findJava(), ['-cp', classPath, 'Algorithms']), 69);
-  },
-  INSTALL_TIMEOUT_MS,
-);
+describe('with clear key extraction and plain ECDH', () => {
+  const configure = (verb: string) =>
+    client.configure(
+      'jce',
+      `--${verb}-clear-key-extraction-in-software`,
+      `--${verb}-ecdh-without-kdf`,
+    );
+  beforeAll(() => configure('enable'));
+  afterAll(() => configure('disable'));
 
-test('keytool imports a key, and jarsigner and JSSE use it', async () => {
-  const file = '-keystore store.p12 -storetype CLOUDHSM -storepass changeit';
-  const store = `${file} -providerClass ${PROVIDER}`;
-  const tool = (name: string, line: string): Promise<string> =>
-    run(name, [`-J-cp`, `-J${jar}`, ...`${store} ${line}`.split(' ')]);
-  await tool(
-    'keytool',
-    '-genkeypair -alias Server -keyalg RSA -keysize 2048 -dname CN=localhost -keypass changeit',
+  test.concurrent.each(JDKS)(
+    'every algorithm agrees with %s',
+    async (_, findJava) =>
+      expectChecks(await run(findJava(), ['-cp', classPath, 'Algorithms']), 70),
+    INSTALL_TIMEOUT_MS,
   );
-  expect(await tool('keytool', '-list')).toMatch(/^Server, .*PrivateKeyEntry/m);
-  await tool('jarsigner', `-signedjar signed.jar ${jar} Server`);
+});
+
+test('keytool creates an RSA key, and jarsigner and JSSE use it', async () => {
+  const store = `-keystore store.p12 -providerClass ${PROVIDER}`;
+  await runStoreTool(
+    'keytool',
+    `${store} -genkeypair -alias Server -keyalg RSA -keysize 2048 -dname CN=localhost`,
+  );
+  const [list, handshakes] = await Promise.all([
+    runStoreTool('keytool', `${store} -list`),
+    run('java', ['-cp', classPath, 'Handshake', 'store.p12', 'Server']),
+    runStoreTool('jarsigner', `${store} -signedjar signed.jar ${jar} Server`),
+  ]);
+  expect(list).toMatch(/^Server, .*PrivateKeyEntry/m);
+  expectChecks(handshakes, 5);
   expect(await run('jarsigner', ['-verify', 'signed.jar'])).toContain('jar verified');
-  expectChecks(await run('java', ['-cp', classPath, 'Handshake', 'store.p12', 'Server']), 3);
+});
+
+describe('as the first provider in java.security', () => {
+  const security = '-Djava.security.properties=first.security';
+
+  beforeAll(async () => {
+    const providers = [PROVIDER, 'SUN', 'SunRsaSign', 'SunEC', 'SunJSSE', 'SunJCE'];
+    const lines = providers.map((name, index) => `security.provider.${index + 1}=${name}\n`);
+    writeFileSync(join(daemon.home.root, 'first.security'), lines.join(''));
+    const key = '-alias Edge -keyalg EC -keysize 256 -dname CN=localhost';
+    await runStoreTool('keytool', `-J${security} -keystore ec.p12 -genkeypair ${key}`);
+  });
+
+  test.concurrent.each(JDKS)(
+    'JSSE of %s signs with an EC key in the HSM, and keeps its own keys out of it',
+    async (_, findJava) => {
+      // unlike X25519, the provider could generate keys for this group
+      const group = '-Djdk.tls.namedGroups=secp256r1';
+      const args = [security, group, '-cp', classPath, 'Handshake', 'ec.p12', 'Edge'];
+      expectChecks(await run(findJava(), args), 5);
+    },
+    INSTALL_TIMEOUT_MS,
+  );
 });
 
 test('the jar works from another class loader, under another name, and merged into another jar', async () => {
@@ -109,7 +154,17 @@ test('the jar works from another class loader, under another name, and merged in
 
 test('the example passes', async () => {
   const example = packageFile('examples/java/OrderSignerTest.java');
-  expect(await run('java', ['-ea', '-cp', jar, example])).toContain('passed');
+  expect(await run('java', ['-ea', '-cp', jar, example], compilerEnv())).toContain('passed');
+});
+
+test('a drill advises in the terms of Java', async () => {
+  using directory = new RunDirectory();
+  const java = ['java', '-cp', join(daemon.home.root, 'classes'), 'OtherLoader', jar];
+  const { stdout } = await directory.run(
+    ['--cloudhsm-client', '--drill=cloudhsm-throttles', '--', ...java],
+    { JAVA_TOOL_OPTIONS: QUICK_START },
+  );
+  expect(stdout).toContain('What to do: After an InternalException');
 });
 
 describe('a running application', () => {
@@ -174,6 +229,16 @@ describe('a running application', () => {
       expectSignature(await signer.ask('sign'));
     },
   );
+
+  test.each([
+    ['SESSION_HANDLE_INVALID', 'before', 'AES'],
+    ['SESSION_HANDLE_INVALID', 'after', 'connection was lost'],
+    ['USER_NOT_LOGGED_IN', 'after', 'AuthenticationException'],
+  ])('generates one key despite CKR_%s %s the call', async (code, when, answer) => {
+    await keyspan(`fault add --call C_GenerateKey --error CKR_${code} --when ${when}`);
+    expect(await signer.ask(`generate ${code}-${when}`)).toContain(answer);
+    expect(await signer.ask(`count ${code}-${when}`)).toBe('1');
+  });
 
   test.each([
     ['FUNCTION_FAILED', /InternalException: .* could not queue the request for processing/],

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { JAVA_TABLES_FOLDER } from '../../src/core/native/artifacts.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { javaOptions } from '../support/programs/java.js';
 import { readFiles } from '../support/runner/tidy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -15,8 +16,17 @@ const listSources = (...folders: string[]): string[] =>
 
 test('the provider compiles for Java 8 without a warning', () => {
   // newer JDKs warn about --release 8 itself
-  const flags = ['-J-XX:TieredStopAtLevel=1', '--release', '8', '-Xlint:all,-options', '-Werror'];
-  const args = [...flags, '-d', temporaryDirectory(), ...listSources('java', JAVA_TABLES_FOLDER)];
+  const flags = ['--release', '8', '-Xlint:all,-options', '-Werror'];
+  const quick = javaOptions()
+    .split(' ')
+    .map((option) => `-J${option}`);
+  const args = [
+    ...quick,
+    ...flags,
+    '-d',
+    temporaryDirectory(),
+    ...listSources('java', JAVA_TABLES_FOLDER),
+  ];
   expect(spawnSync('javac', args, { cwd: root, encoding: 'utf8' })).toMatchObject({
     status: 0,
     stderr: '',
@@ -31,7 +41,14 @@ test(
     // its package may come with a JDK that is too old for it
     const java = join(condaPackages('openjdk'), 'lib/jvm/bin/java');
     const sources = listSources('java', 'test/java', 'examples/java', 'scripts');
-    const args = ['-XX:TieredStopAtLevel=1', '-jar', jar, '--dry-run', ...sources];
+    const args = [
+      '-XX:TieredStopAtLevel=1',
+      '-XX:+UseSerialGC',
+      '-jar',
+      jar,
+      '--dry-run',
+      ...sources,
+    ];
     const result = spawnSync(java, args, { cwd: root, encoding: 'utf8' });
     expect(result).toMatchObject({ status: 0, stdout: '' });
   },

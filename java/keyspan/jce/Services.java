@@ -162,6 +162,7 @@ public final class Services {
             provider, type, algorithm, Services.class.getName(), Arrays.asList(aliases), null) {
           @Override
           public Object newInstance(Object parameter) throws NoSuchAlgorithmException {
+            JdkCallers.decline(type);
             return engine.create();
           }
 

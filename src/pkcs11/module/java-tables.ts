@@ -1,6 +1,7 @@
 // Generates the JCE provider's constants from the same definitions as the module's C tables.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { AFTER_THE_CALL } from '../../core/application-faults.js';
 import { CURVES, CURVE_NAMES } from '../../core/cryptography/curves.js';
 import { HASHES, HASH_NAMES } from '../../core/cryptography/hashes.js';
 import { LIMITS } from '../../core/limits.js';
@@ -59,6 +60,7 @@ const protocolConstants = (): Constants => ({
   DIALECT: P11_DIALECT,
   HANDSHAKE: P11_HANDSHAKE,
   SLOT: 1,
+  AFTER_THE_CALL,
   BODY_MAX: LIMITS.p11_body_max_bytes,
   DATA_MAX: LIMITS.p11_body_max_bytes - ARGUMENTS_BYTES,
   RANDOM_MAX: LIMITS.p11_random_max_bytes,

@@ -1,5 +1,6 @@
 // Injects the faults of `keyspan fault add --call`, and makes the state match their errors.
 import {
+  AFTER_THE_CALL,
   DroppedResponse,
   InjectedError,
   type ApplicationCall,
@@ -15,6 +16,7 @@ import {
 } from '../../protocol/p11/calls.js';
 import { encodeCall } from '../softhsm/encode-call.js';
 import type { Application, ObservedRequest } from './application.js';
+import { isJce } from './calls/handlers.js';
 import { SESSION_CALLS } from './calls/session-calls.js';
 import { InjectedFailure, returnValue } from './failure.js';
 
@@ -65,6 +67,7 @@ export class InjectedFaults {
       name: (request.call as P11CallName).replace(/2$/, ''),
       session: handle === undefined ? undefined : `${this.#application.id}/${handle}`,
       isLengthQuery: request.args.at(-1) === 'none',
+      isJce: isJce(this.#application),
       findHsm: () => this.#findHsm(handle ?? 0),
       nameError: (cause) => nameError(explain(cause)),
     };
@@ -82,7 +85,9 @@ export class InjectedFaults {
     const rv = CKR[error.code.slice('CKR_'.length) as keyof typeof CKR];
     // a session or login that is gone already needs no change
     await this.#matchState(request, rv).catch(() => undefined);
-    throw new InjectedFailure(rv, error.message);
+    // the provider repeats calls by itself, and must not repeat a change that was made
+    const isTold = error.when === 'after' && isJce(this.#application);
+    throw new InjectedFailure(rv, error.message + (isTold ? AFTER_THE_CALL : ''));
   }
 
   async #matchState(request: ObservedRequest, rv: number): Promise<void> {

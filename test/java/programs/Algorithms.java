@@ -5,7 +5,12 @@ import com.amazonaws.cloudhsm.jce.provider.attributes.EcParams;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
 import com.amazonaws.cloudhsm.jce.provider.spec.EcdhWithX963KdfParamSpec;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.ObjectInputStream;
+import java.io.ObjectOutputStream;
 import java.security.InvalidKeyException;
+import java.security.Key;
 import java.security.KeyFactory;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
@@ -80,6 +85,24 @@ public final class Algorithms {
     Check.check("ML-DSA", Algorithms::mlDsa);
     Check.check("extraction", () -> extraction(rsa, ownRsa, ec, ownEc));
     Check.check("generators", Algorithms::generators);
+    Check.check("key classes", () -> keyClasses(ownRsa, ownEc, ownEd));
+  }
+
+  /** Applications tell an HSM's keys from others by their package. */
+  private static void keyClasses(KeyPair rsa, KeyPair ec, KeyPair ed) throws Exception {
+    Map<String, Key> keys =
+        Map.of(
+            "CloudHsmRsaPrivateCrtKey", rsa.getPrivate(),
+            "EcPublicKey", ec.getPublic(),
+            "CloudHsmPrivateKey", ed.getPrivate(),
+            "AesKey", Check.importSecret("AES", new byte[16]));
+    keys.forEach(
+        (name, key) ->
+            Check.equal("com.amazonaws.cloudhsm.jce.provider." + name, key.getClass().getName()));
+    var serialized = new ByteArrayOutputStream();
+    new ObjectOutputStream(serialized).writeObject(rsa.getPublic());
+    var stream = new ObjectInputStream(new ByteArrayInputStream(serialized.toByteArray()));
+    Check.equal(rsa.getPublic(), stream.readObject());
   }
 
   private static KeyPair generate(String algorithm, AlgorithmParameterSpec spec) throws Exception {

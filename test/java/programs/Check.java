@@ -59,7 +59,7 @@ final class Check {
     try {
       step.run();
     } catch (Exception e) {
-      if (type.isInstance(e) && String.valueOf(e.getMessage()).contains(message)) {
+      if (e.getClass() == type && String.valueOf(e.getMessage()).contains(message)) {
         return;
       }
       throw new AssertionError(

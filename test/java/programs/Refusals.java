@@ -195,10 +195,17 @@ public final class Refusals {
   private static void implicitLogin(CloudHsmProvider provider, String user, String password)
       throws Exception {
     provider.logout();
+    CloudHsmProvider namesake = new CloudHsmProvider();
+    Check.fails(
+        IllegalStateException.class,
+        "already initialized",
+        () -> provider.login(null, pin(user + ":" + password)));
+    namesake.logout();
     System.setProperty("HSM_USER", user);
     System.setProperty("HSM_PASSWORD", password);
     Check.equal(false, Check.openStore().containsAlias("twin"));
     ((SecretKey) Check.openStore().getKey("stored", null)).destroy();
+    Check.fails(IllegalStateException.class, "already initialized", CloudHsmProvider::new);
     Check.fails(
         IllegalStateException.class,
         "Explicit login unavailable",

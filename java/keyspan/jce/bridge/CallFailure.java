@@ -10,13 +10,14 @@ import java.util.Arrays;
 import javax.security.auth.login.LoginException;
 
 /**
- * A call that returned an error. Engines turn the codes that their interface has an exception for
- * into that one. All others reach the application as they are, as an {@code InternalException}.
+ * A call that returned an error. Applications see it only as the cause of one of AWS's exceptions.
+ * Engines turn a {@link #refusal} into their interface's checked exception, if it has one.
  */
-public final class CallFailure extends InternalException {
+public final class CallFailure extends RuntimeException {
   private static final long serialVersionUID = 1L;
   private static final String UNEXPECTED = "Unexpected error with the Provider: ";
   private static final String AVAILABILITY = "does not meet the availability requirements";
+  private static final String THROTTLED = "The HSM could not queue the request for processing.";
   private static final String KEY_GONE =
       "the key was deleted or is another user's, or a session key was lost with its session";
 
@@ -25,7 +26,7 @@ public final class CallFailure extends InternalException {
 
   /** The reason is the daemon's, and may be empty. */
   CallFailure(int code, String reason) {
-    super(UNEXPECTED + describe(code, reason));
+    super(describe(code, reason));
     this.code = code;
     this.reason = reason;
   }
@@ -42,13 +43,22 @@ public final class CallFailure extends InternalException {
     return new InternalException(UNEXPECTED + message);
   }
 
+  /** Returns the refusal behind an exception, and rethrows any other, such as throttling. */
+  public static CallFailure refusal(InternalException exception) {
+    Throwable cause = exception.getCause();
+    if (cause instanceof CallFailure && !((CallFailure) cause).isThrottling()) {
+      return (CallFailure) cause;
+    }
+    throw exception;
+  }
+
   public boolean is(int... codes) {
     return Arrays.stream(codes).anyMatch(candidate -> candidate == code);
   }
 
   /** Returns the message without AWS's prefix, for a checked exception. */
   public String getReason() {
-    return describe(code, reason);
+    return getMessage();
   }
 
   boolean isConnectionLost() {
@@ -57,6 +67,20 @@ public final class CallFailure extends InternalException {
 
   boolean isSessionLost() {
     return is(CKR.SESSION_HANDLE_INVALID, CKR.SESSION_CLOSED);
+  }
+
+  /** Whether another session or login may succeed where this one has failed. */
+  boolean isSessionUnfit() {
+    return isSessionLost() || is(CKR.USER_NOT_LOGGED_IN, CKR.OPERATION_ACTIVE);
+  }
+
+  /** Whether the call was certainly turned away before it could change anything. */
+  boolean wasTurnedAway() {
+    return isSessionUnfit() && !is(CKR.SESSION_CLOSED) && !reason.endsWith(Protocol.AFTER_THE_CALL);
+  }
+
+  private boolean isThrottling() {
+    return is(CKR.FUNCTION_FAILED, CKR.DEVICE_MEMORY);
   }
 
   /** Returns the exception that AWS's provider throws for this failure. */
@@ -72,12 +96,9 @@ public final class CallFailure extends InternalException {
     if (reason.contains(AVAILABILITY)) {
       return internal("Key " + reason.substring(reason.indexOf(AVAILABILITY)));
     }
-    if (is(CKR.FUNCTION_FAILED, CKR.DEVICE_MEMORY)) {
-      RuntimeException busy = internal("The HSM could not queue the request for processing.");
-      busy.initCause(this);
-      return busy;
-    }
-    return this;
+    RuntimeException exception = internal(isThrottling() ? THROTTLED : getReason());
+    exception.initCause(this);
+    return exception;
   }
 
   /** Returns the exception that AWS's provider throws if a login fails in this way. */

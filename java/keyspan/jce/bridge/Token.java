@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import javax.security.auth.login.LoginException;
 
 /**
@@ -41,10 +42,7 @@ public final class Token {
   /** Starts to connect. The caller must go on with {@link #awaitConnection}. */
   public static Token start(String name, List<String> command) throws IOException {
     Token token = new Token(name, command);
-    if (OPEN.putIfAbsent(name, token) != null) {
-      throw new IllegalStateException(
-          "HSM connection is already initialized for the provider " + name);
-    }
+    token.takeName();
     try {
       token.connection = new Connection(command);
       return token;
@@ -98,12 +96,12 @@ public final class Token {
 
   /** Runs an operation that changes nothing, and so may be repeated on a new connection. */
   public <T> T use(Function<Session, T> work) {
-    return run(work, ATTEMPTS);
+    return run(work, failure -> failure.isSessionUnfit() || failure.isConnectionLost());
   }
 
   /** Runs an operation that must not be repeated if it may have reached the cluster. */
   public <T> T change(Function<Session, T> work) {
-    return run(work, 0);
+    return run(work, CallFailure::wasTurnedAway);
   }
 
   /** Records that a key has a new handle, for all objects that refer to it. */
@@ -115,7 +113,7 @@ public final class Token {
     return movedKeys.getOrDefault(handle, handle);
   }
 
-  private <T> T run(Function<Session, T> work, int reconnections) {
+  private <T> T run(Function<Session, T> work, Predicate<CallFailure> isRepeatable) {
     for (int attempt = 1; ; attempt++) {
       Connection current = ready;
       if (current == null || current.isClosed()) {
@@ -129,10 +127,7 @@ public final class Token {
         } else if (e.is(CKR.USER_NOT_LOGGED_IN)) {
           ready = null;
         }
-        boolean hadNoEffect =
-            e.isSessionLost() || e.is(CKR.USER_NOT_LOGGED_IN, CKR.OPERATION_ACTIVE);
-        int attempts = hadNoEffect ? ATTEMPTS : e.isConnectionLost() ? reconnections : 0;
-        if (attempt >= attempts) {
+        if (attempt == ATTEMPTS || !isRepeatable.test(e)) {
           throw e.toAwsException();
         }
       }
@@ -202,15 +197,23 @@ public final class Token {
 
   private Connection connect() {
     if (connection.isClosed()) {
+      takeName(); // a logout has released it
       try {
         connection = new Connection(command);
         connection.initialize();
-      } catch (IOException | InternalException e) {
+      } catch (IOException | InternalException | CallFailure e) {
         connection.close();
         throw CallFailure.lost(e);
       }
     }
     return connection;
+  }
+
+  private void takeName() {
+    if (OPEN.computeIfAbsent(name, free -> this) != this) {
+      throw new IllegalStateException(
+          "HSM connection is already initialized for the provider " + name);
+    }
   }
 
   private void close() {

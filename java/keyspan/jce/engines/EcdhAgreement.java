@@ -1,5 +1,6 @@
 package keyspan.jce.engines;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
 import com.amazonaws.cloudhsm.jce.provider.spec.EcdhWithX963KdfParamSpec;
 import java.security.InvalidAlgorithmParameterException;
@@ -116,8 +117,8 @@ public final class EcdhAgreement extends KeyAgreementSpi {
           Keys.create(token, session -> session.deriveKey(mechanism, key.handle(), template));
     } catch (IllegalArgumentException e) {
       throw new InvalidKeyException(e.getMessage(), e);
-    } catch (CallFailure e) {
-      throw new InvalidKeyException(e.getReason(), e);
+    } catch (InternalException e) {
+      throw new InvalidKeyException(CallFailure.refusal(e).getReason(), e);
     }
   }
 

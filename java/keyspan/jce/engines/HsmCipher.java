@@ -1,5 +1,6 @@
 package keyspan.jce.engines;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
 import com.amazonaws.cloudhsm.jce.provider.spec.UnwrapKeySpec;
 import java.security.AlgorithmParameters;
@@ -177,12 +178,13 @@ abstract class HsmCipher extends CipherSpi {
     try {
       byte[] first = engineUpdate(data, offset, length);
       return Der.concat(first, finish());
-    } catch (CallFailure e) {
-      if (e.is(CKR.ENCRYPTED_DATA_INVALID)) {
-        throw causedBy(invalidCiphertext(e), e);
+    } catch (InternalException e) {
+      CallFailure refusal = CallFailure.refusal(e);
+      if (refusal.is(CKR.ENCRYPTED_DATA_INVALID)) {
+        throw causedBy(invalidCiphertext(refusal), e);
       }
-      if (e.is(CKR.DATA_LEN_RANGE, CKR.ENCRYPTED_DATA_LEN_RANGE)) {
-        throw causedBy(new IllegalBlockSizeException(e.getReason()), e);
+      if (refusal.is(CKR.DATA_LEN_RANGE, CKR.ENCRYPTED_DATA_LEN_RANGE)) {
+        throw causedBy(new IllegalBlockSizeException(refusal.getReason()), e);
       }
       throw e;
     }
@@ -205,11 +207,12 @@ abstract class HsmCipher extends CipherSpi {
     Mechanism mechanism = takeMechanism();
     try {
       return accept(token.use(session -> session.wrapKey(mechanism, key.handle(), own.handle())));
-    } catch (CallFailure e) {
-      if (e.is(CKR.KEY_SIZE_RANGE)) {
-        throw causedBy(new IllegalBlockSizeException(e.getReason()), e);
+    } catch (InternalException e) {
+      CallFailure refusal = CallFailure.refusal(e);
+      if (refusal.is(CKR.KEY_SIZE_RANGE)) {
+        throw causedBy(new IllegalBlockSizeException(refusal.getReason()), e);
       }
-      throw new InvalidKeyException(e.getReason(), e);
+      throw new InvalidKeyException(refusal.getReason(), e);
     }
   }
 
@@ -229,8 +232,8 @@ abstract class HsmCipher extends CipherSpi {
           token, session -> session.unwrapKey(mechanism, key.handle(), wrapped, template));
     } catch (IllegalArgumentException e) {
       throw new InvalidKeyException(e.getMessage(), e);
-    } catch (CallFailure e) {
-      throw new InvalidKeyException(e.getReason(), e);
+    } catch (InternalException e) {
+      throw new InvalidKeyException(CallFailure.refusal(e).getReason(), e);
     }
   }
 

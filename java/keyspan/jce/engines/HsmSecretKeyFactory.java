@@ -1,5 +1,6 @@
 package keyspan.jce.engines;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import com.amazonaws.cloudhsm.jce.provider.AesCmacKdfFixedInputData;
 import com.amazonaws.cloudhsm.jce.provider.AesCmacKdfParameterSpec;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
@@ -72,8 +73,8 @@ public final class HsmSecretKeyFactory extends SecretKeyFactorySpi {
           Keys.create(token, session -> session.deriveKey(mechanism, base.handle(), template));
     } catch (InvalidKeyException | IllegalArgumentException e) {
       throw new InvalidKeySpecException(e.getMessage(), e);
-    } catch (CallFailure e) {
-      throw new InvalidKeySpecException(e.getReason(), e);
+    } catch (InternalException e) {
+      throw new InvalidKeySpecException(CallFailure.refusal(e).getReason(), e);
     }
   }
 }

@@ -1,5 +1,6 @@
 package keyspan.jce.engines;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import java.security.AlgorithmParameters;
 import java.security.InvalidAlgorithmParameterException;
 import java.security.InvalidKeyException;
@@ -83,8 +84,8 @@ public class HsmSignature extends SignatureSpi {
     byte[] data = takeInput();
     try {
       return fromHsmSignature(token.use(session -> session.sign(mechanism, key.handle(), data)));
-    } catch (CallFailure e) {
-      throw new SignatureException(e.getReason(), e);
+    } catch (InternalException e) {
+      throw new SignatureException(CallFailure.refusal(e).getReason(), e);
     }
   }
 
@@ -94,8 +95,8 @@ public class HsmSignature extends SignatureSpi {
     byte[] converted = toHsmSignature(signature, key);
     try {
       return token.use(session -> session.verify(mechanism, key.handle(), data, converted));
-    } catch (CallFailure e) {
-      throw new SignatureException(e.getReason(), e);
+    } catch (InternalException e) {
+      throw new SignatureException(CallFailure.refusal(e).getReason(), e);
     }
   }
 

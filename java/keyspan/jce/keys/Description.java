@@ -1,5 +1,13 @@
 package keyspan.jce.keys;
 
+import com.amazonaws.cloudhsm.jce.provider.AesKey;
+import com.amazonaws.cloudhsm.jce.provider.CloudHsmPrivateKey;
+import com.amazonaws.cloudhsm.jce.provider.CloudHsmPublicKey;
+import com.amazonaws.cloudhsm.jce.provider.CloudHsmRsaPrivateCrtKey;
+import com.amazonaws.cloudhsm.jce.provider.CloudHsmSecretKey;
+import com.amazonaws.cloudhsm.jce.provider.EcPrivateKey;
+import com.amazonaws.cloudhsm.jce.provider.EcPublicKey;
+import com.amazonaws.cloudhsm.jce.provider.RsaPublicKey;
 import java.util.Objects;
 import keyspan.jce.bridge.CKA;
 import keyspan.jce.bridge.CKO;
@@ -7,7 +15,7 @@ import keyspan.jce.bridge.Template;
 import keyspan.jce.bridge.Token;
 
 /** What the cluster tells about a key. */
-final class Description {
+public final class Description {
   final Token token;
   final long handle;
   final Template attributes;
@@ -38,14 +46,16 @@ final class Description {
     boolean isPublic = attributes.get(CKA.CLASS).equals(CKO.PUBLIC_KEY);
     switch (family) {
       case RSA:
-        return isPublic ? new HsmPublicKey.Rsa(this) : new HsmPrivateKey.Rsa(this);
+        return isPublic ? new RsaPublicKey(this) : new CloudHsmRsaPrivateCrtKey(this);
       case EC:
-        return isPublic ? new HsmPublicKey.Ec(this) : new HsmPrivateKey.Ec(this);
+        return isPublic ? new EcPublicKey(this) : new EcPrivateKey(this);
       case ED25519:
       case ML_DSA:
-        return isPublic ? new HsmPublicKey(this) : new HsmPrivateKey(this);
+        return isPublic ? new CloudHsmPublicKey(this) : new CloudHsmPrivateKey(this);
+      case AES:
+        return new AesKey(this);
       default:
-        return new HsmSecretKey(this);
+        return new CloudHsmSecretKey(this);
     }
   }
 }

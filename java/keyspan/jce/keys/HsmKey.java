@@ -1,6 +1,7 @@
 package keyspan.jce.keys;
 
 import com.amazonaws.cloudhsm.jce.jni.MldsaAlgorithm;
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import java.io.IOException;
 import java.io.NotSerializableException;
 import java.io.ObjectOutputStream;
@@ -10,6 +11,8 @@ import java.security.InvalidKeyException;
 import java.security.Key;
 import java.security.PublicKey;
 import java.security.interfaces.RSAKey;
+import java.security.spec.ECParameterSpec;
+import java.security.spec.ECPoint;
 import java.util.Arrays;
 import java.util.Objects;
 import javax.security.auth.DestroyFailedException;
@@ -19,7 +22,10 @@ import keyspan.jce.bridge.CallFailure;
 import keyspan.jce.bridge.Template;
 import keyspan.jce.bridge.Token;
 
-/** A key in the cluster. It holds only a handle and public information. */
+/**
+ * A key in the cluster. It holds only a handle and public information. The subclasses are in AWS's
+ * package, because applications recognize an HSM's keys by the names of their classes.
+ */
 public abstract class HsmKey implements Key, Destroyable {
   private static final long serialVersionUID = 1L;
 
@@ -32,7 +38,7 @@ public abstract class HsmKey implements Key, Destroyable {
   /** Whether its value can be read, once that has been tried. */
   private volatile Boolean isReadable;
 
-  HsmKey(Description description) {
+  protected HsmKey(Description description) {
     token = description.token;
     handle = description.handle;
     family = description.family;
@@ -130,8 +136,9 @@ public abstract class HsmKey implements Key, Destroyable {
             return null;
           });
       isDestroyed = true;
-    } catch (CallFailure e) {
-      DestroyFailedException failure = new DestroyFailedException(e.getReason());
+    } catch (InternalException e) {
+      DestroyFailedException failure =
+          new DestroyFailedException(CallFailure.refusal(e).getReason());
       failure.initCause(e);
       throw failure;
     }
@@ -162,20 +169,33 @@ public abstract class HsmKey implements Key, Destroyable {
     return String.format("CloudHSM %s %s key \"%s\"", family.algorithm, kind, label());
   }
 
-  byte[] publicKeyInfo() {
+  protected final byte[] publicKeyInfo() {
     return (byte[]) attributes.get(CKA.PUBLIC_KEY_INFO);
   }
 
-  Template publicParts() {
-    return Encodings.splitPublic(family, publicKeyInfo());
+  protected final BigInteger publicNumber(int type) {
+    return Encodings.getNumber(publicParts(), type);
+  }
+
+  protected final ECParameterSpec curve() {
+    return Curves.decode((byte[]) publicParts().get(CKA.EC_PARAMS));
+  }
+
+  protected final ECPoint publicPoint() {
+    byte[] point = (byte[]) publicParts().get(CKA.EC_POINT);
+    return Curves.decodePoint(new Der(point).read(Der.OCTET_STRING));
   }
 
   /** Returns a number of a private key, or null if the key cannot be extracted. */
-  BigInteger extractNumber(int type) {
+  protected final BigInteger extractNumber(int type) {
     byte[] encoded = getEncoded();
     return encoded == null
         ? null
         : Encodings.getNumber(Encodings.splitPrivate(family, encoded), type);
+  }
+
+  private Template publicParts() {
+    return Encodings.splitPublic(family, publicKeyInfo());
   }
 
   private void writeObject(ObjectOutputStream out) throws IOException {

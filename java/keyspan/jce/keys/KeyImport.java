@@ -1,5 +1,6 @@
 package keyspan.jce.keys;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
 import java.math.BigInteger;
 import java.security.InvalidKeyException;
@@ -39,8 +40,8 @@ public final class KeyImport {
       return Keys.create(token, session -> session.createKey(template));
     } catch (IllegalArgumentException e) {
       throw new InvalidKeySpecException(e.getMessage(), e);
-    } catch (CallFailure e) {
-      throw new InvalidKeySpecException(e.getReason(), e);
+    } catch (InternalException e) {
+      throw new InvalidKeySpecException(CallFailure.refusal(e).getReason(), e);
     }
   }
 

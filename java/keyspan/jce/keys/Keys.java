@@ -1,5 +1,6 @@
 package keyspan.jce.keys;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
@@ -31,9 +32,9 @@ public final class Keys {
         if (description.family != null) {
           keys.add(description.toKey());
         }
-      } catch (CallFailure e) {
+      } catch (InternalException e) {
         // another client may have deleted it since the search
-        if (!e.is(CKR.OBJECT_HANDLE_INVALID)) {
+        if (!CallFailure.refusal(e).is(CKR.OBJECT_HANDLE_INVALID)) {
           throw e;
         }
       }

@@ -1,5 +1,6 @@
 package keyspan.jce.store;
 
+import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyReferenceSpec;
 import java.io.IOException;
@@ -130,8 +131,10 @@ public final class HsmKeyStore extends KeyStoreSpi {
       } else {
         added.add(hasLabel ? (HsmKey) key : label((HsmKey) key, alias));
       }
-    } catch (InvalidKeyException | NoSuchAlgorithmException | CallFailure e) {
+    } catch (InvalidKeyException | NoSuchAlgorithmException e) {
       throw new KeyStoreException(e.getMessage(), e);
+    } catch (InternalException e) {
+      throw new KeyStoreException(CallFailure.refusal(e).getReason(), e);
     }
     if (key instanceof PrivateKey) {
       entries.put(alias, LocalEntry.ofKey(chain));
@@ -257,8 +260,10 @@ public final class HsmKeyStore extends KeyStoreSpi {
       if (stream != null) {
         StoreFile.write(entries, stream, password);
       }
-    } catch (GeneralSecurityException | CallFailure e) {
+    } catch (GeneralSecurityException e) {
       throw new IOException(e.getMessage(), e);
+    } catch (InternalException e) {
+      throw new IOException(CallFailure.refusal(e).getReason(), e);
     }
   }
 
