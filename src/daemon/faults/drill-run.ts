@@ -71,8 +71,8 @@ export class DrillRun {
   readonly #counts = new Map<string, number>();
   readonly #later = new Map<string, LaterCalls>();
   #fired: FiredFailure | undefined;
-  /** the session in which the failure struck */
-  #session: string | undefined;
+  /** the call at which the failure struck */
+  #struck: ApplicationCall | undefined;
   #outageEnd: Deadline = 0;
 
   constructor(
@@ -90,7 +90,8 @@ export class DrillRun {
   get observation(): RunObservation {
     const { keyStoreUse, newResourceUse } = this.keys;
     const [calls, later] = [Object.fromEntries(this.#counts), [...this.#later.values()]];
-    return { calls, keyStoreUse, newResourceUse, fired: this.#fired, later };
+    const hasStruckJce = this.#struck?.isJce;
+    return { calls, keyStoreUse, newResourceUse, hasStruckJce, fired: this.#fired, later };
   }
 
   begin(call: ApplicationCall): DrillStep {
@@ -98,7 +99,7 @@ export class DrillRun {
     const isLater = this.#fired !== undefined;
     const injection = this.#decide(call, nth);
     const isFirst = injection !== undefined && !isLater;
-    if (isFirst) [this.#fired, this.#session] = [{ call: call.name, nth }, call.session];
+    if (isFirst) [this.#fired, this.#struck] = [{ call: call.name, nth }, call];
     const note = (error?: string): void => {
       if (isFirst) this.#fired = { call: call.name, nth, error };
       else if (isLater && (error || !call.isLengthQuery)) this.#noteLater(call, error);
@@ -137,7 +138,7 @@ export class DrillRun {
   }
 
   #noteLater({ name: call, session }: ApplicationCall, error: string | undefined): void {
-    const sameSession = session !== undefined && session === this.#session;
+    const sameSession = session !== undefined && session === this.#struck?.session;
     const id = `${call} ${error} ${sameSession}`;
     const count = (this.#later.get(id)?.count ?? 0) + 1;
     if (count === 1 && this.#later.size >= LIMITS.drill_call_names_max) return;

@@ -55,6 +55,8 @@ export interface RunObservation {
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */
   readonly newResourceUse?: string | undefined;
+  /** whether the JCE provider made the call at which the failure struck */
+  readonly hasStruckJce?: boolean | undefined;
   readonly fired?: FiredFailure | undefined;
   /** in the order of their first occurrence */
   readonly later: readonly LaterCalls[];

@@ -13,6 +13,8 @@ interface Failure {
   readonly description: string;
   /** what a correct application does */
   readonly advice: string;
+  /** the same for the JCE provider, where `advice` is in the terms of PKCS #11 */
+  readonly jceAdvice?: string;
   /** Finds where it strikes in a run like the normal one, at most once for each interface. */
   readonly findSites: (normal: RunObservation) => readonly (Site | undefined)[];
 }
@@ -53,6 +55,10 @@ const atFirst = (call: string | undefined) => (call === undefined ? [] : [{ call
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
 
+const JCE_SESSION_KEYS =
+  'The provider recovers by itself, but its session keys may be gone. Create them again and ' +
+  'repeat the operation, or set KeyAttribute.TOKEN to true.';
+
 export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   'hsm-dies': {
     description: 'an HSM dies',
@@ -73,6 +79,9 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Keep trying for several seconds, with growing pauses: open a new session, log in, find ' +
       'the key again, and repeat the operation.',
+    jceAdvice:
+      "After AWS's ProviderException, keep repeating the operation for several seconds, with " +
+      'growing pauses. The provider reconnects by itself, but session keys must be created again.',
     findSites: atPkcs11,
   },
   'session-lost': {
@@ -80,11 +89,13 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Discard the session. Open a new one, log in if necessary, find the key again, and ' +
       'repeat the operation from its Init call.',
+    jceAdvice: JCE_SESSION_KEYS,
     findSites: atPkcs11,
   },
   'login-lost': {
     description: 'the login is lost',
     advice: 'Call C_Login again, find the key again, and repeat the operation from its Init call.',
+    jceAdvice: JCE_SESSION_KEYS,
     findSites: (normal) =>
       normal.calls.C_Login || normal.calls.C_LoginUser ? atPkcs11(normal) : [],
   },
@@ -92,6 +103,9 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     description: 'CloudHSM throttles',
     advice:
       'After CKR_FUNCTION_FAILED, repeat the operation from its Init call, with growing pauses.',
+    jceAdvice:
+      'After an InternalException that says "could not queue the request", repeat the operation ' +
+      'from its init method, with growing pauses.',
     findSites: atPkcs11,
   },
   'kms-throttles': {

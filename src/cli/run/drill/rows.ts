@@ -54,8 +54,10 @@ export function judgeRun(
   const outcome = isHung ? 'hung' : code === 0 ? 'passed' : 'failed';
   const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
   const hasTwin = name === 'response-lost' && CREATES.test(call) && isRepeated;
+  const { advice, jceAdvice = advice } = FAILURES[name];
   return {
     ...describeFailure(name, repeat),
+    advice: run.hasStruckJce ? jceAdvice : advice,
     result: fired ? outcome : 'not reached',
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: { code, ...(signal && { signal }), ms, output },
