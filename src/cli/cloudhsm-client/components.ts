@@ -12,6 +12,8 @@ export interface ComponentSpec {
   readonly takesSeveralClusters?: true;
   /** where it gets a copy of the module, whose name tells `connection/bridge.c` the component */
   readonly library?: string;
+  /** matches the installed files that applications load */
+  readonly loaded?: RegExp;
   /**
    * The files that it adds to `install`.
    * @throws KeyspanError KeyspanConfig to say what is missing; the rest is installed all the same
@@ -30,21 +32,25 @@ export const COMPONENTS: Readonly<Record<Component, ComponentSpec>> = {
     switches: ['certificate-storage', 'ecdh-without-kdf'],
     takesSeveralClusters: true,
     library: 'lib/libcloudhsm_pkcs11.so',
+    loaded: /_pkcs11\.so$/,
     files: async () => (await import('./vendor-header.js')).listHeaders(),
   },
   jce: {
     switches: ['clear-key-extraction-in-software', 'ecdh-without-kdf'],
+    loaded: /\.jar$/,
     files: async (_, { jceVersion }) => (await import('./jar.js')).listJarFiles(jceVersion),
   },
   dyn: {
     switches: [],
     library: 'libexec/libkeyspan_dyn.so',
+    loaded: /_(?:dyn|engine)\.so$/,
     files: (layout) => listOpenSslFiles('engine', layout),
     variables: (layout, env) => linkIntoOpenSsl('engine', layout, env),
   },
   'openssl-provider': {
     switches: [],
     library: 'libexec/libkeyspan_openssl-provider.so',
+    loaded: /provider\.so$/,
     files: (layout) => listOpenSslFiles('provider', layout),
     variables: (layout, env) => linkIntoOpenSsl('provider', layout, env),
   },

@@ -1,5 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
+import { FileError } from '../../core/text/input-file.js';
 import { note, printResult } from '../terminal/output.js';
+import { COMPONENTS } from './components.js';
 import { formatConfig, newConfig } from './config-file.js';
 import { describeInstallation, type InstallOptions } from './install-options.js';
 import {
@@ -24,12 +26,21 @@ import { collectPrograms, type Programs } from './programs.js';
 /** `keyspan cloudhsm-client install` */
 export async function install(options: InstallOptions): Promise<number> {
   const layout = new Layout(options.prefix);
-  const { record, missing } = await writeClient(layout, options);
+  const { record, missing } = await writeClient(layout, options).catch(explainDenial);
   const { prefix } = layout;
   const place = record.home ?? record.endpoint;
   const files = Object.keys(record.files);
   const text = `Installed the CloudHSM client in ${prefix}, for the installation at ${place}.`;
   return printResult(options, { prefix, installation: place, files, missing }, text);
+}
+
+function explainDenial(error: unknown): never {
+  if (error instanceof FileError && ['EACCES', 'EPERM', 'EROFS'].includes(error.code)) {
+    error.message +=
+      '. Choose a folder of your own with --prefix, or run it with sudo and name your ' +
+      'installation with --home.';
+  }
+  throw error;
 }
 
 /** Writes all components, and says what they lack. Existing configuration files are kept. */
@@ -41,11 +52,16 @@ export async function writeClient(
   const link = await describeInstallation(options);
   const { files: programs, missing } = await collectPrograms(layout, options);
   refuseForeignFiles(layout, earlier, Object.keys(programs));
+  const outdated = listPrograms(earlier).filter((name) => isOurs(layout, earlier, name));
+  refuseLoss(
+    layout,
+    outdated.filter((name) => !(name in programs)),
+    missing,
+  );
   // services run as other users, and all of them log here
   createFolder(layout.path('run'), 0o1777);
   const files = writeConfigs(layout, earlier);
   // in this order, a later run knows every program that an interrupted one has left
-  const outdated = listPrograms(earlier).filter((name) => isOurs(layout, earlier, name));
   removeFiles(layout, outdated);
   for (const [name, file] of Object.entries(programs)) files[name] = digestFile(file);
   const record: InstallRecord = { version: 1, ...link, files };
@@ -96,6 +112,22 @@ const listPrograms = (record: InstallRecord | undefined): string[] =>
 
 const isForeign = (layout: Layout, record: InstallRecord | undefined, name: string): boolean =>
   isPresent(layout.path(name)) && !isOurs(layout, record, name);
+
+/** A damaged package must not take away a library that applications are using. */
+function refuseLoss(
+  layout: Layout,
+  dropped: readonly string[],
+  missing: Programs['missing'],
+): void {
+  for (const component of COMPONENT_NAMES.filter((name) => name in missing)) {
+    const lost = dropped.find((name) => COMPONENTS[component].loaded?.test(name));
+    if (lost === undefined) continue;
+    const message =
+      `Nothing was changed, because ${layout.path(lost)} cannot be replaced: ` +
+      `${missing[component]} To install without it, run keyspan cloudhsm-client uninstall first.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+}
 
 function refuseForeignFiles(
   layout: Layout,

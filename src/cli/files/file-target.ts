@@ -1,7 +1,5 @@
 import {
-  accessSync,
   closeSync,
-  constants,
   fchmodSync,
   fstatSync,
   lstatSync,
@@ -9,6 +7,7 @@ import {
   readdirSync,
   readlinkSync,
   realpathSync,
+  rmSync,
   statSync,
   writeFileSync,
   type Stats,
@@ -144,5 +143,10 @@ export function writeOutputFile(
 export function requireWritableOutput(path: string): void {
   const target = findOutput(path);
   if (target.kind !== 'file') return;
-  withFile(path, 'written', () => accessSync(dirname(target.path), constants.W_OK));
+  // only an attempt is reliable, because access(2) lets root write almost anywhere
+  const isNew = target.mode === undefined;
+  withFile(path, 'written', () => {
+    closeSync(openSync(target.path, isNew ? 'wx' : 'a'));
+    if (isNew) rmSync(target.path);
+  });
 }

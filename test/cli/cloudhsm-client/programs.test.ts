@@ -3,11 +3,16 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } fr
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { COMPONENTS } from '../../../src/cli/cloudhsm-client/components.js';
-import { uninstall, writeClient } from '../../../src/cli/cloudhsm-client/install.js';
+import {
+  install as runInstall,
+  uninstall,
+  writeClient,
+} from '../../../src/cli/cloudhsm-client/install.js';
 import { digest, writeClientFile } from '../../../src/cli/cloudhsm-client/installed-files.js';
 import { Layout, RECORD_FILE } from '../../../src/cli/cloudhsm-client/layout.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { provideArtifact } from '../../../src/core/native/lookup.js';
+import { FileError } from '../../../src/core/text/input-file.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
@@ -61,6 +66,21 @@ test('a component that lacks something says so, and the rest is written', async 
   expect((await install()).missing).toMatchObject({ pkcs11: 'No X.' });
   expect(stderr).toHaveBeenCalledWith('The component pkcs11 is incomplete: No X.\n');
   expect(readdirSync(layout.path('libexec'))).toContain('libkeyspan_dyn.so');
+});
+
+test('a damaged package does not replace a working client', async () => {
+  await install();
+  const record = readFileSync(layout.path(RECORD_FILE), 'utf8');
+  vi.spyOn(COMPONENTS.dyn, 'files').mockRejectedValue(new KeyspanError('KeyspanConfig', 'No X.'));
+  await expect(install()).rejects.toThrow(/^Nothing was changed, .*engine\.so .* No X\./);
+  expect(readdirSync(layout.path('lib'))).toContain('libcloudhsm_openssl_engine.so');
+  expect(readFileSync(layout.path(RECORD_FILE), 'utf8')).toBe(record);
+});
+
+test('a prefix that the user may not write to leads to --prefix or sudo', async () => {
+  // a real folder would not stop root
+  vi.spyOn(COMPONENTS.dyn, 'files').mockRejectedValue(new FileError('/opt', 'written', 'EACCES'));
+  await expect(runInstall({ prefix: layout.prefix, endpoint })).rejects.toThrow(/--prefix.*sudo/);
 });
 
 test("a component's files and links go away when it no longer lists them", async () => {
