@@ -14,6 +14,7 @@ import type { StatusDocument } from '../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
 import { DaemonFile } from './files/daemon-file.js';
 import type { TokenOption } from './softhsm/token-option.js';
+import { note } from './terminal/output.js';
 
 /** The file descriptor on which the daemon reports whether it started. */
 const READY_FD = 3;
@@ -138,12 +139,17 @@ async function readReady(child: ChildProcess): Promise<StatusDocument> {
   }
 }
 
-/** @throws KeyspanError the daemon's error */
+/**
+ * Reads the daemon's report of its start, and prints its warnings.
+ * @throws KeyspanError the daemon's error
+ */
 export function parseReady(line: string): StatusDocument {
   const said = JSON.parse(line) as {
     ready?: StatusDocument;
+    warnings?: readonly string[];
     failed?: { code?: unknown; message?: unknown };
   };
+  for (const warning of said.warnings ?? []) note(warning);
   if (said.ready) return said.ready;
   const { code, message } = said.failed ?? {};
   throw new KeyspanError(

@@ -10,9 +10,12 @@ import { CallFaults } from './faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
+import { warnOfEmptySeed } from './seed/apply-seed.js';
 import { startJobs, startServices } from './services.js';
 
 export interface Daemon {
+  /** for whoever started it */
+  readonly warnings: readonly string[];
   status(): Promise<InstallationStatus>;
   stop(): Promise<void>;
 }
@@ -61,7 +64,7 @@ export async function startDaemon(
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    return { status, stop };
+    return { warnings: seed ? warnOfEmptySeed(seed) : [], status, stop };
   } catch (error) {
     await stop();
     throw error;

@@ -80,7 +80,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   });
   const daemon = await startDaemon(config, log, ending, opened);
   const status = await daemon.status();
-  report({ ready: status });
+  report({ ready: status, warnings: daemon.warnings });
   dismiss();
   log.info({ cluster: status.cluster?.id, endpoints: status.endpoints }, 'the daemon is ready');
   if (!ending.signal.aborted) await once(ending.signal, 'abort');

@@ -1,11 +1,14 @@
 import { resolve } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { packageFile } from '../core/package-file.js';
 import { readVariable } from '../core/system/environment.js';
-import type { Home } from '../core/system/home.js';
+import { expandTilde, type Home } from '../core/system/home.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText } from '../core/text/input-text.js';
+import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
+import { FLAGS } from './flags.js';
 import { ALL_SETTINGS, type Setting, type SettingName, type Settings } from './settings.js';
 
 type Values = Partial<Record<SettingName, unknown>>;
@@ -26,7 +29,7 @@ export async function readSettings(
   const unknown = Object.keys(file).filter(
     (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),
   );
-  if (unknown.length > 0) throw invalid(`Unknown setting ${unknown.join(', ')}.`);
+  if (unknown.length > 0) throw invalid(unknown.map(describeUnknown).join(' '));
   const settings: Values = {};
   const sources: Partial<Record<SettingName, Source>> = {};
   for (const setting of ALL_SETTINGS) {
@@ -52,13 +55,33 @@ export async function readSettings(
 const invalid = (message: string, cause?: unknown): KeyspanError =>
   new KeyspanError('KeyspanConfig', message, { cause });
 
+/** People also write a setting as its flag or its variable is spelled. */
+function describeUnknown(key: string): string {
+  const bySpelling = new Map<string, Setting & { readonly name: string }>([
+    ...ALL_SETTINGS.map((setting) => [setting.name, setting] as const),
+    ...FLAGS.map((setting) => [setting.long, setting] as const),
+  ]);
+  const spelled = key.replace(/^(?:KEYSPAN|AWS)_/i, '');
+  const similar =
+    findSimilarName(spelled, [...bySpelling.keys()]) ??
+    findSimilarName(
+      spelled,
+      ALL_SETTINGS.map(({ name }) => name),
+    );
+  const meant = bySpelling.get(similar ?? '');
+  const unknown = `Unknown setting ${key}.`;
+  if (!meant) return `${unknown} ${packageFile('docs/configuration.md')} lists the settings.`;
+  if (!meant.flagOnly) return `${unknown} Did you mean ${meant.name}?`;
+  return `${unknown} ${meant.flag} applies to one start, so give it on the command line.`;
+}
+
 function parseValue(name: string, { type }: Setting, value: unknown, home: Home): unknown {
   try {
     const parsed = type.schema(value);
-    return type.kind === 'path' ? resolve(home.root, parsed as string) : parsed;
+    return type.kind === 'path' ? resolve(home.root, expandTilde(parsed as string)) : parsed;
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error;
-    throw invalid(`The setting ${error.within(name).message}.`);
+    throw invalid(`The setting ${error.within(name).message.replace(/(?<!\?)$/, '.')}`);
   }
 }
 

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { parseStoreUrl } from '../core/text/store-url.js';
-import { flag, int, list, oneOf, SchemaError, text, type Schema } from '../protocol/schema.js';
+import { looseFlag, looseInt, toNumber } from '../protocol/file-schemas.js';
+import { list, oneOf, SchemaError, text, type Schema } from '../protocol/schema.js';
 
 /** The values that a setting accepts. */
 export interface SettingType<T = unknown> {
@@ -13,16 +14,12 @@ export interface SettingType<T = unknown> {
   readonly expected?: string;
 }
 
-export const boolean: SettingType<boolean> = { schema: flag, kind: 'switch' };
+export const boolean: SettingType<boolean> = { schema: looseFlag, kind: 'switch' };
 export const path: SettingType<string> = { schema: text({ max: 4_096 }), kind: 'path' };
 export const string = (max: number): SettingType<string> => ({ schema: text({ max }) });
 
-/** Numbers arrive as strings on the command line. */
-const toNumber = (value: unknown): unknown =>
-  typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
-
 export function integer(min: number, max: number): SettingType<number> {
-  return { schema: (value) => int({ min, max })(toNumber(value)), range: [min, max] };
+  return { schema: looseInt({ min, max }), range: [min, max] };
 }
 
 export const port = integer(0, 65_535);

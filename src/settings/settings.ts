@@ -1,7 +1,8 @@
-import { isAccount, isRegion } from '../core/arn.js';
+import { isRegion } from '../core/arn.js';
 import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import { int, mapOf, number, object, optional, SchemaError } from '../protocol/schema.js';
+import { accountId, looseInt, strictObject, toFlag, toNumber } from '../protocol/file-schemas.js';
+import { anything, mapOf, number, optional, SchemaError } from '../protocol/schema.js';
 import { XKS_BOUNDS } from '../protocol/xks/limits.js';
 import { isAddressRange, LOOPBACK } from '../core/text/address-range.js';
 import * as types from './setting-types.js';
@@ -30,10 +31,17 @@ function clustersByRegion(value: unknown): Readonly<Record<string, string>> {
   throw new SchemaError(`names ${unexpected}, which is not a region`);
 }
 
+function requestQuotas(given: unknown): boolean | Record<string, number> {
+  const value = toFlag(given);
+  if (typeof value === 'boolean') return value;
+  const rates = Object.entries(mapOf(anything)(value));
+  return mapOf(number)(Object.fromEntries(rates.map(([action, rate]) => [action, toNumber(rate)])));
+}
+
 /** The settings under `kms:`. The daemon checks the names of the actions in `requestQuotas`. */
 export const KMS_SETTINGS = {
-  consistencyDelayMs: optional(int({ min: 0, max: LIMITS.kms_consistency_delay_max_ms })),
-  requestQuotas: optional((value) => (typeof value === 'boolean' ? value : mapOf(number)(value))),
+  consistencyDelayMs: optional(looseInt({ min: 0, max: LIMITS.kms_consistency_delay_max_ms })),
+  requestQuotas: optional(requestQuotas),
 };
 
 /**
@@ -80,7 +88,7 @@ export const SETTINGS = {
   },
   regions: { type: { schema: clustersByRegion }, default: {} },
   account: {
-    type: { ...types.matching(isAccount, 'twelve digits, in quotes'), expected: '12 digits' },
+    type: { schema: accountId, expected: '12 digits' },
     default: '123456789012',
     flag: '--account <id>',
     help: 'the AWS account',
@@ -189,7 +197,7 @@ export const SETTINGS = {
   },
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   attestationRoots: { type: types.path, default: 'attestation-root.pem' },
-  kms: { type: { schema: object(KMS_SETTINGS) }, default: {} },
+  kms: { type: { schema: strictObject(KMS_SETTINGS) }, default: {} },
 
   // S3
   s3Directory: { type: types.path },

@@ -1,4 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { readConfig, type DaemonConfig } from '../../src/daemon/config.js';
@@ -107,6 +108,17 @@ describe('the configuration', () => {
     expect([neither.port, neither.accessKey]).toEqual([undefined, undefined]);
   });
 
+  test('is read as people type it', async () => {
+    const kms = "kms: { consistencyDelayMs: '5', requestQuotas: { Decrypt: '3' } }";
+    const yaml = `account: 111122223333\nallowHsm1: 'true'\nseed: ~/seed.yaml\n${kms}`;
+    expect(await read(yaml)).toMatchObject({
+      account: '111122223333',
+      allowHsm1: true,
+      seed: join(homedir(), 'seed.yaml'),
+      kms: { consistencyDelayMs: 5, requestQuotas: { Decrypt: 3 } },
+    });
+  });
+
   test('prefers the command line to the file', async () => {
     const config = await read('hsms: 2\nregion: eu-west-1\n', '--hsms', '5', '--ephemeral');
     expect(config).toMatchObject({ hsms: 5, region: 'eu-west-1', ephemeral: true });
@@ -121,7 +133,7 @@ describe('an error names the setting', () => {
     ['hsms: two', /^KeyspanConfig: .*\bhsms\b/],
     ['hsms: 1.5', /^KeyspanConfig: .*\bhsms\b/],
     ['region: nowhere', /^KeyspanConfig: .*\bregion\b.*must be a region/],
-    ['account: 123456789012', /^KeyspanConfig: .*\baccount\b/],
+    ['account: 012345678901', /^KeyspanConfig: .*\baccount\b/],
     ["account: '12'", /^KeyspanConfig: .*\baccount\b.*twelve digits/],
     ['eniMode: magic', /^KeyspanConfig: .*\beniMode\b/],
     ['port: 65536', /^KeyspanConfig: .*\bport\b/],
@@ -129,8 +141,12 @@ describe('an error names the setting', () => {
     ['secretAccessKey: x', /^KeyspanConfig: .*only valid together\.$/],
     ['accessKeyId: a b\nsecretAccessKey: x', /^KeyspanConfig: .*\baccessKeyId\b/],
     ['accessKeyId: abc\nsecretAccessKey: a b', /^KeyspanConfig: .*\bsecretAccessKey\b.*visible/],
-    ['faults: true', /^KeyspanConfig: Unknown setting faults\.$/],
-    ['hsm: 3', /^KeyspanConfig: Unknown setting hsm\.$/],
+    ['faults: true', /^KeyspanConfig: Unknown setting faults\. --faults .* command line\.$/],
+    ['hsm: 3', /^KeyspanConfig: Unknown setting hsm\. Did you mean hsms\?$/],
+    ['metrics: 9464', /Did you mean metricsPort\?$/],
+    ['AWS_ACCESS_KEY_ID: abc', /Did you mean accessKeyId\?$/],
+    ['colour: red', /Unknown setting colour\. .*configuration\.md lists the settings\.$/],
+    ['kms: { requestQuota: true }', /kms\.requestQuota is unknown; did you mean requestQuotas\?$/],
     ['- 1\n- 2\n', /^KeyspanConfig: .*keyspan\.yaml must contain settings/],
     ['just words', /^KeyspanConfig: .*keyspan\.yaml/],
     ['hsms: [1', /^KeyspanConfig: .*keyspan\.yaml cannot be read/],

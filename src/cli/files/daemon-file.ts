@@ -1,5 +1,6 @@
 import { accessSync, constants, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { expandTilde } from '../../core/system/home.js';
 import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { findTarget } from './file-target.js';
 import { createTemporaryFolder } from './temporary-folder.js';
@@ -22,7 +23,8 @@ export class DaemonFile implements Disposable {
   }
 
   /** @throws FileError, InputError */
-  static forInput(given: string, maxBytes: number): DaemonFile {
+  static forInput(path: string, maxBytes: number): DaemonFile {
+    const given = expandTilde(path);
     const { kind } = withFile(given, 'read', () => {
       accessSync(given, constants.R_OK);
       return findTarget(given);

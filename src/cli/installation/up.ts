@@ -83,9 +83,11 @@ async function up(given: UpOptions): Promise<number> {
 /** Applies a seed to a running daemon, which creates what is missing. */
 async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
   const { callLongRunning } = await import('../operator-client.js');
-  const { tokens, ...keys } = await seed.during(callLongRunning(home, 'Seed', { path: seed.path }));
+  const applying = callLongRunning(home, 'Seed', { path: seed.path });
+  const { tokens, warning, ...keys } = await seed.during(applying);
   const count = ({ made, present }: typeof keys): string =>
     `${made} created, ${present} already present.`;
+  if (warning) note(warning);
   note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
   if (tokens) (await import('../softhsm/create-tokens.js')).warnOfTokens(tokens);
 }

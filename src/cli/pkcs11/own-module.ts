@@ -1,9 +1,9 @@
 // Keyspan's PKCS #11 module, and the fallback for machines on which it is not available.
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { isKeyspanError } from '../../core/errors.js';
 import { provideArtifact } from '../../core/native/lookup.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
-import { homeDirectory, type Home } from '../../core/system/home.js';
+import { expandTilde, type Home } from '../../core/system/home.js';
 import { clientModule, findClientModule } from './module.js';
 
 /** The module that applications should load. */
@@ -35,5 +35,5 @@ export async function applicationModule(
 /** Whether Keyspan's module finds this installation without a variable that names its socket. */
 export function isFoundWithoutSocket({ root }: Home, env: Environment = {}): boolean {
   const named = readVariable('KEYSPAN_HOME', env);
-  return root === (named === undefined ? join(homeDirectory() ?? '/', '.keyspan') : resolve(named));
+  return root === resolve(expandTilde(named ?? '~/.keyspan'));
 }

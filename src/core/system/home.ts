@@ -82,15 +82,18 @@ export const ownUserId = (): number => process.getuid?.() ?? 0;
 
 function resolveRoot(option?: string): string {
   if (option === '') throw new KeyspanError('KeyspanUsage', '--home is empty');
-  return resolve(
-    option ?? readVariable('KEYSPAN_HOME') ?? join(requireHomeDirectory(), '.keyspan'),
-  );
+  const given = option ?? readVariable('KEYSPAN_HOME');
+  return resolve(expandTilde(given ?? join(requireHomeDirectory(), '.keyspan')));
 }
 
 /** The user's home directory, if any. A user without a passwd entry has one only if HOME is set. */
 export function homeDirectory(): string | undefined {
   return tryOr(() => homedir() || undefined, undefined);
 }
+
+/** Expands a leading `~`, which a shell leaves alone in files, in quotes and after `--option=`. */
+export const expandTilde = (path: string): string =>
+  path.replace(/^~(?=\/|$)/, (tilde) => homeDirectory() ?? tilde);
 
 /** Requires a home directory, because an empty HOME would resolve to the current folder. */
 function requireHomeDirectory(): string {

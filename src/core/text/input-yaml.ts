@@ -24,6 +24,9 @@ const lineAt = (text: string, at: number): string =>
  */
 export async function parseInputYaml(given: string, schema: YamlSchema = 'core'): Promise<unknown> {
   const text = normalizeLineEnds(given);
+  if (text.trimStart().startsWith('```')) {
+    throw new InputError('this is Markdown: remove the lines that begin with ```');
+  }
   let fault: unknown;
   if (text.trimStart().startsWith('{')) {
     try {

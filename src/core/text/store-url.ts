@@ -1,6 +1,7 @@
 import { isAbsolute } from 'node:path';
 import { KeyspanError } from '../errors.js';
 import { LIMITS } from '../limits.js';
+import { expandTilde } from '../system/home.js';
 
 /** Where an installation's records are in etcd: `etcd://HOST:PORT,…[/NAME]`. */
 export interface StoreUrl {
@@ -48,9 +49,10 @@ function parseEndpoint(text: string): StoreUrl['endpoints'][number] {
 function parseTls(query: string): NonNullable<StoreUrl['tls']> {
   const files: Record<string, string> = {};
   // in a path, a plus sign is not a space
-  for (const [option, path] of new URLSearchParams(query.replaceAll('+', '%2B'))) {
+  for (const [option, given] of new URLSearchParams(query.replaceAll('+', '%2B'))) {
     if (!TLS_OPTIONS.includes(option)) refuse('may only have the options cacert, cert and key');
     if (option in files) refuse(`has the option ${option} twice`);
+    const path = expandTilde(given);
     if (!isAbsolute(path)) refuse(`must give ${option} as an absolute path`);
     files[option] = path;
   }

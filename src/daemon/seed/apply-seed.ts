@@ -42,11 +42,21 @@ export interface SeedTarget {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
+/** An empty seed is usually the wrong file, or the output of a script that failed. */
+export function warnOfEmptySeed({ accounts, keys, tokens = [], buckets = [] }: Seed): string[] {
+  const parts = [...Object.values(accounts), keys, tokens, buckets];
+  if (parts.some((part) => part.length > 0)) return [];
+  return ['Warning: the seed is empty. It has no accounts, keys, tokens or buckets to create.'];
+}
+
 /** The operator handlers that apply a seed, or only tokens, to a running daemon. */
 export const seedHandlers = (target: SeedTarget): Pick<OperatorHandlers, 'Seed' | 'TokenSeed'> => ({
   TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
-  Seed: async ({ path }) =>
-    applySeed(await (await import('./seed-file.js')).readSeed(path), target),
+  Seed: async ({ path }) => {
+    const seed = await (await import('./seed-file.js')).readSeed(path);
+    const [warning] = warnOfEmptySeed(seed);
+    return { ...(await applySeed(seed, target)), ...(warning && { warning }) };
+  },
 });
 
 /**

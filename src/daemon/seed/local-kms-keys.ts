@@ -7,6 +7,7 @@ import { explainInput } from '../../core/text/input-text.js';
 import type { PairSpec } from '../../core/vault.js';
 import { readKeyKind, toVaultKeyKind } from '../../aws/kms/formats/key-spec.js';
 import { KEY_SPECS, KEY_USAGES } from '../../protocol/aws/kms-fields.js';
+import { strictObject } from '../../protocol/file-schemas.js';
 import {
   SchemaError,
   anything,
@@ -21,7 +22,7 @@ import {
 } from '../../protocol/schema.js';
 import { materialSchema } from './key-material.js';
 import { refuseDuplicates, type SeededKey } from './seed-keys.js';
-import { checked, strictObject, withSchemaErrors } from './seed-schemas.js';
+import { checked, withSchemaErrors } from './seed-schemas.js';
 
 const ROTATION_DAYS = 365;
 

@@ -2,9 +2,9 @@ import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
 import { parseSeededPolicy } from '../../auth/policies/policy-document.js';
+import { looseInt, strictObject } from '../../protocol/file-schemas.js';
 import {
   SchemaError,
-  int,
   list,
   mapOf,
   optional,
@@ -13,7 +13,7 @@ import {
   type Schema,
   type Infer,
 } from '../../protocol/schema.js';
-import { checked, strictObject, policy, tags } from './seed-schemas.js';
+import { checked, policy, tags } from './seed-schemas.js';
 
 /** The principals and policies of all accounts in a seed, by kind. */
 export interface SeededAccounts {
@@ -71,7 +71,7 @@ const roleSchema = strictObject({
   ...withPolicies,
   trust: policy((json) => parseSeededPolicy(json, 'trust')),
   description: optional(text({ min: 0, max: 1_000 })),
-  maxSessionSeconds: optional(int({ min: 3_600, max: 43_200 })),
+  maxSessionSeconds: optional(looseInt({ min: 3_600, max: 43_200 })),
 });
 const managedSchema = strictObject({ name, path, tags: optional(tags), policy: identityPolicy });
 

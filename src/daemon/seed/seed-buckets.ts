@@ -1,9 +1,10 @@
-import { isAccount, isRegion } from '../../core/arn.js';
+import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
+import { accountId, looseFlag, strictObject } from '../../protocol/file-schemas.js';
+import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
 import {
-  flag,
   list,
   optional,
   orElse,
@@ -22,17 +23,17 @@ import { S3Error } from '../../aws/s3/errors.js';
 import { requireValidTags } from '../../aws/s3/formats/tags.js';
 import { isBucketName, NEW_BUCKET, type BucketRecords } from '../../aws/s3/records/buckets.js';
 import type { BucketRecord } from '../../aws/s3/records/schemas.js';
-import { checked, policy, strictObject, tags } from './seed-schemas.js';
+import { checked, policy, tags } from './seed-schemas.js';
 
 const fields = strictObject({
   name: checked(isBucketName, 'a valid bucket name'),
-  account: optional(checked(isAccount, 'twelve digits, in quotes')),
+  account: optional(accountId),
   region: optional(checked(isRegion, 'a region')),
   /** makes SSE-KMS with this key the default: an id, an alias or an ARN */
-  kmsKey: optional(text({ max: 2_048 })),
-  bucketKey: orElse(flag, false),
-  allowSseC: orElse(flag, false),
-  versioning: orElse(flag, false),
+  kmsKey: optional((value) => toKeyReference(text({ max: 2_048 })(value))),
+  bucketKey: orElse(looseFlag, false),
+  allowSseC: orElse(looseFlag, false),
+  versioning: orElse(looseFlag, false),
   policy: optional(policy(() => undefined)),
   tags: orElse(tags, []),
 });

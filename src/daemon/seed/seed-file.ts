@@ -2,13 +2,13 @@ import { KeyspanError } from '../../core/errors.js';
 import { FileError, readInputBytes } from '../../core/text/input-file.js';
 import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
+import { strictObject } from '../../protocol/file-schemas.js';
 import { tokenSpecs, type TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { SchemaError, optional, orElse } from '../../protocol/schema.js';
 import { parseInputYaml } from '../../core/text/input-yaml.js';
 import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './seed-accounts.js';
 import type { SeededBucket } from './seed-buckets.js';
-import { strictObject } from './seed-schemas.js';
 import { readKeys, type SeededKey } from './seed-keys.js';
 
 /**

@@ -1,4 +1,4 @@
-import { isAccount, isRegion } from '../../core/arn.js';
+import { isRegion } from '../../core/arn.js';
 import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { VaultKeySpec } from '../../core/vault.js';
@@ -8,10 +8,9 @@ import { readTerms } from '../../aws/kms/grants/grant-terms.js';
 import { MATERIAL_TAG } from '../../aws/kms/formats/custom-tags.js';
 import { readKeyKind, toVaultKeyKind } from '../../aws/kms/formats/key-spec.js';
 import type { KeySeed } from '../../aws/kms/jobs/seeding.js';
+import { accountId, looseFlag, looseInt, strictObject } from '../../protocol/file-schemas.js';
 import {
   SchemaError,
-  flag,
-  int,
   list,
   mapOf,
   object,
@@ -23,8 +22,9 @@ import {
   type Infer,
 } from '../../protocol/schema.js';
 import { GRANT_OPERATIONS, KEY_SPECS, KEY_USAGES } from '../../protocol/aws/kms-fields.js';
+import { withKeyIds } from './key-ids.js';
 import { materialSchema } from './key-material.js';
-import { withSchemaErrors, checked, strictObject, policy, tags } from './seed-schemas.js';
+import { withSchemaErrors, checked, policy, tags } from './seed-schemas.js';
 
 /** A seeded key; account and region default to the installation's. */
 export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
@@ -40,10 +40,15 @@ const unread: Schema<unknown> = (value) => value;
 
 const ALIAS = /^alias\/[a-zA-Z0-9:/_-]{1,250}$/;
 const isFreeAlias = (name: string): boolean => ALIAS.test(name) && !name.startsWith('alias/aws/');
-export const aliasName = checked<string>(
+const fullAlias = checked<string>(
   isFreeAlias,
   'alias/ followed by letters, digits, /, _, - or :, and must not start with alias/aws/',
 );
+/** Reads `app` as `alias/app`. An ARN or a misspelled prefix is refused instead. */
+export const aliasName: Schema<string> = (value) => {
+  const isBare = typeof value === 'string' && !/^(?:alias[/:]|arn:)/i.test(value);
+  return fullAlias(isBare ? `alias/${value}` : value);
+};
 const context: Schema<ReadonlyMap<string, string>> = (value) =>
   new Map(Object.entries(mapOf(text({ min: 0, max: 8_192 }))(value)));
 
@@ -77,8 +82,8 @@ const grant: Schema<GrantTerms> = (value) => {
 const region = checked(isRegion, 'a region');
 
 const keySchema = strictObject({
-  id: checked<KmsKeyId>(isKmsKeyId, 'a UUID in lower case, or mrk- and 32 hex digits'),
-  account: optional(checked(isAccount, 'twelve digits, in quotes')),
+  id: optional(checked<KmsKeyId>(isKmsKeyId, 'a UUID in lower case, or mrk- and 32 hex digits')),
+  account: optional(accountId),
   region: optional(region),
   replicas: orElse(list(region, { max: LIMITS.kms_replicas_max }), []),
   keySpec: optional(oneOf(...KEY_SPECS)),
@@ -86,13 +91,15 @@ const keySchema = strictObject({
   material: optional(unread),
   materials: optional(unread),
   description: optional(text({ min: 0, max: 8_192 })),
-  enabled: orElse(flag, true),
-  rotation: optional(int({ min: 90, max: LIMITS.kms_rotation_period_max_days })),
+  enabled: orElse(looseFlag, true),
+  rotation: optional(looseInt({ min: 90, max: LIMITS.kms_rotation_period_max_days })),
   policy: optional(policy((json) => parseSeededPolicy(json, 'key'))),
   tags: optional(tags),
   aliases: orElse(list(aliasName, { max: LIMITS.kms_aliases_per_key_max }), []),
   grants: orElse(list(grant, { max: LIMITS.seed_key_writes_max }), []),
 });
+
+type KeyFields = Infer<typeof keySchema> & { readonly id: KmsKeyId };
 
 const keysSchema = list(keySchema, { max: LIMITS.seed_keys_max });
 
@@ -123,7 +130,7 @@ function readMaterials(
 }
 
 /** @throws SchemaError */
-function seededKey(key: Infer<typeof keySchema>): SeededKey {
+function seededKey(key: KeyFields): SeededKey {
   const { id, account, enabled, aliases, description, keySpec, keyUsage, ...rest } = key;
   const { rotation: rotationDays, grants, replicas } = rest;
   refuseReplicas(key);
@@ -172,7 +179,7 @@ function seededKey(key: Infer<typeof keySchema>): SeededKey {
   };
 }
 
-function refuseReplicas({ id, region: own, replicas }: Infer<typeof keySchema>): void {
+function refuseReplicas({ id, region: own, replicas }: KeyFields): void {
   if (replicas.length > 0 && !isMultiRegionKeyId(id)) {
     throw new SchemaError('is only for multi-Region keys, whose id begins with mrk-', ['replicas']);
   }
@@ -180,7 +187,7 @@ function refuseReplicas({ id, region: own, replicas }: Infer<typeof keySchema>):
 }
 
 /** Rejects rotation settings for anything but symmetric keys, the only ones that KMS rotates. */
-function refuseRotation(key: Infer<typeof keySchema>): void {
+function refuseRotation(key: KeyFields): void {
   if ((key.keySpec ?? 'SYMMETRIC_DEFAULT') === 'SYMMETRIC_DEFAULT') return;
   const field = (['materials', 'rotation'] as const).find((name) => key[name] !== undefined);
   if (field) throw new SchemaError('is only for keys of spec SYMMETRIC_DEFAULT', [field]);
@@ -195,7 +202,7 @@ export function refuseDuplicates(values: readonly string[], field: string): void
  * @throws SchemaError
  */
 export function readKeys(value: unknown): SeededKey[] {
-  const keys = keysSchema(value);
+  const keys = withKeyIds(keysSchema(value));
   const taken = new Set<string>();
   const take = (name: string, what: string, ...path: readonly string[]): void => {
     if (taken.has(name)) throw new SchemaError(what, path);
@@ -204,13 +211,13 @@ export function readKeys(value: unknown): SeededKey[] {
   return keys.map((key, at) => {
     try {
       const read = seededKey(key);
-      take(key.id, 'is a duplicate key id', 'id');
       for (const place of [key.region ?? '', ...key.replicas]) {
         key.aliases.forEach((alias, nth) => {
           const name = `${key.account ?? ''}/${place}/${alias}`;
           take(name, 'is a duplicate alias', 'aliases', String(nth));
         });
       }
+      take(key.id, 'is a duplicate key id', 'id');
       return read;
     } catch (error) {
       throw error instanceof SchemaError ? error.within(String(at)) : error;

@@ -2,7 +2,7 @@
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { parseInputJson } from '../../core/text/input-json.js';
-import { SchemaError, mapOf, object, text, type Schema } from '../../protocol/schema.js';
+import { SchemaError, mapOf, text, type Schema } from '../../protocol/schema.js';
 
 /**
  * A string that passes a check.
@@ -14,22 +14,6 @@ export const checked =
     if (typeof value === 'string' && check(value)) return value as T;
     throw new SchemaError(`must be ${what}`);
   };
-
-/** Like `object`, but rejects unknown fields, which are usually typos. */
-export function strictObject<M extends Record<string, Schema<unknown>>>(
-  schemas: M,
-): ReturnType<typeof object<M>> {
-  const schema = object(schemas);
-  return (value) => {
-    if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
-      const unknownField = Object.keys(value).find((name) => !Object.hasOwn(schemas, name));
-      const known = Object.keys(schemas).join(', ');
-      if (unknownField !== undefined)
-        throw new SchemaError(`is unknown; valid fields are ${known}`, [unknownField]);
-    }
-    return schema(value);
-  };
-}
 
 /**
  * A policy, as a JSON string or as an object.

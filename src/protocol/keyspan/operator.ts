@@ -168,6 +168,8 @@ export interface SeedResult {
   readonly present: number;
   /** only if the seed has tokens */
   readonly tokens?: TokenSeedResult;
+  /** only if the seed is empty */
+  readonly warning?: string;
 }
 
 export interface TokenSeedResult {

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
-import { list, object, optional, SchemaError, type Schema } from '../schema.js';
+import { strictObject } from '../file-schemas.js';
+import { list, optional, SchemaError, type Schema } from '../schema.js';
 
 /** A token requested by `--token` or by a seed. */
 export interface TokenSpec {
@@ -34,7 +35,8 @@ const label: Schema<string> = (value) => {
 };
 
 const pin = sized(LIMITS.partition_pin_min_bytes, LIMITS.partition_pin_max_bytes);
-const specs = list(object({ label, pin, soPin: optional(pin) }), { max: LIMITS.partitions_max });
+const spec = strictObject({ label, pin, soPin: optional(pin) });
+const specs = list(spec, { max: LIMITS.partitions_max });
 
 /** A list of tokens with distinct labels. */
 export const tokenSpecs: Schema<readonly TokenSpec[]> = (value) => {

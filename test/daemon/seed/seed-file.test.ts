@@ -28,6 +28,27 @@ const refusal = async (text: string): Promise<string> => {
 };
 
 describe('a seed can contain', () => {
+  test('numbers in quotes, and aliases without their prefix', async () => {
+    const { keys, buckets } = await parseSeed(`
+keys: [{ account: 111122223333, rotation: '90', enabled: 'false', aliases: [letters] }]
+buckets: [{ name: letters, kmsKey: letters }]`);
+    expect(keys).toMatchObject([
+      { account: '111122223333', rotationDays: 90, isEnabled: false, aliases: ['alias/letters'] },
+    ]);
+    expect(buckets).toMatchObject([{ kmsKey: 'alias/letters' }]);
+  });
+
+  test('keys without ids, which get the same ones in every release', async () => {
+    const ids = async (keys: string): Promise<string[]> =>
+      (await parseSeed(`keys: [${keys}]`)).keys.map(({ id }) => id);
+    const [letters, one, another] = await ids('{ aliases: [letters] }, {}, {}');
+    expect(letters).toBe('7a16f57d-1d95-4552-8c30-4dd3c339c28b');
+    expect(another).not.toBe(one);
+    const edited = '{}, { aliases: [alias/letters, post], description: new }';
+    expect(await ids(edited)).toEqual([one, letters]);
+    expect(await ids('{ replicas: [eu-west-1] }')).toEqual([expect.stringMatching(/^mrk-/)]);
+  });
+
   test('a key with all fields, in YAML', async () => {
     const yaml = `
 # for tests
@@ -179,7 +200,6 @@ keys:
 describe('errors name the location and the problem', () => {
   const none = 'id, account, region, replicas, keySpec, keyUsage, material, materials, description';
   test.each<[object, string]>([
-    [{ id: undefined }, 'keys[0].id: is missing'],
     [{ id: 'my-key' }, 'keys[0].id: must be a UUID in lower case'],
     [{ id: ID.toUpperCase() }, 'keys[0].id: must be a UUID in lower case'],
     [{ id: `mrk-${'0'.repeat(31)}` }, 'keys[0].id: must be a UUID in lower case, or mrk- and 32'],
@@ -189,7 +209,7 @@ describe('errors name the location and the problem', () => {
       { id: MRK, region: 'eu-west-1', replicas: ['eu-west-1'] },
       'keys[0].replicas: has a duplicate',
     ],
-    [{ account: 111122223333 }, 'keys[0].account: must be twelve digits, in quotes'],
+    [{ account: 11122223333 }, 'keys[0].account: must be twelve digits, in quotes'],
     [{ region: 'nowhere' }, 'keys[0].region: must be a region'],
     [{ material: 'short' }, 'keys[0].material: must be 32 bytes in base64 or hex'],
     [{ material: HEX.slice(2) }, 'keys[0].material: must be 32 bytes in base64 or hex'],
@@ -222,7 +242,8 @@ describe('errors name the location and the problem', () => {
       'keys[0].material: is missing: `materials` lists only the previous materials',
     ],
     [{ material: HEX, materials: [BASE64] }, 'keys[0].materials: has a duplicate'],
-    [{ materail: HEX }, `keys[0].materail: is unknown; valid fields are ${none}`],
+    [{ materail: HEX }, 'keys[0].materail: is unknown; did you mean material?'],
+    [{ colour: HEX }, `keys[0].colour: is unknown; valid fields are ${none}`],
     [{ enabled: 'yes' }, 'keys[0].enabled: must be true or false'],
     [{ rotation: 89 }, 'keys[0].rotation: must be a whole number from 90 to 2560'],
     [{ policy: '{' }, 'keys[0].policy: the policy is not valid JSON: line 1'],
@@ -233,7 +254,10 @@ describe('errors name the location and the problem', () => {
     ],
     [{ tags: { 'aws:team': '' } }, 'keys[0].tags.aws:team: is not a valid tag key'],
     [{ tags: ['team'] }, 'keys[0].tags: must be an object'],
-    [{ aliases: ['letters'] }, 'keys[0].aliases[0]: must be alias/ followed by letters, digits'],
+    [
+      { aliases: ['Alias/letters'] },
+      'keys[0].aliases[0]: must be alias/ followed by letters, digits',
+    ],
     [
       { aliases: ['alias/a', 'alias/aws/s3'] },
       'keys[0].aliases[1]: must be alias/ followed by letters',
@@ -265,8 +289,14 @@ describe('errors name the location and the problem', () => {
   test.each<[string, string]>([
     ['[]', 'it must be an object'],
     ['text', 'it must be an object'],
-    ['kyes: []', 'kyes: is unknown; valid fields are '],
+    ['kyes: []', 'kyes: is unknown; did you mean keys?'],
+    ['tokens: [{ label: a, pin: abcd, so_pin: x }]', 'so_pin: is unknown; did you mean soPin?'],
+    [
+      'keys: [{ aliases: [a] }, { aliases: [alias/a] }]',
+      'keys[1].aliases[0]: is a duplicate alias',
+    ],
     ['keys: {}', `keys: must be a list of 0 to ${LIMITS.seed_keys_max} items`],
+    ['```yaml\nkeys: []\n```', 'this is Markdown'],
     ['keys: [7]', 'keys[0]: must be an object'],
     [`keys: [{ id: ${ID} }, { id: ${ID} }]`, 'keys[1].id: is a duplicate key id'],
     [

@@ -74,8 +74,8 @@ static void read_record(const char *home, struct address *address) {
   address->is_owned = append(address, SOCKET_NAME, sizeof SOCKET_NAME - 1);
 }
 
-/* Looks in ~/.keyspan. Without HOME, the home directory comes from the user database. */
-static void read_home(struct address *address) {
+/* Looks in a folder below ~. Without HOME, the home directory comes from the user database. */
+static void read_home(const char *folder, struct address *address) {
   char path[FILE_MAX], entry[FILE_MAX];
   struct passwd user, *found = NULL;
   const char *home = variable("HOME");
@@ -83,7 +83,7 @@ static void read_home(struct address *address) {
     home = found->pw_dir;
   }
   if (home == NULL) return;
-  int length = snprintf(path, sizeof path, "%s/.keyspan", home);
+  int length = snprintf(path, sizeof path, "%s/%s", home, folder);
   if (length > 0 && length < (int)sizeof path) read_record(path, address);
 }
 
@@ -151,10 +151,12 @@ bool find_address(unsigned turn, struct address *address) {
     read_configuration(address);
   } else if (socket != NULL) {
     append(address, socket, strlen(socket));
-  } else if (home != NULL) {
-    read_record(home, address);
+  } else if (home == NULL) {
+    read_home(".keyspan", address);
+  } else if (strncmp(home, "~/", 2) == 0) {
+    read_home(home + 2, address);
   } else {
-    read_home(address);
+    read_record(home, address);
   }
   return true;
 }
