@@ -1,9 +1,11 @@
 import type { Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
+import { ExplainedError } from '../core/errors/explained-error.js';
 import type { Logger } from '../core/system/log.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
+import { findFileName, isAboutValue } from './file-names.js';
 
 /** The parts of a valid request that appear in its audit line. */
 export interface ServiceRequest {
@@ -25,6 +27,8 @@ export interface Arrival<C extends ApiCaller, R> {
   /** the endpoint that received it */
   readonly door: string;
   readonly beganMs: number;
+  /** as received */
+  readonly params?: unknown;
   /** set once the request is valid */
   request: R | undefined;
 }
@@ -100,7 +104,15 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
   ): Promise<A> {
     const steps = this.#steps;
     const beganMs = monotonic();
-    const arrival: Arrival<C, R> = { action, caller, call, door, beganMs, request: undefined };
+    const arrival: Arrival<C, R> = {
+      action,
+      caller,
+      call,
+      door,
+      beganMs,
+      params,
+      request: undefined,
+    };
     try {
       const request = steps.parse(arrival, params, encoding);
       arrival.request = request;
@@ -131,6 +143,15 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
     return answered;
   }
 
+  /** What the audit line adds to AWS's message. */
+  #explain(error: KeyspanError, { params, request }: Arrival<C, R>): string | undefined {
+    return (
+      (isAboutValue(error.code) ? findFileName(params) : undefined) ??
+      (error instanceof ExplainedError ? error.reason : undefined) ??
+      (request && this.#steps.reason?.(error, request))
+    );
+  }
+
   #audit(arrival: Arrival<C, R>, answer: A | undefined, error?: Error, denial?: unknown): void {
     const { action, caller, call, door, beganMs, request } = arrival;
     const steps = this.#steps;
@@ -157,7 +178,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       recipient: request?.recipient,
       code: code && (steps.nameError?.(code) ?? code),
       message: isKeyspanError(error) ? error.message : undefined,
-      reason: isKeyspanError(error) && request ? steps.reason?.(error, request) : undefined,
+      reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,
       denial,
       hsm,
       entry: call.entry,

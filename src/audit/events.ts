@@ -47,10 +47,13 @@ export interface HsmStateEvent {
 export interface LoginEvent {
   readonly cluster: string;
   readonly hsm?: string | undefined;
-  readonly user: string;
+  /** absent if the PIN names none */
+  readonly user?: string;
   readonly role?: string | undefined;
   /** the error code; absent after a success */
   readonly code?: string | undefined;
+  /** what the application's return value does not say */
+  readonly reason?: string | undefined;
 }
 
 /** A client or request that an endpoint refused before it reached a service. */

@@ -1,10 +1,13 @@
-import { Command as BaseCommand } from 'commander';
+import { Command as BaseCommand, type Option } from 'commander';
+import { expandTilde } from '../core/system/home.js';
 
 /**
  * Does the work of a command, and returns its exit code. `options` has the options of the command
  * and of those above it, and each argument under its name: `<id>` is `options.id`.
  */
 type Handler = (options: never, command: Command) => number | Promise<number>;
+
+const TAKES_PATH = /<(?:file|path|dir|directory|folder|socket)>$/;
 
 /** A command or a group of commands of `keyspan`. */
 export class Command extends BaseCommand {
@@ -18,6 +21,13 @@ export class Command extends BaseCommand {
 
   override createCommand(name?: string): Command {
     return new Command(name, this.outcome);
+  }
+
+  /** Expands `~` in every path, because a shell does not in `--option=~/file`. */
+  override addOption(option: Option): this {
+    if (!TAKES_PATH.test(option.flags)) return super.addOption(option);
+    const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
+    return super.addOption(option.argParser((path, earlier) => parse(expandTilde(path), earlier)));
   }
 
   /** Adds a subcommand that accepts `--home` and `--json`. */
@@ -35,7 +45,12 @@ export class Command extends BaseCommand {
     return this.action(async (...values: unknown[]) => {
       const named = this.registeredArguments.map((one, at) => [one.name(), values[at]]);
       const options: unknown = { ...this.optsWithGlobals(), ...Object.fromEntries(named) };
-      this.outcome.code = await handler(options as never, this);
+      try {
+        this.outcome.code = await handler(options as never, this);
+      } catch (error) {
+        const { explainDefaultCluster } = await import('./clusters/other-clusters.js');
+        throw await explainDefaultCluster(error, this);
+      }
     });
   }
 

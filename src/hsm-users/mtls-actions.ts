@@ -1,3 +1,4 @@
+import { USERS } from '../cluster/records/new-cluster.js';
 import { commonValue, queryAllHsms } from '../cluster/sessions/hsm-queries.js';
 import {
   deregisterAnchor,
@@ -43,7 +44,9 @@ export function mtlsActions({ findCluster, sessions, events }: UserContext): Mtl
     MtlsSetEnforcement: ({ session, ...fields }, _call, chain) =>
       change(`set-enforcement ${fields.level}`, session, async (admin) => {
         await setEnforcement(admin, { ...fields, isMutual: admin.cluster.mtls.trusts(chain) });
-        return {};
+        const { record, logins } = admin.cluster;
+        const hasKeyStore = record.origin !== 'installation' && logins.has(USERS.kms);
+        return fields.level === 'cluster' && hasKeyStore ? { cutsOffKms: true } : {};
       }),
   };
 }

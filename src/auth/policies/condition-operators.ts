@@ -118,6 +118,19 @@ function readDate(value: string): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }
 
+const VALUE_FORMATS: readonly (readonly [operator: RegExp, format: string])[] = [
+  [/Date/, 'a date such as 2030-01-31 or 2030-01-31T12:00:00Z, or seconds since 1970'],
+  [/Numeric/, 'a number such as 10 or 1.5'],
+  [/Bool|Null/, 'true or false'],
+  [/Binary/, 'base64'],
+  [/IpAddress/, 'an address or a block such as 203.0.113.0/24'],
+];
+
+/** What the values of an operator must look like. */
+export const describeValue = (operator: string): string =>
+  VALUE_FORMATS.find(([pattern]) => pattern.test(operator))?.[1] ??
+  'text whose policy variables have the form ${KEY}';
+
 const plain = (read: Reader): Operator => ({ read, negated: false });
 const negated = (read: Reader): Operator => ({ read, negated: true });
 

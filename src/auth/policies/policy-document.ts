@@ -1,9 +1,11 @@
 import { isAccount, rootArn } from '../../core/arn.js';
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { ExplainedError } from '../../core/errors/explained-error.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { explainInput } from '../../core/text/input-text.js';
+import { describeValue } from './condition-operators.js';
 import { readCondition, type Condition } from './condition.js';
 import { indexStatements, type PolicyIndex } from './policy-index.js';
 import { readTemplate } from './policy-variables.js';
@@ -73,12 +75,12 @@ const hasWildcardService = (text: string): boolean =>
  * valid.
  */
 export function parseSeededPolicy(text: string, kind: PolicyKind): PolicyDocument {
-  const document = readPolicy(text, kind);
   // refuses duplicate fields, of which JSON.parse would keep the last and so drop a condition
   explainInput(
     () => parseInputJson(text),
-    () => malformed(SYNTAX),
+    (reason) => new ExplainedError('MalformedPolicyDocumentException', reason, SYNTAX),
   );
+  const document = readPolicy(text, kind);
   validateDocument(document, kind);
   return document;
 }
@@ -106,8 +108,20 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
   const given = document['Statement'];
   const list: readonly unknown[] = Array.isArray(given) ? given : [given];
   if (list.length === 0) throw malformed('The policy must have a statement.');
-  const statements = list.map((one) => readStatement(one, { kind, version }));
+  const statements = list.map((one, at) => {
+    try {
+      return readStatement(one, { kind, version });
+    } catch (error) {
+      throw numberStatement(error, at + 1);
+    }
+  });
   return { statements, index: indexStatements(statements) };
+}
+
+/** Keyspan's own messages say which statement they mean. AWS's stay as they are. */
+function numberStatement(error: unknown, number: number): unknown {
+  if (!isKeyspanError(error)) return error;
+  return malformed(error.message.replace(/^A statement /, `Statement ${number} `));
 }
 
 /** Single-valued keys, for which ForAllValues would match requests without the key. */
@@ -130,7 +144,7 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
   if (kind === 'identity' && new Set(sids).size < sids.length) {
     throw malformed('Statement IDs (SID) in a single policy must be unique.');
   }
-  for (const { principals, conditions } of statements) {
+  for (const [at, { sid, principals, conditions }] of statements.entries()) {
     for (const principal of principals?.texts ?? []) {
       const [type, name = ''] = principal.split(' ');
       if (type === 'Service' && !SERVICE.test(name)) throw invalidPrincipals();
@@ -138,8 +152,13 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
     for (const id of principals?.canonicalIds ?? []) {
       if (kind !== 'bucket' || !CANONICAL_ID.test(id)) throw invalidPrincipals();
     }
-    for (const { operator, key, quantifier, isReadable } of conditions) {
-      if (!isReadable) throw malformed(`The condition operator ${operator} has an invalid value.`);
+    for (const { operator, name, key, quantifier, isReadable } of conditions) {
+      if (!isReadable) {
+        throw malformed(
+          `The condition operator ${operator} has an invalid value. In statement ${at + 1}` +
+            `${sid ? ` (${sid})` : ''}, ${name} needs ${describeValue(operator)}.`,
+        );
+      }
       const isOpen = quantifier === 'all' && SINGLE_VALUED.test(key);
       // KMS refuses this; IAM accepts it
       if (isOpen && kind === 'key') throw malformed(OVERLY_PERMISSIVE);

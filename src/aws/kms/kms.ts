@@ -20,7 +20,6 @@ import type { Entry, Store } from '../../store/store.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { KeyInventory } from './keys/key-inventory.js';
-import { ExplainedError } from './explained-error.js';
 import { takeMaterialTag } from './formats/custom-tags.js';
 import { RecordCache } from './cache/record-cache.js';
 import { GrantTokens } from './tokens/grant-tokens.js';
@@ -131,9 +130,7 @@ export class Kms implements AsyncDisposable {
       run: (request: KmsRequest) => this.#serve(request),
       publicError,
       reason: (error: KeyspanError, request: KmsRequest) =>
-        error instanceof ExplainedError
-          ? error.reason
-          : ciphertextFault(error.code, request, parts.records),
+        ciphertextFault(error.code, request, parts.records),
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
         this.#noteUse(request, record);
         if (request.related) this.#recordRelated(request.related, arrival);

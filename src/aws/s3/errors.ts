@@ -139,6 +139,8 @@ interface S3ErrorOptions {
   readonly headers?: Readonly<Record<string, string | undefined>>;
   /** for the audit log: why access was denied */
   readonly denial?: DenialExplanation | undefined;
+  /** for the audit log: what S3's message does not say */
+  readonly reason?: string | undefined;
   readonly cause?: unknown;
 }
 

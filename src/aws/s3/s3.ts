@@ -153,6 +153,7 @@ export class S3 implements AsyncDisposable {
       note: response?.note,
       code: error?.code,
       message: error?.message,
+      reason: error?.options.reason,
       denial: error?.options.denial,
       latencyMs: monotonic() - beganMs,
     });

@@ -1,4 +1,10 @@
 // Applies the options of a configure tool to one cluster of its file.
+import { statSync } from 'node:fs';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import { FileError, readInputFile } from '../../core/text/input-file.js';
+import { readCertificates, readPrivateKey } from '../../core/text/input-keys.js';
+import { adviseOnPath } from '../../core/text/typed-paths.js';
 import { usageError } from '../cloudhsm/context.js';
 import { toServers, type ClusterConfig } from './config-file.js';
 import type { ConfigureOptions } from './configure-options.js';
@@ -65,7 +71,7 @@ export async function changeCluster(
   };
 }
 
-/** Says what the options will not do here, so that none is ignored silently. */
+/** Says what the options will not do here, and why their files will fail when they are used. */
 export function listCaveats(given: ConfigureOptions): string[] {
   const caveats = [
     given.endpoint &&
@@ -76,8 +82,28 @@ export function listCaveats(given: ConfigureOptions): string[] {
     given.serverClientCertFile &&
       '--server-client-cert-file has no effect, because Keyspan has one layer of TLS. For mutual ' +
         'TLS, use --client-cert-hsm-tls-file.',
+    findFileProblem(given.hsmCaCert, readCertificates),
+    findFileProblem(given.clientCertHsmTlsFile, readCertificates),
+    findFileProblem(given.clientKeyHsmTlsFile, readPrivateKey),
   ];
   return caveats.flatMap((caveat) => caveat || []);
+}
+
+/** A file may be missing for now, or be readable only by the service that will use it. */
+function findFileProblem(
+  path: string | undefined,
+  read: (bytes: Buffer) => unknown,
+): string | undefined {
+  if (path === undefined) return undefined;
+  // reading a pipe would block, or take what is meant for the application
+  const isFile = tryOr(() => statSync(path).isFile(), false);
+  if (!isFile && adviseOnPath(path) === undefined) return undefined;
+  try {
+    readInputFile(path, LIMITS.certificate_file_max_bytes, read);
+    return undefined;
+  } catch (error) {
+    return isFile && error instanceof FileError ? undefined : `${(error as Error).message}.`;
+  }
 }
 
 function checkCombinations(given: ConfigureOptions): void {

@@ -51,7 +51,9 @@ export interface ConfigureOptions {
 function addAddresses(word: string, earlier: readonly string[] = []): string[] {
   const addresses = word.trim().split(/\s+/);
   if (addresses.some((one) => isIP(one) === 0))
-    throw new InvalidArgumentError('It must be an IP address.');
+    throw new InvalidArgumentError(
+      'It must be an IP address; keyspan hsm list shows those of the HSMs.',
+    );
   return [...earlier, ...addresses];
 }
 

@@ -1,14 +1,15 @@
 import { isIP } from 'node:net';
 import type { FoundCluster } from '../../client/address-lookup.js';
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
+import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { FileError, readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
+import { adviseOnPath } from '../../core/text/typed-paths.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
 import type { CloudHsmSettings } from '../../protocol/keyspan/cloudhsm-client.js';
 import { ClientLog } from './client-log.js';
-import { invalidValue, type ClusterConfig, type LoadedConfig } from './config-file.js';
+import { invalidValue, PLACEHOLDER, type ClusterConfig, type LoadedConfig } from './config-file.js';
 import { explainFailure, isNotListening, UNREACHABLE } from './connection-failure.js';
 import { InstallationLink } from './installation-link.js';
 import type { Component, Layout } from './layout.js';
@@ -36,14 +37,20 @@ export function listClusters(
   for (const key of unknownKeys) log.write('warn', `Keyspan ignores the key ${key} in ${source}`);
   if (content.clusters.length === 0) throw invalidValue('clusters', '[]');
   const clusters = content.clusters.map(
-    ({ cluster }) => new ConfiguredCluster(cluster, { layout, log }),
+    ({ cluster }) => new ConfiguredCluster(cluster, { layout, component, log }),
   );
   return { clusters, log };
 }
 
 function describeFileFailure(error: Error): string {
-  if (!(error instanceof FileError)) return error.message;
+  if (!(error instanceof FileError)) return ((error.cause ?? error) as Error).message;
   return error.code === 'ENOENT' ? 'No such file or directory' : error.reason;
+}
+
+interface Owner {
+  readonly layout: Layout;
+  readonly component: Component;
+  readonly log: ClientLog;
 }
 
 /** One cluster of a component's configuration file. */
@@ -51,12 +58,14 @@ export class ConfiguredCluster {
   readonly settings: Omit<CloudHsmSettings, 'component' | 'slot'>;
   readonly #config: ClusterConfig;
   readonly #layout: Layout;
+  readonly #component: Component;
   readonly #log: ClientLog;
   #id: string | undefined;
 
-  constructor(config: ClusterConfig, { layout, log }: { layout: Layout; log: ClientLog }) {
+  constructor(config: ClusterConfig, { layout, component, log }: Owner) {
     this.#config = config;
     this.#layout = layout;
+    this.#component = component;
     this.#log = log;
     this.#id = config.cluster_id;
     const { options = {} } = config;
@@ -113,6 +122,11 @@ export class ConfiguredCluster {
     const enabled = this.#config.servers.filter(({ enable }) => enable !== false);
     const addresses = enabled.map(({ hostname }) => hostname);
     const invalid = addresses.find((address) => isIP(address) === 0);
+    if (invalid === PLACEHOLDER) {
+      const tool = this.#layout.path(`bin/configure-${this.#component}`);
+      const advice = `Run ${tool} --cluster-id ID; keyspan cluster list shows the ids.`;
+      throw this.#fail(invalidValue('hostname', invalid).message, advice, 'KeyspanConfig');
+    }
     if (invalid !== undefined) throw invalidValue('hostname', invalid);
     if (addresses.length === 0) throw invalidValue('servers', '[]');
     return addresses;
@@ -156,12 +170,15 @@ export class ConfiguredCluster {
     } catch (error) {
       const reason = describeFileFailure(error as Error);
       const message = `Could not read configuration-referenced file ${key} at location ${path}`;
+      const advice = adviseOnPath(path);
+      if (advice) throw this.#fail(`${message}: ${reason}`, `${advice}.`, 'KeyspanConfig');
       throw new KeyspanError('KeyspanConfig', `${message}: ${reason}`, { cause: error });
     }
   }
 
-  #fail(message: string, reason: string): KeyspanError {
+  /** The application gets AWS's message, and only the log adds the reason. */
+  #fail(message: string, reason: string, code: ErrorCode = 'KeyspanConnection'): KeyspanError {
     this.#log.write('error', `${message}: ${reason}`);
-    return new LoggedError('KeyspanConnection', message);
+    return new LoggedError(code, message);
   }
 }

@@ -1,4 +1,6 @@
-import { print, handleUncaughtErrors, exitOnOutputError } from '../terminal/output.js';
+import { ServiceError } from '../../client/service-error.js';
+import { isKeyspanError } from '../../core/errors.js';
+import { note, print, handleUncaughtErrors, exitOnOutputError } from '../terminal/output.js';
 import { printAnswer, getErrorMessage } from './output.js';
 import type { ClusterOptions } from './context.js';
 import { readHistory, writeHistory } from './history.js';
@@ -29,7 +31,7 @@ export async function runCloudhsmCli(
     if ('begin' in outcome) await runInteractive(session, terminal, outcome.begin);
     return 0;
   } catch (error) {
-    return printAnswer({ failure: getErrorMessage(error) });
+    return await printFailure(error, session, args);
   } finally {
     await session.end();
   }
@@ -50,17 +52,34 @@ async function runInteractive(
   for (;;) {
     const line = await terminal.line(formatPrompt(session));
     if (line === undefined) return;
+    let words: readonly string[] = [];
     try {
-      const words = splitWords(line);
+      words = splitWords(line);
       if (words.length === 0) continue;
       const outcome = await runLine(words, { context, single: false });
       if ('quit' in outcome) return;
       if ('data' in outcome) printAnswer(outcome);
       if ('help' in outcome) print(outcome.help.trimEnd());
     } catch (error) {
-      printAnswer({ failure: getErrorMessage(error) });
+      await printFailure(error, session, words);
     }
   }
+}
+
+/** Prints a failure as CloudHSM's CLI does, with a hint if another cluster may be meant. */
+async function printFailure(
+  error: unknown,
+  { cluster, login, transport }: Session,
+  words: readonly string[],
+): Promise<number> {
+  const code = printAnswer({ failure: getErrorMessage(error) });
+  const isNamed =
+    (cluster ?? login?.cluster) !== undefined ||
+    words.some((word) => word.startsWith('--cluster-id'));
+  const isFromCluster = error instanceof ServiceError || isKeyspanError(error, 'HsmKeyNotFound');
+  const hint = isFromCluster && !isNamed && (await transport.suggestOtherClusters?.());
+  if (hint) note(`Hint: ${hint}`);
+  return code;
 }
 
 /** Builds the prompt, which shows the user and cluster if the login named a cluster. */

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
+import { suggestOtherClusters } from '../clusters/other-clusters.js';
 import { callOperator, type OperatorRequest, type OperatorResult } from '../operator-client.js';
 
 /** How commands reach the HSMs. */
@@ -18,6 +19,8 @@ export interface Transport {
   ): Promise<OperatorResult<A>>;
   /** Whether the cluster's configuration lets ECDSA sign weak hashes in FIPS mode. */
   allowsWeakHash?(cluster: string | undefined): Promise<boolean>;
+  /** The hint for a failed command that named no cluster. */
+  suggestOtherClusters?(): Promise<string | undefined>;
   close?(): Promise<void>;
 }
 
@@ -35,6 +38,10 @@ export class OperatorTransport implements Transport {
 
   async findDefaultCluster(): Promise<string | undefined> {
     return (await callOperator(this.#home, 'Status')).cluster?.id;
+  }
+
+  suggestOtherClusters(): Promise<string | undefined> {
+    return suggestOtherClusters(this.#home, '--cluster-id');
   }
 
   call<A extends HsmSessionAction>(

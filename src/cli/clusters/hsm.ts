@@ -6,7 +6,8 @@ import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { hsmTable } from '../status-text.js';
-import { printResult } from '../terminal/output.js';
+import { note, printResult } from '../terminal/output.js';
+import { suggestOtherClusters } from './other-clusters.js';
 import { findCluster, listClusters, resolveHsm } from './selection.js';
 
 const CHANGES = [
@@ -68,12 +69,21 @@ async function changeHsm(
 ): Promise<number> {
   const params = { id: await resolveHsm(options, options.id) };
   const hsm = await callLongRunning(findHome(options.home), action, params);
+  if (!options.id.startsWith('hsm-')) await noteDefaultCluster(options);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
+}
+
+/** Changing the wrong cluster succeeds, so nothing else would show the mistake. */
+async function noteDefaultCluster({ home, cluster, json }: ClusterOptions): Promise<void> {
+  if (cluster !== undefined || json) return;
+  const hint = await suggestOtherClusters(findHome(home), '--cluster');
+  if (hint) note(hint);
 }
 
 async function addHsm(options: ClusterOptions & { readonly az?: string }): Promise<number> {
   const params = { cluster: options.cluster, az: options.az };
   const hsm = await callLongRunning(findHome(options.home), 'HsmAdd', params);
+  await noteDefaultCluster(options);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);
 }
 
@@ -82,5 +92,6 @@ async function removeHsm(options: HsmOptions): Promise<number> {
   const removed = await callLongRunning(home, 'HsmRemove', {
     id: await resolveHsm(options, options.id),
   });
+  if (!options.id.startsWith('hsm-')) await noteDefaultCluster(options);
   return printResult(options, removed, line`${removed.id} has left the cluster`);
 }

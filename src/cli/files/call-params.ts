@@ -1,10 +1,12 @@
-import { formatBase64 } from '../../core/bytes.js';
+import { formatBase64, parseBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { expandTilde } from '../../core/system/home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { decodeJson, parseInputJson } from '../../core/text/input-json.js';
 import { decodeText } from '../../core/text/input-text.js';
 import { findSimilarName } from '../../core/text/similar-name.js';
+import { looksLikeFileName } from '../../core/text/typed-paths.js';
 import { isKmsAction, KMS_ACTIONS } from '../../protocol/aws/kms.js';
 import { structure, type Fields, type Shape } from '../../protocol/aws/shapes.js';
 import { checkPolicySyntax } from './policy-file.js';
@@ -27,7 +29,8 @@ function parseGiven(text: string): unknown {
   try {
     return parseInputJson(text);
   } catch (cause) {
-    const message = `the parameters are not JSON: ${(cause as Error).message}`;
+    const reason = looksLikeFileName(text) ? `for a file, write file://${text}` : undefined;
+    const message = `the parameters are not JSON: ${reason ?? (cause as Error).message}`;
     throw new KeyspanError('KeyspanUsage', message, { cause });
   }
 }
@@ -56,10 +59,19 @@ function readValue(value: unknown, shape: Shape | undefined, path: string): unkn
   );
 }
 
+const FROM_FILE = /\.(?:Policy|TrustAnchorCertificate)$/;
+
 /** `fileb://` reads a file as a blob, `file://` as text, which for a blob is base64. */
 function readString(value: string, shape: Shape | undefined, path: string): string {
   if (value.startsWith('fileb://')) return readNamed(value, formatBase64);
   const isFile = value.startsWith('file://');
+  const scheme = shape?.kind === 'blob' ? 'fileb' : FROM_FILE.test(path) && 'file';
+  // base64 can look like a path
+  const isValid = scheme === 'fileb' && parseBase64(value) !== undefined;
+  if (scheme && !isFile && !isValid && looksLikeFileName(value)) {
+    const advice = `To send its content, write ${scheme}://PATH.`;
+    throw new KeyspanError('KeyspanUsage', `${path} looks like the name of a file. ${advice}`);
+  }
   const text = isFile ? readNamed(value, decodeText) : value;
   if (isFile && shape?.kind === 'blob') return text.replaceAll(/\s/g, '');
   if (path.endsWith('.Policy') && text !== '') {
@@ -75,7 +87,7 @@ function unknownField(path: string, name: string, fields: Fields): KeyspanError 
   return new KeyspanError('KeyspanUsage', `${path} has no field "${name}". ${advice}`);
 }
 
-const urlPath = (url: string): string => url.slice(url.indexOf('//') + 2);
+const urlPath = (url: string): string => expandTilde(url.slice(url.indexOf('//') + 2));
 
 const readNamed = <T>(url: string, read: (bytes: Buffer) => T): T =>
   readInputFile(urlPath(url), LIMITS.params_file_max_bytes, read);

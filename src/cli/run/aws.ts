@@ -2,6 +2,8 @@ import type { CallerOptions } from '../caller.js';
 import { awsEnvironment, runChild } from '../child.js';
 import type { Command } from '../command.js';
 import { caller } from '../shared-options.js';
+import { note } from '../terminal/output.js';
+import { warnOfFileNames } from './aws-files.js';
 
 /** All remaining arguments go to the AWS CLI, including options and `help`. */
 export function define(program: Command): void {
@@ -27,6 +29,7 @@ async function aws(options: CallerOptions & { readonly args: readonly string[] }
   const { endpoint, env } = await awsEnvironment(options);
   const isGiven = options.args.some((arg) => /^--endpoint-url(?:=|$)/.test(arg));
   const args = [...(isGiven ? [] : ['--endpoint-url', endpoint]), ...options.args];
+  for (const warning of warnOfFileNames(options.args)) note(warning);
   const missing = 'The AWS CLI could not be run: is `aws` installed and on the PATH?';
   return await runChild('aws', args, { env, missing });
 }

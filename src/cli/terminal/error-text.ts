@@ -23,6 +23,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
     'The daemon may be of an older release: stop it, and start it again.',
   ],
   [/^DisabledException/, 'Enable it with `keyspan key enable KEY`.'],
+  [/^KMSInvalidState.*cannot communicate/, '`keyspan status` and `keyspan audit tail` show why.'],
   [/^KMSInvalidState.*pending deletion/, '`keyspan key delete KEY --cancel` keeps the key.'],
   [/^(?:KMSInvalidState|InvalidKeyUsage)/, '`keyspan key show KEY` shows its state and usage.'],
   [/^(?:InvalidCiphertext|IncorrectKey)/, '`keyspan audit tail` shows what is wrong with it.'],

@@ -21,7 +21,7 @@ import type { ServedCluster } from '../served-cluster.js';
 import { ClusterVault } from '../sessions/cluster-vault.js';
 import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import { tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
+import { explainEnforcement, tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 
 export interface CloudHsmConnectorOptions {
@@ -99,7 +99,7 @@ export class CloudHsmConnector
     const state = shownState(cluster.record, this.#options.simulated());
     if (state !== 'ACTIVE') throw refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
     if (cluster.mtls.isEnforced) {
-      const message = `The cluster ${cluster.id} enforces mutual TLS, which KMS does not support.`;
+      const message = explainEnforcement(cluster.id);
       throw new KeyspanError('CloudHsmClusterInvalidConfigurationException', message);
     }
     await (await this.#options.placement()).requireOpenPorts(cluster.record);
@@ -185,8 +185,10 @@ function requireTrustAnchor(
 ): void {
   const given = fingerprints(trustAnchor);
   if (given !== '' && given === fingerprints(record.trustAnchor ?? '')) return;
+  const isClusters = given !== '' && given === fingerprints(record.certificate ?? '');
   throw new KeyspanError(
     'IncorrectTrustAnchorException',
-    `The certificate is not the one with which the cluster ${id} was initialized.`,
+    `The certificate is not the one with which the cluster ${id} was initialized.` +
+      (isClusters ? " It is the cluster's own; give that of the CA that signed it." : ''),
   );
 }

@@ -1,10 +1,14 @@
 import { KeyspanError } from '../../core/errors.js';
+import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { ServedCluster } from '../served-cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { VaultReaderOptions } from '../sessions/vault-reader.js';
 
 /** Creating a key store or a key requires active HSMs in this many zones. */
 export const ZONES_MIN = 2;
+
+/** AWS's exact wording (KMS developer guide, "Troubleshooting a custom key store"). */
+const UNAVAILABLE = 'KMS cannot communicate with your CloudHSM cluster';
 
 /** A key store's keys belong to the user `kmsuser` of a customer's cluster. */
 export function toVaultOptions(
@@ -16,11 +20,19 @@ export function toVaultOptions(
   const run: ClusterSession['run'] = (...args) =>
     cluster.mtls.admits() ? session.run(...args) : Promise.reject(mtlsEnforced());
   const members = (): ServedCluster['members'] => cluster.members;
+  const unavailable = (cause: unknown): KeyspanError =>
+    cluster.mtls.admits()
+      ? new KeyspanError('KMSInvalidStateException', UNAVAILABLE, { cause })
+      : new ExplainedError('KMSInvalidStateException', explainEnforcement(cluster.id), UNAVAILABLE);
   return { id, session: { run }, ledger: cluster.ledger, members, unavailable };
 }
 
 const mtlsEnforced = (): KeyspanError =>
   new KeyspanError('VaultUnavailable', 'the cluster enforces mutual TLS');
+
+export const explainEnforcement = (cluster: string): string =>
+  `The cluster ${cluster} enforces mutual TLS, which KMS does not support. From a client with a ` +
+  'certificate, run: cloudhsm-cli cluster mtls set-enforcement --level none';
 
 export const tooFewHsms = (cluster: string, zones: number): KeyspanError => {
   const needed = zones > 1 ? `active HSMs in ${zones} Availability Zones` : 'an HSM';
@@ -29,11 +41,3 @@ export const tooFewHsms = (cluster: string, zones: number): KeyspanError => {
     `The cluster ${cluster} needs ${needed}.`,
   );
 };
-
-/** AWS's exact wording (KMS developer guide, "Troubleshooting a custom key store"). */
-const unavailable = (cause: unknown): KeyspanError =>
-  new KeyspanError(
-    'KMSInvalidStateException',
-    'KMS cannot communicate with your CloudHSM cluster',
-    { cause },
-  );

@@ -8,6 +8,7 @@ import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
+import { isSameKey } from '../../core/text/input-keys.js';
 import { parsePem } from '../../core/text/input-pem.js';
 import { explainInput } from '../../core/text/input-text.js';
 
@@ -34,6 +35,10 @@ const KEY_USAGE = '2.5.29.15';
 const KEY_CERT_SIGN = 32;
 /** tolerance for a CA whose clock is ahead */
 const SKEW_MS = 300_000;
+const SPKI = { format: 'der', type: 'spki' } as const;
+const SWAPPED =
+  "SignedCert and TrustAnchor are swapped. SignedCert is the cluster's certificate, and " +
+  'TrustAnchor is that of the CA that signed it.';
 
 interface Certificate {
   /** how error messages refer to it */
@@ -86,11 +91,13 @@ export async function checkClaim(options: {
   const [signed] = signedBlocks.map((der) => readCertificate('SignedCert', der, parse));
   const [issuer] = chain;
   assert(signed && issuer, 'input without certificates was rejected earlier');
+  const clusterKey = createPublicKey({ key: Buffer.from(options.publicKey), ...SPKI });
+  if (isSameKey(issuer.key, clusterKey) && !isSameKey(signed.key, clusterKey)) refuse(SWAPPED);
   for (const certificate of [...chain, signed]) checkCommonRules(certificate, nowMs);
   for (const certificate of chain) checkAuthority(certificate);
   checkOrder(chain);
   checkPathLengths(chain);
-  checkSigned(signed, { issuer, publicKey: options.publicKey });
+  checkSigned(signed, { issuer, clusterKey });
   return {
     certificate: signed.x509.toString(),
     trustAnchor: chain.map(({ x509 }) => x509.toString()).join(''),
@@ -265,11 +272,9 @@ function checkPathLengths(chain: readonly Certificate[]): void {
 
 function checkSigned(
   signed: Certificate,
-  expected: { readonly issuer: Certificate; readonly publicKey: Uint8Array },
+  { issuer, clusterKey }: { readonly issuer: Certificate; readonly clusterKey: KeyObject },
 ): void {
-  const { issuer } = expected;
-  const key = Buffer.from(expected.publicKey);
-  if (!signed.key.equals(createPublicKey({ key, format: 'der', type: 'spki' }))) {
+  if (!isSameKey(signed.key, clusterKey)) {
     refuse("The public key of SignedCert does not match the cluster's CSR.");
   }
   const by = lowercaseName(issuer.name);

@@ -1,6 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { decodeText, InputError } from './input-text.js';
 import { printable } from './printable-text.js';
+import { adviseOnPath } from './typed-paths.js';
 
 const CHUNK_BYTES = 1 << 16;
 
@@ -41,7 +42,9 @@ export class FileError extends Error {
   constructor(path: string, what: 'read' | 'written', code: string, cause?: unknown) {
     const isFolderMissing = code === 'ENOENT' && what === 'written';
     const reason = isFolderMissing ? 'there is no such folder' : REASONS[code];
-    const why = reason === undefined ? code : `${reason} (${code})`;
+    const known = reason === undefined ? code : `${reason} (${code})`;
+    const advice = code === 'ENOENT' ? adviseOnPath(path) : undefined;
+    const why = advice === undefined ? known : `${known}. ${advice}`;
     super(`The file ${printable(path)} cannot be ${what}: ${why}`, { cause });
     this.code = code;
     this.reason = why;

@@ -62,7 +62,7 @@ export function readPrivateKey(input: KeyInput): KeyObject {
   const items = readItems(input);
   const [key, ...others] = findKeys(items, 'private key');
   if (!key) throw notFound('private key', items);
-  if (others.some((other) => !other.equals(key))) {
+  if (others.some((other) => !isSameKey(other, key))) {
     throw new InputError('it holds several private keys');
   }
   return nameCurve(key);
@@ -142,6 +142,10 @@ export function toTlsIdentity(
   };
 }
 
+/** `equals` on keys of different types leaves an error in OpenSSL, which fails a later call. */
+export const isSameKey = (one: KeyObject, another: KeyObject): boolean =>
+  one.asymmetricKeyType === another.asymmetricKeyType && one.equals(another);
+
 /** A key's type with its size or curve, for errors: "an RSA key of 1024 bits". */
 export function describeKey({ asymmetricKeyType: type, asymmetricKeyDetails }: KeyObject): string {
   const { modulusLength, namedCurve } = asymmetricKeyDetails ?? {};
@@ -160,10 +164,18 @@ const findKeys = (items: readonly Item[], kind: 'private key' | 'public key'): K
 const findCertificates = (items: readonly Item[]): X509Certificate[] =>
   items.flatMap((item) => (item.kind === 'certificate' ? [item.certificate] : []));
 
+const COUNTERPARTS: Readonly<Record<string, string>> = {
+  certificate: 'a private key',
+  'private key': 'a certificate',
+};
+const SWAPPED = '. Check whether the certificate and its key are swapped';
+
 function notFound(wanted: string, items: readonly Item[]): InputError {
   const found = items.map((item) => (item.kind === 'other' ? item.description : `a ${item.kind}`));
   if (found.length === 0) return new InputError(`it holds no ${wanted} in PEM, DER or base64`);
-  return new InputError(`it holds no ${wanted}, but ${[...new Set(found)].join(' and ')}`);
+  const held = [...new Set(found)].join(' and ');
+  const advice = held === COUNTERPARTS[wanted] ? SWAPPED : '';
+  return new InputError(`it holds no ${wanted}, but ${held}${advice}`);
 }
 
 /** @param labels the PEM blocks to read; by default all */

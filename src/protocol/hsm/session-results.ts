@@ -141,7 +141,8 @@ export interface HsmSessionResults {
   MtlsGetEnforcement: { readonly level: MtlsLevel | 'inconsistent' };
   MtlsRegisterTrustAnchor: { readonly anchor: ListedAnchor };
   MtlsDeregisterTrustAnchor: Empty;
-  MtlsSetEnforcement: Empty;
+  /** `cutsOffKms` if a custom key store is connected to the cluster */
+  MtlsSetEnforcement: { readonly cutsOffKms?: true };
   KeyFind: {
     /** `DescribedKey` if `verbose` is true */
     readonly keys: readonly (DescribedKey | BriefKey)[];

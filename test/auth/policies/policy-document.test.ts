@@ -144,6 +144,12 @@ describe('parsePolicy', () => {
       policy({ Condition: { NumericLessThan: { 'kms:RotationPeriodInDays': 'ten' } } }),
       /operator NumericLessThan has an invalid value/,
     ],
+    ['a null value', policy({ Sid: null }), /^Statement 1 has an invalid Sid/],
+    [
+      'an invalid date',
+      policy({ Sid: 'Until', Condition: { DateLessThan: { 'aws:CurrentTime': '31/01/2030' } } }),
+      /In statement 1 \(Until\), aws:CurrentTime needs a date such as 2030-01-31/,
+    ],
     [
       'an invalid address range',
       policy({ Condition: { IpAddress: { 'aws:SourceIp': '10.0.0.0/33' } } }),

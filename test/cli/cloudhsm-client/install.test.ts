@@ -71,7 +71,7 @@ function expectBothToFail(message: string, reason = ''): void {
 }
 
 test("each step of the setup that is missing fails with AWS's message", async () => {
-  expectBothToFail('Config key hostname has invalid value %%HSM_IP_ADDRESS%%');
+  expectBothToFail('Config key hostname has invalid value %%HSM_IP_ADDRESS%%', ' --cluster-id ID');
   expect(run(layout.path('bin/configure-cli'), '-a 127.0.0.99')).toMatchObject({
     status: 0,
     stderr: '',
@@ -86,6 +86,9 @@ test("each step of the setup that is missing fails with AWS's message", async ()
   expectBothToFail('Failed to initialize hsm1 context', 'has the address 127.0.0.99');
   await configure(`-a 127.0.0.99 ${address}`);
   expectBothToFail('Failed to initialize hsm1 context', 'must be the CA with which the cluster');
+  const tilde = run(layout.path('bin/configure-cli'), '--hsm-ca-cert=~/ca.crt');
+  for (const { stderr } of [tilde, cli('user list')]) expect(stderr).toContain('~ is not expanded');
+  run(layout.path('bin/configure-cli'), '--hsm-ca-cert etc/customerCA.crt');
   copyFileSync(daemon.home.customerCa, ca);
   expect(cli('user list')).toEqual({ data: { users: expect.any(Array) }, stderr: '' });
   const [log = ''] = readdirSync(layout.path('run')).filter((name) => name.includes('cli'));
@@ -131,6 +134,21 @@ test("the library has AWS's slot, label and profile, although the daemon's is so
   expect(() => library.C_SeedRandom(session, Buffer.of(1))).toThrow('FUNCTION_NOT_SUPPORTED');
   library.C_CloseAllSessions(slot);
   expect(() => library.C_GetSessionInfo(session)).toThrow('SESSION_HANDLE_INVALID');
+});
+
+test('the audit log explains a PIN without its user (needs earlier tests)', async () => {
+  const read = (): string => readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
+  await expect.poll(read).toContain('the PIN must have the form user:password');
+  expect(read()).not.toContain(pin.split(':')[1]);
+});
+
+test('configure warns of a client certificate and key that are swapped', () => {
+  const { clientCertificate: certificate, clientKey: key } = daemon.home;
+  const files = `--client-cert-hsm-tls-file ${key} --client-key-hsm-tls-file ${certificate}`;
+  expect(run(layout.path('bin/configure-dyn'), files)).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining('the certificate and its key are swapped'),
+  });
 });
 
 test('a call with too much data ends its operation, and keeps the login (needs earlier tests)', () => {

@@ -62,7 +62,7 @@ test('hsm add, list and the verbs reach it, and name HSMs by zone (needs earlier
   expect(await json(`hsm resume ${added.id.slice(0, -2)}`)).toMatchObject({ id: added.id });
   expect(await json('hsm start us-east-1a')).toMatchObject({ id: (await daemon.hsms())[0]?.id });
   expect(await text(`hsm audit a --cluster ${id}`)).toContain('CN_');
-  expect(await failure('hsm kill b')).toBe('KeyspanUsage: unknown HSM b');
+  expect(await failure('hsm kill b')).toMatch(RegExp(`unknown HSM b\\..* --cluster ${id}`));
   const own = (await daemon.hsms())[0]?.id;
   expect(await failure(`hsm kill ${own} --cluster ${id}`)).toContain(`no HSM ${own} in ${id}`);
 });

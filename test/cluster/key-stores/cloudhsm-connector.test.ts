@@ -41,6 +41,9 @@ describe('a key store is created (needs earlier tests)', () => {
         'IncorrectTrustAnchorException',
       );
     }
+    const { Certificates } = await scene.account.cluster(scene.cluster);
+    const own = scene.create({ TrustAnchorCertificate: Certificates?.ClusterCertificate });
+    await expect(own).rejects.toThrow('give that of the CA that signed it');
   });
 
   test('while HSMs are active in two zones', async () => {

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { CKR } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
@@ -168,7 +169,7 @@ test('enforcement shuts out every client without a certificate, including KMS (n
   const handle = await application.open((await application.slots())[0] ?? 0);
   const admin = await logIn(byRoot);
 
-  await admin('MtlsSetEnforcement', { level: 'cluster' });
+  expect(await admin('MtlsSetEnforcement', { level: 'cluster' })).toEqual({ cutsOffKms: true });
   const required = { code: 'HsmMtlsRequired' };
   await expect(scene.login(ADMIN)).rejects.toMatchObject(required);
   await expect(scene.operate('QuorumDelete', { session, scope: 'all' })).rejects.toMatchObject(
@@ -182,11 +183,16 @@ test('enforcement shuts out every client without a certificate, including KMS (n
   expect(await later.code('C_GetTokenInfo', [1])).toBe(CKR.SLOT_ID_INVALID);
   await later.close();
   await expect(scene.encrypt(KeyId)).rejects.toThrow('KMS cannot communicate with your CloudHSM');
+  const home = scene.account.daemon.home.root;
+  const tail = ['audit', 'tail', '--event', 'Encrypt'];
+  await expect
+    .poll(async () => String((await quickKeyspan(tail, { home })).stdout))
+    .toContain('set-enforcement --level none');
 
   await admin('MtlsSetEnforcement', { level: 'none' });
   await scene.encrypt(KeyId);
   await scene.disconnect(store);
-  await admin('MtlsSetEnforcement', { level: 'cluster' });
+  expect(await admin('MtlsSetEnforcement', { level: 'cluster' })).toEqual({});
   await expect(scene.connect(store)).rejects.toMatchObject({
     name: 'CloudHsmClusterInvalidConfigurationException',
     message: expect.stringContaining('enforces mutual TLS'),

@@ -269,6 +269,14 @@ describe('the signed certificate', () => {
     );
   });
 
+  test('must not be swapped with the trust anchor', async () => {
+    const signedCert = openssl.certify('swapped', { extensions: CA });
+    const trustAnchor = openssl.certify('ours', { ...cluster, issuer: 'swapped' });
+    expect(await refusal({ signedCert, trustAnchor })).toMatch(
+      /^SignedCert and TrustAnchor are swapped/,
+    );
+  });
+
   test('must be issued by the trust anchor', async () => {
     const trustAnchor = openssl.certify('elsewhere', { extensions: CA });
     expect(await refusal({ trustAnchor })).toBe(

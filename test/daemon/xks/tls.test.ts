@@ -67,10 +67,10 @@ test("the operator's TLS files must match each other", async () => {
     'KeyspanConfig: The private key in xksPrivateKey does not match xksCertificate.',
   );
   expect(await refused({ xksPrivateKey: xksCertificate })).toMatch(
-    /^KeyspanConfig: The setting xksPrivateKey .* it holds no private key, but a certificate$/,
+    /^KeyspanConfig: The setting xksPrivateKey .* no private key, but a certificate.* swapped$/,
   );
   expect(await refused({ xksClientCa: xksPrivateKey })).toMatch(
-    /^KeyspanConfig: The setting xksClientCa .* it holds no certificate, but a private key$/,
+    /^KeyspanConfig: The setting xksClientCa .* no certificate, but a private key.* swapped$/,
   );
   expect(await refused({ xksCertificate: join(folder, 'none') })).toMatch(
     /^KeyspanConfig: The setting xksCertificate cannot be used. .*no such file/,

@@ -1,12 +1,12 @@
 import { joinParts } from '../../../core/commit.js';
 import { completionPart } from '../../../core/completion.js';
 import { ERRORS, isKeyspanError, KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { canUnwrap, MODULUS_BYTES, type RsaSpec, type UnwrappedKey } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { findAuthorized } from '../access/authorize.js';
-import { ExplainedError } from '../explained-error.js';
 import type { ImportTerms } from '../tokens/import-tokens.js';
 import { invalid, isSymmetric, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
 import {

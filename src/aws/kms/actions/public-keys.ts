@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../../core/errors.js';
 import { detectPairSpec, extractPublicKeyBits } from '../../../core/cryptography/spki.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { authorizeKey } from '../access/authorize.js';
-import { ExplainedError } from '../explained-error.js';
 import { algorithmFields } from '../formats/key-spec.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requirePairVault } from '../keys/encryption.js';

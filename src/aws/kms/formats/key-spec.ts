@@ -129,9 +129,13 @@ export function readKeyKind(params: KmsParams<'CreateKey'>): KeyKind {
 function checkKeyStore(params: KmsParams<'CreateKey'>, spec: KeySpec): void {
   const { Origin: origin = 'AWS_KMS', CustomKeyStoreId: store, XksKeyId: xksKey } = params;
   const isInStore = origin === 'AWS_CLOUDHSM' || origin === 'EXTERNAL_KEY_STORE';
-  if (isInStore !== (store !== undefined)) {
+  if (isInStore && store === undefined) {
+    throw invalid(`CustomKeyStoreId is required with Origin ${origin}.`);
+  }
+  if (!isInStore && store !== undefined) {
     throw invalid(
-      `CustomKeyStoreId is ${isInStore ? 'required' : 'not valid'} with Origin ${origin}.`,
+      `CustomKeyStoreId is not valid with Origin ${origin}. Set Origin to AWS_CLOUDHSM, or to ` +
+        'EXTERNAL_KEY_STORE for an external key store.',
     );
   }
   if ((origin === 'EXTERNAL_KEY_STORE') !== (xksKey !== undefined)) {

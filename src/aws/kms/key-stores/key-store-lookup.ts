@@ -35,8 +35,27 @@ export function requireConnection(
   const state = connectionState(store, clock.simulated());
   if (allowed.includes(state)) return;
   const must = `It must be ${allowed.join(' or ')}.`;
-  const message = `The custom key store ${store.id} is ${state}. ${must}`;
+  const next = findNextCall(state, allowed);
+  const message = `The custom key store ${store.id} is ${state}. ${must} ${next}`;
   throw new KeyspanError('CustomKeyStoreInvalidStateException', message);
+}
+
+function findNextCall(state: ConnectionState, allowed: readonly ConnectionState[]): string {
+  switch (state) {
+    case 'FAILED':
+      return allowed.includes('CONNECTED')
+        ? 'Call DisconnectCustomKeyStore, repair the cause of its ConnectionErrorCode, and ' +
+            'connect it again.'
+        : 'Call DisconnectCustomKeyStore first.';
+    case 'CONNECTED':
+      return 'Call DisconnectCustomKeyStore first.';
+    case 'DISCONNECTED':
+      return allowed.includes('FAILED')
+        ? 'There is nothing to disconnect.'
+        : 'Call ConnectCustomKeyStore first.';
+    default:
+      return 'Wait until DescribeCustomKeyStores shows another state.';
+  }
 }
 
 /** The KeyMetadata fields that only keys in custom key stores have. */

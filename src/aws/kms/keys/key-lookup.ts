@@ -1,5 +1,6 @@
 import { aliasArn, isAccount, keyArn, parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
@@ -103,7 +104,8 @@ function keyByAlias(
   throw aliasNotFound(aliasArn(region, account, name));
 }
 
+const KEY_ID_FORMATS = "write a key's id or ARN, or an alias with its prefix: alias/NAME";
 const invalidKeyId = (given: string): KeyspanError =>
-  new KeyspanError('NotFoundException', `Invalid keyId '${given}'`);
+  new ExplainedError('NotFoundException', KEY_ID_FORMATS, `Invalid keyId '${given}'`);
 export const aliasNotFound = (arn: string): KeyspanError =>
   new KeyspanError('NotFoundException', `Alias ${arn} is not found.`);

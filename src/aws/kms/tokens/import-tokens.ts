@@ -1,10 +1,10 @@
 import { ERRORS, KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isHsmKeyId, type HsmKeyId } from '../../../core/ids.js';
 import { id, number, object, oneOf, text, type Infer } from '../../../protocol/schema.js';
 import { WRAPPING_ALGORITHMS } from '../../../protocol/aws/kms-fields.js';
 import type { Sealer } from '../../../store/sealed.js';
 import { decodeValue, encodeValue } from '../../../store/value.js';
-import { ExplainedError } from '../explained-error.js';
 import type { StoredKey } from '../records/records.js';
 import { SealedTokens } from './sealed-tokens.js';
 

@@ -1,3 +1,4 @@
+import { findFileName } from '../../../audit/file-names.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Condition } from '../../../auth/policies/condition.js';
@@ -26,7 +27,8 @@ export function parseBucketPolicy(text: string, bucket: string): PolicyDocument 
  */
 export function readBucketPolicy(text: string, bucket: string): PolicyDocument {
   if (!text.startsWith('{')) {
-    throw malformed("Policies must be valid JSON and the first byte must be '{'");
+    const message = "Policies must be valid JSON and the first byte must be '{'";
+    throw new S3Error('MalformedPolicy', message, { reason: findFileName({ Policy: text }) });
   }
   const document = parse(text);
   const max = LIMITS.s3_policy_max_bytes;

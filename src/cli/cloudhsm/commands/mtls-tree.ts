@@ -6,11 +6,16 @@ import {
   MTLS_LEVELS,
   type MtlsLevel,
 } from '../../../protocol/hsm/mtls-frames.js';
+import { note } from '../../terminal/output.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { choiceOption, clusterCommand, group, withApproval, type Tree } from '../tree.js';
 import { readApprovalParam } from './user-commands.js';
 
 type ChangeOptions<Own> = ClusterOptions & { readonly approval?: string } & Readonly<Own>;
+
+const KMS_CUT_OFF =
+  'Warning: KMS has no client certificate, so the keys of the custom key store on this cluster ' +
+  'are unusable until you run: cluster mtls set-enforcement --level none';
 
 /** `cluster mtls ...` */
 export function addMtls(cluster: Command, { context, run, runPublic }: Tree): void {
@@ -82,7 +87,9 @@ async function setLevel(
   options: ChangeOptions<{ level: MtlsLevel }>,
 ): Promise<unknown> {
   const { level, clusterId } = options;
-  await session.act('MtlsSetEnforcement', { level, ...readApprovalParam(options) }, clusterId);
+  const params = { level, ...readApprovalParam(options) };
+  const { cutsOffKms } = await session.act('MtlsSetEnforcement', params, clusterId);
+  if (cutsOffKms) note(KMS_CUT_OFF);
   const name = level === 'none' ? 'None' : 'Cluster';
   return { message: `Mtls enforcement level set to ${name} successfully` };
 }

@@ -1,5 +1,6 @@
 import { parseBase64 } from '../../../core/bytes.js';
 import { readChunks } from '../../../core/text/input-file.js';
+import { looksLikeFileName } from '../../../core/text/typed-paths.js';
 import { writeOutputFile } from '../../files/file-target.js';
 import { usageError } from '../context.js';
 
@@ -30,8 +31,9 @@ export function readDataChunks(
   }
   if (dataPath !== undefined) return readChunks(dataPath);
   const bytes = parseBase64((data ?? '').replaceAll(/\s/g, ''));
-  if (!bytes) throw usageError(`${name} is not base64`);
-  return [bytes];
+  if (bytes) return [bytes];
+  const advice = looksLikeFileName(data ?? '') ? `. For a file, use ${name}-path` : '';
+  throw usageError(`${name} is not base64${advice}`);
 }
 
 /**

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKF, CKR, CKU } from '../../../core/pkcs11.js';
 import type { Application } from '../application.js';
-import { fail, withReturnValues, returnValue } from '../failure.js';
+import { fail, P11Failure, withReturnValues, returnValue } from '../failure.js';
 import type { Handlers } from './handlers.js';
 import type { P11Session } from '../session.js';
 import type { P11User } from '../token-view.js';
@@ -11,7 +11,11 @@ import type { P11User } from '../token-view.js';
 interface Pin {
   readonly username: string;
   readonly password: string;
+  /** the PIN was only a password, so this is the default user */
+  readonly isUserAssumed?: true;
 }
+
+const PIN_FORMAT = 'the PIN must have the form user:password';
 
 /**
  * Parses a PIN, which is `user:password` as in CloudHSM.
@@ -27,9 +31,8 @@ export function readPin(pin: Uint8Array | null, defaultUser?: string): Pin {
   const text = Buffer.from(pin.buffer, pin.byteOffset, pin.length).toString('utf8');
   const at = text.indexOf(':');
   if (at > 0) return { username: text.slice(0, at).toLowerCase(), password: text.slice(at + 1) };
-  if (defaultUser === undefined || at === 0)
-    throw fail('PIN_INCORRECT', 'the PIN must have the form user:password');
-  return { username: defaultUser.toLowerCase(), password: text };
+  if (defaultUser === undefined || at === 0) throw fail('PIN_INCORRECT', PIN_FORMAT);
+  return { username: defaultUser.toLowerCase(), password: text, isUserAssumed: true };
 }
 
 /** The user to assume for a PIN that has no username. */
@@ -43,14 +46,19 @@ async function login(
   application: Application,
   session: P11Session,
   user: P11User,
-  { username, password }: Pin,
+  read: () => Pin,
 ): Promise<void> {
   const { view } = session;
   const { cluster } = view;
   const { events } = application.options;
-  const event = { cluster: cluster.id, user: username, role: ROLES[user] };
+  let pin: Pin | undefined;
+  const audit = (failure?: { code: string; reason: string | undefined }): void => {
+    const named = pin && { user: pin.username };
+    events.loginEvent({ cluster: cluster.id, ...named, role: ROLES[user], ...failure });
+  };
   try {
-    const opened = await cluster.login(username, password);
+    pin = read();
+    const opened = await cluster.login(pin.username, pin.password);
     if (opened.role !== ROLES[user]) {
       cluster.logout(opened);
       throw fail(
@@ -64,12 +72,19 @@ async function login(
       throw fail(view.user ? 'USER_ALREADY_LOGGED_IN' : 'SESSION_CLOSED');
     }
     view.loggedIn(user, opened);
-    events.loginEvent(event);
+    audit();
   } catch (error) {
     const code = error instanceof KeyspanError ? error.code : 'HsmCredentialsRefused';
-    events.loginEvent({ ...event, code });
-    throw error;
+    const explained = pin?.isUserAssumed ? explainAssumedUser(error, pin.username) : error;
+    audit({ code, reason: explained instanceof P11Failure ? explained.reason : undefined });
+    throw explained;
   }
+}
+
+function explainAssumedUser(error: unknown, username: string): unknown {
+  if (returnValue(error) !== CKR.PIN_INCORRECT || error instanceof P11Failure) return error;
+  const advice = 'for another user, write user:password';
+  return fail('PIN_INCORRECT', `the PIN is not the password of ${username}; ${advice}`);
 }
 
 /** Calls for sessions and logins. */
@@ -163,7 +178,7 @@ async function logIn(
   if (user === 'so' && reading) throw fail('SESSION_READ_ONLY_EXISTS');
   const { wrongPins } = application.slot(session.slot);
   try {
-    await login(application, session, user, read());
+    await login(application, session, user, read);
     wrongPins.delete(user);
   } catch (error) {
     if (returnValue(error) === CKR.PIN_INCORRECT) wrongPins.add(user);

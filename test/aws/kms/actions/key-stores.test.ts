@@ -199,7 +199,8 @@ describe('connecting', () => {
     expect(await scene.state(id)).toBe('DISCONNECTING');
     expect(await at.refused('ConnectCustomKeyStore', { CustomKeyStoreId: id })).toBe(
       `CustomKeyStoreInvalidStateException: The custom key store ${id} is DISCONNECTING. It must ` +
-        'be DISCONNECTED or CONNECTING or CONNECTED.',
+        'be DISCONNECTED or CONNECTING or CONNECTED. ' +
+        'Wait until DescribeCustomKeyStores shows another state.',
     );
     at.time.simulated += 3_600_000;
     expect(await scene.state(id)).toBe('DISCONNECTED');
@@ -214,6 +215,7 @@ describe('connecting', () => {
     expect(await scene.settled(id)).toBe('FAILED USER_LOGGED_IN');
     const failed = await at.refused('ConnectCustomKeyStore', { CustomKeyStoreId: id });
     expect(failed).toMatch(/^CustomKeyStoreInvalidStateException: .* is FAILED/);
+    expect(failed).toContain('Call DisconnectCustomKeyStore');
     await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
     expect(await scene.state(id)).toBe('DISCONNECTED');
     peers.failure = undefined;

@@ -77,7 +77,8 @@ describe('CreateKey', () => {
     [
       'a custom key store with another origin',
       { CustomKeyStoreId: 'cks-1' },
-      'ValidationException: CustomKeyStoreId is not valid with Origin AWS_KMS.',
+      'ValidationException: CustomKeyStoreId is not valid with Origin AWS_KMS. Set Origin to ' +
+        'AWS_CLOUDHSM, or to EXTERNAL_KEY_STORE for an external key store.',
     ],
     [
       'an external key id with the wrong origin',

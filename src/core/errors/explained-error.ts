@@ -1,4 +1,4 @@
-import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { KeyspanError, type ErrorCode } from '../errors.js';
 
 /** An error for which AWS's message is empty or vague. Only the audit record has the reason. */
 export class ExplainedError extends KeyspanError {
