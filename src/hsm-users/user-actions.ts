@@ -1,4 +1,5 @@
 import { ClusterUsers } from '../cluster/users/cluster-users.js';
+import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { changePassword, createUser, deleteUser } from '../cluster/users/user-changes.js';
 import { KeyspanError } from '../core/errors.js';
@@ -65,6 +66,7 @@ export function userActions(options: UserContext): UserActions {
     ClusterActivate: async ({ cluster: id, password }) => {
       const cluster = findCluster(id);
       await activations.run(() => getUsers(cluster).activate(password));
+      await storeShownPassword({ cluster, secrets }, USERS.admin, password);
       events.operatorEvent({ action: 'cluster activate', target: cluster.id });
       return {};
     },

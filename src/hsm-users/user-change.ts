@@ -41,7 +41,7 @@ export const userChange =
     return { username: name, role, ...(missedBy.length > 0 && { 'missed-by': missedBy }) };
   };
 
-/** Users of the default cluster whose passwords `keyspan credentials` shows. */
+/** The users whose passwords `keyspan credentials` shows, if Keyspan generated them. */
 const SHOWN: ReadonlySet<string> = new Set([USERS.admin, USERS.cryptoUser]);
 
 /** Stores a changed password if `keyspan credentials` shows it. */
@@ -51,7 +51,7 @@ export async function storeShownPassword(
   password: string,
 ): Promise<void> {
   const name = username.toLowerCase();
-  const isShown = cluster.record.origin === 'installation' && SHOWN.has(name);
+  const isShown = SHOWN.has(name) && (await secrets.findPassword(cluster.id, name)) !== undefined;
   if (isShown) await secrets.replacePassword(cluster.id, name, password);
 }
 

@@ -36,5 +36,8 @@ export interface LoginContext<C extends ServedCluster> {
 
 export interface UserContext
   extends LoginContext<RunningCluster>, Pick<ClusterUsersOptions, 'activated'> {
-  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword' | 'issueReceipt' | 'isReceipt'>;
+  readonly secrets: Pick<
+    Secrets,
+    'findPassword' | 'getPassword' | 'replacePassword' | 'issueReceipt' | 'isReceipt'
+  >;
 }

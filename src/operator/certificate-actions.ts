@@ -1,7 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Events } from '../audit/events.js';
-import type { Secrets } from '../cluster/records/secrets.js';
+import { isActivated } from '../cluster/records/cluster-states.js';
+import { USERS } from '../cluster/records/new-cluster.js';
+import { newPassword, type Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificates.js';
 import { KeyspanError } from '../core/errors.js';
@@ -34,12 +36,15 @@ export function certificateHandlers(
 /** as in the CloudHSM User Guide */
 const CLUSTER_CERTIFICATE_DAYS = 3652;
 
-/** Signs a cluster's CSR with the installation's CA, as `openssl x509 -req` would. */
+/**
+ * Supplies what an operator brings to a new cluster: its certificate, signed by the installation's
+ * CA as `openssl x509 -req` would sign it, and a password for its admin.
+ */
 export function csrHandlers(
   control: Pick<ControlPlane, 'find'>,
   secrets: Secrets,
   events: Events,
-): Pick<OperatorHandlers, 'SignClusterCsr'> {
+): Pick<OperatorHandlers, 'SignClusterCsr' | 'AdminPasswordCreate'> {
   return {
     SignClusterCsr: async ({ cluster }) => {
       const { ceremony } = control.find(cluster).record;
@@ -59,6 +64,16 @@ export function csrHandlers(
       });
       events.operatorEvent({ action: 'cert sign', target: cluster });
       return { signedCert, trustAnchor: issuer.certificate };
+    },
+    AdminPasswordCreate: async ({ cluster }) => {
+      const { id, record } = control.find(cluster);
+      if (record.origin === 'installation' || isActivated(record)) {
+        throw new KeyspanError('KeyspanRefused', `The admin of ${id} already has a password.`);
+      }
+      // an activation that reached only some HSMs must be repeated with the same password
+      const password = (await secrets.findPassword(id, USERS.admin)) ?? newPassword();
+      await secrets.replacePassword(id, USERS.admin, password);
+      return { password };
     },
   };
 }

@@ -3,6 +3,7 @@ import type { Clusters } from '../cluster/clusters.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
+import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
 import { findNamedCaller, type CallerParts } from './operator-caller.js';
@@ -30,7 +31,7 @@ export function credentialHandlers(
   };
 }
 
-/** Shows the root's access key and the HSM users that `up` created on the default cluster. */
+/** Shows the root's access key and the passwords that Keyspan generated for a cluster. */
 export function rootCredentialHandlers(
   clusters: Clusters,
   secrets: Secrets,
@@ -38,17 +39,14 @@ export function rootCredentialHandlers(
 ): Pick<OperatorHandlers, 'Credentials'> {
   return {
     Credentials: async ({ cluster }) => {
-      const { own } = clusters;
+      const id = cluster === undefined ? clusters.own?.id : selectCluster(clusters, cluster).id;
+      const findUser = async (username: string): Promise<CredentialsDocument['admin']> => {
+        const password = id && (await secrets.findPassword(id, username));
+        return password === undefined ? undefined : { username, password };
+      };
+      const [admin, cryptoUser] = [await findUser(USERS.admin), await findUser(USERS.cryptoUser)];
       const rootAccessKey = callers.rootAccessKey();
-      // the users of other clusters chose their own passwords
-      const isOwn = cluster === undefined || selectCluster(clusters, cluster) === own;
-      if (!own || !isOwn) return { rootAccessKey };
-      const user = async (username: string): Promise<{ username: string; password: string }> => ({
-        username,
-        password: await secrets.getPassword(own.id, username),
-      });
-      const [admin, cryptoUser] = [await user(USERS.admin), await user(USERS.cryptoUser)];
-      return { admin, cryptoUser, rootAccessKey };
+      return { ...(admin && { admin }), ...(cryptoUser && { cryptoUser }), rootAccessKey };
     },
   };
 }

@@ -6,7 +6,17 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { bytes, int, list, named, object, oneOf, text, type Infer } from '../../protocol/schema.js';
+import {
+  bytes,
+  int,
+  list,
+  named,
+  object,
+  oneOf,
+  optional,
+  text,
+  type Infer,
+} from '../../protocol/schema.js';
 import type { Sealer } from '../../store/sealed.js';
 import { decodeLedgerEntry, encodeLedgerEntry, type LedgerEntry } from '../keys/key-ledger.js';
 
@@ -47,6 +57,8 @@ const head = object({
   users: blob,
   /** needed to bring an HSM with these users into service */
   appliancePassword: text({ max: LIMITS.hsm_password_max_chars }),
+  /** only if Keyspan generated it for a caller's cluster, whose records may be deleted first */
+  adminPassword: optional(text({ max: LIMITS.hsm_password_max_chars })),
   clusterKey: named<HsmKeyId>(),
   certificate: pem,
   trustAnchor: pem,

@@ -60,9 +60,11 @@ export async function createFromBackup(
   });
   const entries = [...keys.values()].map(({ id, entry }) => putEntry(record.id, id, entry));
   for (const part of divideWrites(entries)) await store.commit(part);
-  const password = Buffer.from(head.appliancePassword);
-  const secret = secrets.put(KEYSPACE.userSecret(record.id, USERS.appliance), password);
-  await store.commit(joinParts(put(record), part, secret));
+  const keep = (user: string, password: string): CommitPart =>
+    secrets.put(KEYSPACE.userSecret(record.id, user), Buffer.from(password));
+  const passwords = [keep(USERS.appliance, head.appliancePassword)];
+  if (head.adminPassword !== undefined) passwords.push(keep(USERS.admin, head.adminPassword));
+  await store.commit(joinParts(put(record), part, ...passwords));
 }
 
 const put = (record: ClusterRecord): CommitPart =>

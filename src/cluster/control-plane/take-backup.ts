@@ -81,6 +81,8 @@ async function buildHead(
     throw new KeyspanError('KeyspanRefused', 'The cluster has not been claimed yet.');
   }
   const { hsmType, mode, networkType, retentionDays, epoch } = record;
+  const adminPassword =
+    record.origin === 'caller' ? await secrets.findPassword(cluster.id, USERS.admin) : undefined;
   return {
     hsmType,
     mode,
@@ -96,6 +98,7 @@ async function buildHead(
     family: getFamily(record),
     createdMs: Math.floor(nowMs),
     appliancePassword: await secrets.getPassword(cluster.id, USERS.appliance),
+    ...(adminPassword !== undefined && { adminPassword }),
     store: store.id,
     stamp: await cluster.stamp(),
   };

@@ -61,7 +61,7 @@ export class Secrets {
     return this.put(KEYSPACE.userSecret(cluster, user), Buffer.from(newPassword(chars)));
   }
 
-  /** Stores a password that the operator has changed. */
+  /** Stores a password that `keyspan credentials` shows. */
   async replacePassword(cluster: ClusterId, user: string, password: string): Promise<void> {
     const key = KEYSPACE.userSecret(cluster, user);
     const value = this.#sealer.seal(Buffer.from(password), key);
@@ -70,6 +70,12 @@ export class Secrets {
 
   async getPassword(cluster: ClusterId, user: string): Promise<string> {
     return Buffer.from(await this.get(KEYSPACE.userSecret(cluster, user))).toString('utf8');
+  }
+
+  /** @returns undefined if the user chose a password that Keyspan does not keep */
+  async findPassword(cluster: ClusterId, user: string): Promise<string | undefined> {
+    const isKept = await this.#store.get(KEYSPACE.userSecret(cluster, user));
+    return isKept ? await this.getPassword(cluster, user) : undefined;
   }
 
   /** Returns proof that the HSMs have accepted a password. It reveals nothing about it. */

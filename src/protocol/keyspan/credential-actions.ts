@@ -2,7 +2,7 @@
 import { int, object, optional, orElse, text } from '../schema.js';
 
 export interface CredentialsDocument {
-  /** the users of the default cluster, if it has one */
+  /** the users whose passwords Keyspan generated: both on the default cluster */
   readonly admin?: { readonly username: string; readonly password: string };
   readonly cryptoUser?: { readonly username: string; readonly password: string };
   /** the access key of the account's root, for the AWS endpoint */
@@ -27,6 +27,8 @@ const cluster = optional(text({ max: 64 }));
 
 export const CREDENTIAL_ACTIONS = {
   Credentials: object({ cluster }),
+  /** generates and keeps the password with which `ClusterActivate` is to be called */
+  AdminPasswordCreate: object({ cluster: text({ max: 64 }) }),
   IssueCertificate: object({
     principal: text({ max: 2_048 }),
     /** validity in days */
@@ -42,6 +44,7 @@ export const CREDENTIAL_ACTIONS = {
 
 export interface CredentialResults {
   Credentials: CredentialsDocument;
+  AdminPasswordCreate: { readonly password: string };
   IssueCertificate: CertificateDocument;
   IssueCredentials: IssuedCredentials;
 }
