@@ -80,6 +80,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
   ],
   'KMS and other AWS services:': [
     ['key', () => import('./kms/key.js')],
+    ['key-store', () => import('./key-stores/key-store.js')],
     ['encrypt', () => import('./kms/encrypt.js')],
     ['decrypt', () => import('./kms/decrypt.js')],
     ['sign verify', () => import('./kms/sign.js')],
@@ -92,6 +93,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
   'Clusters and HSMs:': [
     ['cluster', () => import('./clusters/cluster.js')],
     ['hsm', () => import('./clusters/hsm.js')],
+    ['user', () => import('./users/user.js')],
     ['backup', () => import('./clusters/backup.js')],
     ['cloudhsm-cli', () => import('./cloudhsm/cloudhsm-cli.js')],
     ['cert', () => import('./clusters/cert.js')],

@@ -66,6 +66,7 @@ const kmsKey = {
 /** The responses of the fake daemon. */
 const ANSWERS: Readonly<Record<string, object>> = {
   AuditHead: { sequence: 0, hash: '' },
+  BackupCreate: backup,
   BackupExport: backup,
   BackupImport: backup,
   BackupList: { backups: [backup] },
@@ -100,7 +101,18 @@ const ANSWERS: Readonly<Record<string, object>> = {
   StoreAdopt: {},
   MachineInvite: texts('invitation expires'),
   MachineRemove: texts('name'),
-  UserList: { users: [{ username: HOSTILE_TEXT, role: 'admin' }] },
+  UserCreate: { username: HOSTILE_TEXT, role: 'admin', 'missed-by': [HOSTILE_TEXT] },
+  UserList: {
+    users: [
+      {
+        ...texts('username cluster-coverage'),
+        role: 'admin',
+        locked: 'false',
+        mfa: [],
+        quorum: [],
+      },
+    ],
+  },
   UserLogin: { session: 'token', username: 'cu1', role: 'crypto-user' },
   XksCredentialDelete: { accessKeyId: HOSTILE_TEXT },
   XksCredentialList: { tenants: [tenant] },
@@ -118,7 +130,8 @@ beforeAll(() => {
     ...status.cluster,
     hsms: status.cluster.hsms.map((one) => ({ ...one, az: HOSTILE_TEXT })),
   };
-  installation.status = () => ({ ...status, clusters: [cluster], cluster });
+  const keyStores = [{ ...texts('name account region state error proxy'), id: 'cks-1' }] as never;
+  installation.status = () => ({ ...status, clusters: [cluster], cluster, keyStores });
   const { audit, daemonLog } = installation.home;
   mkdirSync(audit);
   writeFileSync(installation.path('passphrase'), 'long enough');
@@ -173,6 +186,12 @@ const COMMANDS: readonly string[] = [
   'key list',
   'key show app',
   'key disable app',
+  'key-store list',
+  'key-store show cks-1',
+  'key-store disconnect cks-1',
+  'key-store delete cks-1',
+  'user list',
+  'user create bob --password-file FOLDER/passphrase --admin-password-file FOLDER/passphrase',
   'cluster list',
   `hsm audit ${HSM}`,
   'hsm list',
@@ -186,6 +205,7 @@ const COMMANDS: readonly string[] = [
   'invite',
   'machine remove b',
   'backup list',
+  'backup create',
   'backup export backup-x -o FOLDER/x --passphrase-file FOLDER/passphrase',
   'backup import FOLDER/x --passphrase-file FOLDER/passphrase',
   'clock show',

@@ -11,8 +11,9 @@ import { callOperator, callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { DaemonFile } from '../files/daemon-file.js';
 import { findOutput, reachesStandardOutput } from '../files/file-target.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions, SharedOptions } from '../global-options.js';
 import { writeOutput } from '../kms/file-stream.js';
+import { clusterOption } from '../shared-options.js';
 import { checked } from '../terminal/option-values.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../terminal/passphrase.js';
@@ -27,6 +28,10 @@ export function define(program: Command): void {
   const file = '--passphrase-file <file>';
   const fromFile = 'file whose first line is the passphrase; prompted for by default';
   backup.add('list', 'list the backups of all clusters').handle(listBackups);
+  backup
+    .add('create', 'back up a cluster now, which AWS has no action for')
+    .addOption(clusterOption())
+    .handle(createBackup);
   backup
     .add('export', 'write a backup to a file, encrypted with a passphrase')
     .argument('<id>', 'backup-…')
@@ -56,6 +61,13 @@ async function listBackups(options: SharedOptions): Promise<number> {
   ]);
   print(table(['BACKUP', 'STATE', 'CREATED', 'CLUSTER', 'REGION'], rows));
   return EXIT.ok;
+}
+
+async function createBackup(options: ClusterOptions): Promise<number> {
+  const params = { cluster: options.cluster };
+  const backup = await callLongRunning(findHome(options.home), 'BackupCreate', params);
+  const text = line`Created ${backup.id} of ${backup.cluster}; it is ${backup.state}.`;
+  return printResult(options, backup, process.stdout.isTTY ? text : line`${backup.id}`);
 }
 
 async function exportBackup(

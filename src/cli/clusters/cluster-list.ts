@@ -7,7 +7,7 @@ import { EXIT, note, print, printJson, table } from '../terminal/output.js';
 import { listClusters } from './selection.js';
 
 const EMPTY = `There are no clusters yet. Create one with:
-  keyspan aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids subnet-0aaaaaaa`;
+  keyspan cluster create --initialize`;
 
 export async function printClusters(options: SharedOptions): Promise<number> {
   const status = await callOperator(findHome(options.home), 'Status');

@@ -22,6 +22,10 @@ export function findCluster(status: InstallationStatus, id: string): ClusterStat
   throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
 }
 
+/** Whether KMS keeps its own keys in a cluster: the default cluster, or that of a region. */
+export const isForKms = ({ cluster, settings }: InstallationStatus, id: string): boolean =>
+  id === cluster?.id || Object.values(settings?.['regions'] ?? {}).includes(id);
+
 /**
  * Finds the id of the HSM that a user means by a zone, a zone's letter or the start of an id. It
  * looks in the cluster of `--cluster`, or else in the default cluster, or else in all.

@@ -53,6 +53,9 @@ async function fetchIds(kind: IdKind, home: Home, typed: string): Promise<Candid
   const clusters = listClusters(status);
   if (kind === 'clusters')
     return clusters.map(({ id, state }) => ({ value: id, description: state }));
+  if (kind === 'key-stores') {
+    return (status.keyStores ?? []).map(({ id, state }) => ({ value: id, description: state }));
+  }
   if (kind === 'hsms') {
     const hsms = clusters.flatMap((cluster) => cluster.hsms);
     return hsms.map(({ id, state, az }) => ({ value: id, description: `${state}, ${az}` }));

@@ -14,7 +14,7 @@ export interface Candidate {
 export interface Continuation {
   readonly candidates: readonly Candidate[];
   /** further candidates that must be fetched from the installation */
-  readonly ids?: 'hsms' | 'keys' | 'clusters' | undefined;
+  readonly ids?: 'hsms' | 'keys' | 'clusters' | 'key-stores' | undefined;
   /** the installation that the command line names */
   readonly home?: string | undefined;
 }
@@ -80,7 +80,10 @@ function getIdKind(one: Option | Argument | undefined, command: Command): Contin
   if (!one) return undefined;
   const name = 'long' in one ? one.long : one.name();
   if (name === '--hsm' || (name === 'id' && command.parent?.name() === 'hsm')) return 'hsms';
-  if (name === '--cluster') return 'clusters';
+  if (name === '--cluster' || (name === 'id' && command.parent?.name() === 'cluster')) {
+    return 'clusters';
+  }
+  if (name === '--key-store' || name === 'store') return 'key-stores';
   const isInKeyGroup = ['key', 'alias'].includes(command.parent?.name() ?? '');
   const isKey = name === '--key' || (name === 'key' && isInKeyGroup);
   return isKey ? 'keys' : undefined;

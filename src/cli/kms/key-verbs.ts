@@ -19,10 +19,10 @@ export interface KeyOptions extends PlaceOptions {
   readonly key: string;
 }
 
-/** Lists keys oldest first, so that the newest are next to the prompt. */
-export async function listKeys(
-  options: PlaceOptions & { readonly search?: string | undefined },
-): Promise<number> {
+type ListOptions = PlaceOptions & { readonly search?: string | undefined };
+
+/** Returns keys oldest first, so that the newest are next to the prompt. */
+export async function fetchKeys(options: ListOptions): Promise<KeySummary[]> {
   const { region, account, search } = options;
   const home = findHome(options.home);
   let keys: KeySummary[] = [];
@@ -31,7 +31,12 @@ export async function listKeys(
     const page = await callOperator(home, 'KeyList', { region, account, search, after });
     [keys, after] = [keys.concat(page.keys), page.next];
   } while (after !== undefined);
-  keys.sort((a, b) => Number(a.created > b.created) - Number(a.created < b.created));
+  return keys.sort((a, b) => Number(a.created > b.created) - Number(a.created < b.created));
+}
+
+export async function listKeys(options: ListOptions): Promise<number> {
+  const { region, account, search } = options;
+  const keys = await fetchKeys(options);
   const { isTTY, columns } = process.stdout;
   if (options.json) printJson(keys);
   else if (keys.length > 0) print(formatKeyTable(keys, isTTY ? columns || 80 : undefined));

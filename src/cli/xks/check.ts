@@ -7,24 +7,19 @@ import {
   readPrivateKey,
   toTlsIdentity,
 } from '../../core/text/input-keys.js';
-import { parseInputJson } from '../../core/text/input-json.js';
 import { line } from '../../core/text/printable-text.js';
-import { accept, open, text } from '../../protocol/schema.js';
 import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
 import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
 import { examine, type Finding } from '../../aws/xks/check/examination.js';
 import { measureLatency, type LatencyReport } from '../../aws/xks/check/latency.js';
 import type { ConnectionSettings } from '../../aws/xks/client/https-connection.js';
 import { ProxyClient } from '../../aws/xks/client/proxy-client.js';
-import type { ProxyAccess } from '../../aws/xks/client/signed-request.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
+import { readProxyAccess, type ProxyOptions } from './proxy-access.js';
 
-export interface XksCheckOptions extends SharedOptions {
-  readonly url: string;
-  readonly credential: string;
+export interface XksCheckOptions extends SharedOptions, ProxyOptions {
   readonly key: string;
-  readonly region?: string;
   readonly ca?: string;
   readonly certificate?: string;
   readonly privateKey?: string;
@@ -53,35 +48,6 @@ export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   if (options.json) printJson({ clauses: findings, latency });
   else print(`${describeLatency(latency)}\n\n${summary(broken, findings.length + 1)}`);
   return broken === 0 ? EXIT.ok : EXIT.failed;
-}
-
-const credentialFile = open({
-  XksProxyUriPath: text({ max: XKS_BOUNDS.path_chars, pattern: /^[A-Za-z0-9/_-]*\/kms\/xks\/v1$/ }),
-  XksProxyAuthenticationCredential: open({
-    AccessKeyId: text({ max: 128 }),
-    RawSecretAccessKey: text({ max: 128 }),
-  }),
-});
-
-/** @throws KeyspanError KeyspanUsage */
-function readProxyAccess({ url, credential, region = 'us-east-1' }: XksCheckOptions): ProxyAccess {
-  if (!/^https:\/\/[^/?#@]+\/?$/.test(url) || !URL.canParse(url)) {
-    throw new KeyspanError('KeyspanUsage', 'the URL must be https://HOST or https://HOST:PORT');
-  }
-  const content = readInputFile(credential, LIMITS.settings_file_max_bytes);
-  const read = accept(credentialFile, parseInputJson(content));
-  if (!read) {
-    const message = `${credential} is not a credential in the JSON format of the AWS console`;
-    throw new KeyspanError('KeyspanUsage', message);
-  }
-  const { AccessKeyId, RawSecretAccessKey } = read.XksProxyAuthenticationCredential;
-  return {
-    endpoint: url.replace(/\/$/, ''),
-    uriPath: read.XksProxyUriPath,
-    region,
-    accessKeyId: AccessKeyId,
-    secretAccessKey: Buffer.from(RawSecretAccessKey),
-  };
 }
 
 const readKeyFile = <T>(path: string, read: (bytes: Buffer) => T): T =>

@@ -1,7 +1,4 @@
-import { KeyspanError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
-import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
@@ -11,7 +8,7 @@ import type { SharedOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { integer } from '../terminal/option-values.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
-import { Terminal } from '../terminal/terminal.js';
+import { Passwords } from '../terminal/passwords.js';
 
 export interface PathOptions extends SharedOptions {
   /** the part of the path before `/kms/xks/v1` */
@@ -93,7 +90,11 @@ async function createCredential(
   },
 ): Promise<number> {
   const { user: name, out } = options;
-  const user = name === undefined ? undefined : { name, password: await readPassword(options) };
+  using passwords = new Passwords();
+  const user =
+    name === undefined
+      ? undefined
+      : { name, password: await passwords.read(name, options.passwordFile) };
   const policy = options.policy === undefined ? undefined : readPolicyFile(options.policy);
   const home = findHome(options.home);
   const params = { path: buildUriPath(options), cluster: options.cluster, user, policy };
@@ -112,18 +113,6 @@ async function createCredential(
   }
   const text = line`${accessKeyId} was written to ${out}.`;
   return printResult(options, { accessKeyId, file: out }, text);
-}
-
-/** @throws KeyspanError KeyspanUsage if no password is given */
-async function readPassword({ passwordFile }: { readonly passwordFile?: string }): Promise<string> {
-  if (passwordFile !== undefined) {
-    const text = readInputFile(passwordFile, LIMITS.passphrase_file_max_bytes);
-    return text.split(/\r\n?|\n/, 1)[0] ?? '';
-  }
-  using terminal = new Terminal();
-  const answer = await terminal.secret('Enter password:');
-  if (answer) return answer;
-  throw new KeyspanError('KeyspanUsage', 'No password was given.');
 }
 
 async function listCredentials(options: SharedOptions): Promise<number> {

@@ -31,6 +31,10 @@ export const CLIENT_LIMITS = {
    * responsive
    */
   operator_long_timeout_ms: 86_400_000,
+  /** how long a command waits for a state of a cluster, HSM or key store, at a time scale of 0 */
+  cli_state_timeout_ms: 600_000,
+  cli_state_poll_first_ms: 50,
+  cli_state_poll_max_ms: 2_000,
   /** passwords set with cloudhsm-cli */
   cli_password_min_chars: 8,
   cli_password_max_chars: 32,

@@ -76,6 +76,8 @@ export function signingHeaders(
     readonly target: string;
     readonly host: string;
     readonly body?: Uint8Array;
+    /** further headers to sign, with names in lower case */
+    readonly headers?: Readonly<Record<string, string>>;
   },
   by: {
     readonly credentials: SigningCredentials;
@@ -90,10 +92,12 @@ export function signingHeaders(
   const date = basicDate(by.nowMs);
   const scope = { date: date.slice(0, 8), region: by.region, service: by.service };
   const own = {
+    ...request.headers,
     'x-amz-date': date,
     ...(sessionToken !== undefined && { 'x-amz-security-token': sessionToken }),
   };
-  const headers = new Map(Object.entries({ host, ...own }).map(([name, value]) => [name, [value]]));
+  const sorted = Object.entries({ host, ...own }).sort(([a], [b]) => (a < b ? -1 : 1));
+  const headers = new Map(sorted.map(([name, value]) => [name, [value]]));
   const names = [...headers.keys()].join(';');
   const canonical = canonicalRequest({ method, target, headers, body }, names);
   const key = deriveSigningKey(asBytes(secretAccessKey), scope);

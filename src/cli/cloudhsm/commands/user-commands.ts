@@ -3,6 +3,7 @@ import { readInputFile } from '../../../core/text/input-file.js';
 import { readPublicKeyPem } from '../../../core/text/input-keys.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { CliRole } from '../../../protocol/hsm/session.js';
+import { checkNewPassword } from '../../terminal/passwords.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { requestPublicKey, requestSignatures } from './mfa-prompts.js';
 import { askNewPassword, credentialsIn } from './login-commands.js';
@@ -174,7 +175,7 @@ export async function withDestination<T>(
 }
 
 /** Validates a username. The error names the invalid character, as CloudHSM's does. */
-function checkName(username: string): void {
+export function checkName(username: string): void {
   const wrong = /[^A-Za-z0-9_]/u.exec(username)?.[0];
   if (wrong !== undefined) {
     throw usageError(
@@ -185,17 +186,4 @@ function checkName(username: string): void {
   if (username.length === 0 || username.length > max) {
     throw usageError(`A username must have 1 to ${max} characters`);
   }
-}
-
-/**
- * Enforces CloudHSM's password rules. Colons are not allowed because a PIN uses one to separate the
- * username from the password.
- */
-function checkNewPassword(password: string): void {
-  const { cli_password_min_chars: min, cli_password_max_chars: max } = LIMITS;
-  const fits = password.length >= min && password.length <= max && !password.includes(':');
-  if (!fits)
-    throw usageError(
-      `A password must have ${min} to ${max} characters and must not contain a colon`,
-    );
 }

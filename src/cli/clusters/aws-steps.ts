@@ -1,0 +1,132 @@
+import { rootArn } from '../../core/arn.js';
+import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import { backoff } from '../../core/tasks/backoff.js';
+import { line } from '../../core/text/printable-text.js';
+import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
+import type { KmsAction } from '../../protocol/aws/kms.js';
+import type { Credentials } from '../../protocol/aws/signing.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { SharedOptions } from '../global-options.js';
+import { callLongRunning, callOperator } from '../operator-client.js';
+import { shellWord } from '../own-command.js';
+import { note, printResult } from '../terminal/output.js';
+import { callCloudHsm } from './cloudhsm-api.js';
+
+type Params = Readonly<Record<string, unknown>>;
+
+export interface Place {
+  readonly account: string;
+  readonly region: string;
+}
+
+/** A parameter that a command shows as `words`, because it is a secret or the content of a file. */
+export class ShownAs {
+  readonly value: unknown;
+  readonly words: string;
+
+  constructor(words: string, value: unknown) {
+    [this.words, this.value] = [words, value];
+  }
+
+  toJSON(): unknown {
+    return this.value;
+  }
+}
+
+const HEADING = 'This stands for these commands, which work on AWS without `keyspan` in front:';
+const pollMs = backoff({
+  firstMs: LIMITS.cli_state_poll_first_ms,
+  maxMs: LIMITS.cli_state_poll_max_ms,
+});
+
+/** The AWS requests of one command, made by an account's root and shown as they are made. */
+export class AwsSteps {
+  readonly home: Home;
+  readonly #options: SharedOptions;
+  /** as it was before the first step */
+  readonly #status: InstallationStatus;
+  readonly #place: Place;
+  readonly #commands: string[] = [];
+  #credentials: Credentials | undefined;
+
+  constructor(options: SharedOptions, status: InstallationStatus, place: Place) {
+    this.home = findHome(options.home);
+    [this.#options, this.#status, this.#place] = [options, status, place];
+  }
+
+  /** Shows shell commands on standard error. With `--json` they become part of the result. */
+  show(...commands: readonly string[]): void {
+    const heading = this.#commands.length === 0 ? [HEADING] : [];
+    this.#commands.push(...commands);
+    if (!this.#options.json)
+      note([...heading, ...commands.map((one) => line`  ${one}`)].join('\n'));
+  }
+
+  /** Prints the command's result. */
+  finish(value: object, text: string): number {
+    return printResult(this.#options, { ...value, commands: this.#commands }, text);
+  }
+
+  async kms(action: KmsAction, params: Params): Promise<Params> {
+    this.show(this.#format('kms', action, params));
+    const { account, region } = this.#place;
+    const request = { action, params, region, as: rootArn(account) };
+    return await callLongRunning(this.home, 'KmsCall', request);
+  }
+
+  async cloudHsm<Result>(action: string, params: Params): Promise<Result> {
+    this.show(this.#format('cloudhsmv2', action, params));
+    return await this.callCloudHsm<Result>(action, params);
+  }
+
+  /** Like `cloudHsm`, but shows nothing. */
+  async callCloudHsm<Result>(action: string, params: Params): Promise<Result> {
+    const { account, region } = this.#place;
+    const issue = { principal: rootArn(account), seconds: 43_200 };
+    this.#credentials ??= await callOperator(this.home, 'IssueCredentials', issue);
+    const access = { endpoint: this.#status.endpoints.aws, region, credentials: this.#credentials };
+    return (await callCloudHsm(access, action, params)) as Result;
+  }
+
+  /** @returns undefined once the cluster has been deleted */
+  async describeCluster(id: string): Promise<CloudHsmCluster | undefined> {
+    type Result = { readonly Clusters: readonly CloudHsmCluster[] };
+    const params = { Filters: { clusterIds: [id] } };
+    const [cluster] = (await this.callCloudHsm<Result>('DescribeClusters', params)).Clusters;
+    return cluster?.State === 'DELETED' ? undefined : cluster;
+  }
+
+  /**
+   * Polls until `find` returns something.
+   * @param what completes "waiting for"
+   * @throws KeyspanError KeyspanDeadlineExceeded
+   */
+  async waitFor<T>(what: string, find: () => Promise<T | undefined | false>): Promise<T> {
+    const timeScale = Number(this.#status.settings?.['timeScale'] ?? 0);
+    const deadline = deadlineIn(LIMITS.cli_state_timeout_ms * (1 + timeScale));
+    for (let polls = 0; !hasPassed(deadline); polls++) {
+      const found = await find();
+      if (found) return found;
+      // the early pauses stay short, because most steps take about a second
+      await pause(pollMs(Math.floor(polls / 4)));
+    }
+    throw new KeyspanError('KeyspanDeadlineExceeded', `Gave up waiting for ${what}.`);
+  }
+
+  #format(service: string, action: string, params: Params): string {
+    const { account, region } = this.#place;
+    const caller = account === this.#status.account ? '' : ` --as ${rootArn(account)}`;
+    const options = Object.entries({ ...params, region }).flatMap(([name, value]) =>
+      value === undefined ? [] : [`--${hyphenate(name)} ${formatValue(value)}`],
+    );
+    return [`keyspan aws${caller}`, service, hyphenate(action), ...options].join(' ');
+  }
+}
+
+const hyphenate = (name: string): string => name.replace(/(?<=.)[A-Z]/g, '-$&').toLowerCase();
+
+const formatValue = (value: unknown): string =>
+  value instanceof ShownAs ? value.words : [value].flat().map(String).map(shellWord).join(' ');

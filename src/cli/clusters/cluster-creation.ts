@@ -1,0 +1,148 @@
+import { KeyspanError } from '../../core/errors.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { CloudHsmCluster, CloudHsmHsm } from '../../protocol/aws/cloudhsm.js';
+import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
+import type { NextStep } from '../../protocol/keyspan/next-step.js';
+import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
+import type { SharedOptions } from '../global-options.js';
+import { callLongRunning, callOperator } from '../operator-client.js';
+import { withHint } from '../terminal/error-text.js';
+import { note } from '../terminal/output.js';
+import { readNewPasswordFile } from '../terminal/passwords.js';
+import { AwsSteps } from './aws-steps.js';
+import { noteNextSteps } from './cluster-list.js';
+import { findCluster } from './selection.js';
+
+interface CreateOptions extends SharedOptions {
+  readonly initialize?: boolean;
+  readonly fromBackup?: string;
+  readonly hsms?: number;
+  readonly mode?: 'fips' | 'non-fips';
+  readonly subnet?: readonly string[];
+  readonly region?: string;
+  readonly adminPasswordFile?: string;
+}
+
+/** Two zones, as a key store needs. Each new id would reserve a block of addresses for good. */
+const SUBNETS = ['subnet-0000000000000000a', 'subnet-0000000000000000b'];
+const MODES = { fips: 'FIPS', 'non-fips': 'NON_FIPS' } as const;
+
+/** In a pipe it prints only the id: CLUSTER=$(keyspan cluster create --initialize). */
+export async function createCluster(options: CreateOptions): Promise<number> {
+  const { hsms, password } = readOptions(options);
+  const home = findHome(options.home);
+  const status = await callOperator(home, 'Status');
+  const backup = await findBackup(home, options.fromBackup);
+  const { account, region } = backup ?? status;
+  const steps = new AwsSteps(options, status, { account, region: options.region ?? region });
+  const { Cluster } = await steps.cloudHsm<{ Cluster: CloudHsmCluster }>('CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: options.mode && MODES[options.mode],
+    SourceBackupId: backup?.id,
+    SubnetIds: options.subnet ?? SUBNETS,
+  });
+  const id = Cluster.ClusterId ?? '';
+  const zones = Object.keys(Cluster.SubnetMapping ?? {}).sort();
+  try {
+    await waitForState(steps, id, backup ? 'ACTIVE' : 'UNINITIALIZED');
+    for (let at = 0; at < hsms; at++) {
+      await createHsm(steps, id, zones[at % zones.length]);
+      if (at === 0 && options.initialize) await initialize(steps, id, password);
+    }
+  } catch (error) {
+    if (error instanceof Error) error.message = `${id} was created, but then: ${error.message}`;
+    const hint = `\`keyspan status\` shows its state; \`keyspan cluster delete ${id}\` removes it.`;
+    throw withHint(error, hint);
+  }
+  return await report(steps, options, await fetchCluster(home, id));
+}
+
+/** Finds the mistakes that would otherwise leave a cluster half made. */
+function readOptions(options: CreateOptions): { hsms: number; password: string | undefined } {
+  const { initialize: initializes, adminPasswordFile: file } = options;
+  const willBeActive = initializes === true || options.fromBackup !== undefined;
+  const { hsms = willBeActive ? 2 : 0 } = options;
+  const mistake = (message: string): Error => new KeyspanError('KeyspanUsage', message);
+  if (initializes && hsms === 0) throw mistake('--initialize needs at least one HSM.');
+  if (!willBeActive && hsms > 1) {
+    throw mistake('A cluster can have only one HSM until it is active. Add --initialize.');
+  }
+  if (file === undefined) return { hsms, password: undefined };
+  if (!initializes) throw mistake('--admin-password-file needs --initialize.');
+  return { hsms, password: readNewPasswordFile(file) };
+}
+
+async function findBackup(home: Home, id: string | undefined): Promise<BackupStatus | undefined> {
+  if (id === undefined) return undefined;
+  const found = (await callOperator(home, 'BackupList')).backups.find((one) => one.id === id);
+  if (found) return found;
+  const error = new KeyspanError('KeyspanUsage', `there is no backup ${id}`);
+  throw withHint(error, '`keyspan backup list` shows the backups.');
+}
+
+const fetchCluster = async (home: Home, id: string): Promise<ClusterStatus> =>
+  findCluster(await callOperator(home, 'Status'), id);
+
+async function waitForState(steps: AwsSteps, id: string, state: string): Promise<void> {
+  const hasState = async () => (await fetchCluster(steps.home, id)).state === state;
+  await steps.waitFor(`${id} to be ${state}`, hasState);
+}
+
+async function createHsm(steps: AwsSteps, id: string, zone: string | undefined): Promise<void> {
+  const params = { ClusterId: id, AvailabilityZone: zone };
+  const { HsmId } = (await steps.cloudHsm<{ Hsm: CloudHsmHsm }>('CreateHsm', params)).Hsm;
+  await steps.waitFor(`${HsmId} to be ACTIVE`, async () => {
+    // the API does not tell an HSM that failed from one that is still being created
+    const { hsms } = await fetchCluster(steps.home, id);
+    const { state = 'gone', reason = 'see keyspan logs' } =
+      hsms.find((one) => one.id === HsmId) ?? {};
+    if (state === 'FAILED' || state === 'gone') {
+      throw new KeyspanError('KeyspanRefused', `${HsmId} is ${state}: ${reason}`);
+    }
+    const described = state === 'ACTIVE' ? await steps.describeCluster(id) : undefined;
+    return described?.Hsms?.some((one) => one.HsmId === HsmId && one.State === 'ACTIVE');
+  });
+}
+
+/** Signs the CSR with the installation's CA, claims the cluster, and sets the admin's password. */
+async function initialize(steps: AwsSteps, id: string, chosen: string | undefined): Promise<void> {
+  const { home } = steps;
+  await showNextStep(steps, id, 'initialize');
+  const { signedCert, trustAnchor } = await callOperator(home, 'SignClusterCsr', { cluster: id });
+  const claim = { ClusterId: id, SignedCert: signedCert, TrustAnchor: trustAnchor };
+  await steps.callCloudHsm('InitializeCluster', claim);
+  await showNextStep(steps, id, 'activate');
+  const password =
+    chosen ?? (await callOperator(home, 'AdminPasswordCreate', { cluster: id })).password;
+  await callLongRunning(home, 'ClusterActivate', { cluster: id, password });
+  await waitForState(steps, id, 'ACTIVE');
+}
+
+/** Waits until the cluster is ready for a step, and shows the commands that `status` has for it. */
+async function showNextStep(steps: AwsSteps, id: string, step: NextStep['step']): Promise<void> {
+  const { commands } = await steps.waitFor(`${id} to be ready to ${step}`, async () => {
+    const { nextStep } = await fetchCluster(steps.home, id);
+    return nextStep?.step === step && nextStep;
+  });
+  steps.show(...commands);
+}
+
+async function report(
+  steps: AwsSteps,
+  options: CreateOptions,
+  cluster: ClusterStatus,
+): Promise<number> {
+  const { id, state, region, hsms } = cluster;
+  const count = hsms.length === 1 ? '1 HSM' : `${hsms.length} HSMs`;
+  const text = line`Created ${id} in ${region}. It is ${state}, with ${count}.`;
+  const code = steps.finish(cluster, process.stdout.isTTY ? text : id);
+  if (options.json) return code;
+  noteNextSteps([cluster]);
+  if (options.initialize) {
+    note("The installation's CA signed its certificate, so no files were written.");
+  }
+  const { admin } = await callOperator(steps.home, 'Credentials', { cluster: id });
+  if (admin) note(`To see the admin's password, run: keyspan credentials --cluster ${id}`);
+  return code;
+}

@@ -1,0 +1,49 @@
+import { KeyspanError } from '../../core/errors.js';
+import type { Home } from '../../core/system/home.js';
+import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { AwsSteps } from '../clusters/aws-steps.js';
+import { callOperator } from '../operator-client.js';
+import { withHint } from '../terminal/error-text.js';
+
+/** @throws KeyspanError KeyspanUsage unless exactly one store has this id or name */
+export function findKeyStore(
+  { keyStores = [] }: InstallationStatus,
+  given: string,
+): KeyStoreSummary {
+  const named = keyStores.filter(({ name }) => name === given);
+  const found = keyStores.find(({ id }) => id === given) ?? (named.length === 1 && named[0]);
+  if (found) return found;
+  const choices = named.map(({ id, region, account }) => `${id} (${region}, ${account})`);
+  const message =
+    named.length === 0
+      ? `there is no key store ${given}`
+      : `Several key stores are named ${given}. Use the id: ${choices.join(', ')}`;
+  throw withHint(new KeyspanError('KeyspanUsage', message), '`keyspan key-store list` shows them.');
+}
+
+export const fetchKeyStore = async (home: Home, id: string): Promise<KeyStoreSummary> =>
+  findKeyStore(await callOperator(home, 'Status'), id);
+
+/** Waits until a key store has finished connecting or disconnecting. */
+export const waitUntilSettled = (steps: AwsSteps, id: string): Promise<KeyStoreSummary> =>
+  steps.waitFor(`${id} to connect or disconnect`, async () => {
+    const store = await fetchKeyStore(steps.home, id);
+    return !store.state.endsWith('CONNECTING') && store;
+  });
+
+/** @throws KeyspanError KeyspanRefused, with the repair, if the connection fails */
+export async function connect(steps: AwsSteps, id: string): Promise<KeyStoreSummary> {
+  await steps.kms('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+  const store = await waitUntilSettled(steps, id);
+  if (store.state === 'CONNECTED') return store;
+  const repair = findRepair(store);
+  const how = repair && ` with ${store.error}. ${repair.text} Run: ${repair.commands.join('; ')}`;
+  const error = new KeyspanError('KeyspanRefused', `${store.name} is ${store.state}${how ?? '.'}`);
+  throw withHint(error, `\`keyspan key-store show ${id}\` shows this again.`);
+}
+
+export async function disconnect(steps: AwsSteps, id: string): Promise<KeyStoreSummary> {
+  await steps.kms('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
+  return await waitUntilSettled(steps, id);
+}

@@ -1,0 +1,143 @@
+import { KeyspanError } from '../../core/errors.js';
+import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { AwsSteps, ShownAs } from '../clusters/aws-steps.js';
+import { findCluster, isForKms } from '../clusters/selection.js';
+import { callOperator } from '../operator-client.js';
+import { shellWord } from '../own-command.js';
+import { note } from '../terminal/output.js';
+import { Passwords } from '../terminal/passwords.js';
+import { logInAdmin } from '../users/admin-login.js';
+import { fetchUsers } from '../users/user-verbs.js';
+import { readProxyAccess } from '../xks/proxy-access.js';
+import { connect, fetchKeyStore } from './connection.js';
+import {
+  choosePassword,
+  hidePassword,
+  KMS_USER,
+  setUpKmsUser,
+  type KmsUserOptions,
+} from './kms-user.js';
+
+interface CreateOptions extends KmsUserOptions {
+  readonly name: string;
+  /** the proxy's URL */
+  readonly xks?: string;
+  readonly credential?: string;
+  readonly region?: string;
+  readonly connect: boolean;
+}
+
+interface Created {
+  readonly steps: AwsSteps;
+  readonly id: string;
+}
+
+const mistake = (message: string): Error => new KeyspanError('KeyspanUsage', message);
+
+/** In a pipe it prints only the id: STORE=$(keyspan key-store create NAME). */
+export async function createKeyStore(options: CreateOptions): Promise<number> {
+  const { xks: url } = options;
+  const status = await callOperator(findHome(options.home), 'Status');
+  const { steps, id } = await (url === undefined
+    ? createOnCluster(options, status)
+    : createExternal(options, status, url));
+  const store = await (options.connect ? connect(steps, id) : fetchKeyStore(steps.home, id));
+  const text = line`Created the key store ${store.name} (${id}). It is ${store.state}.`;
+  const code = steps.finish(store, process.stdout.isTTY ? text : id);
+  if (options.json || !options.connect) return code;
+  const external = url === undefined ? '' : ' --xks-key ID';
+  note(`To create a key in it, run: keyspan key create --key-store ${id}${external}`);
+  return code;
+}
+
+async function createExternal(
+  options: CreateOptions,
+  status: InstallationStatus,
+  url: string,
+): Promise<Created> {
+  const { name, credential, region = status.region } = options;
+  if (credential === undefined) throw mistake('--xks needs --credential.');
+  const { endpoint, uriPath, accessKeyId, secretAccessKey } = readProxyAccess({ url, credential });
+  const steps = new AwsSteps(options, status, { account: status.account, region });
+  const created = await steps.kms('CreateCustomKeyStore', {
+    CustomKeyStoreName: name,
+    CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+    XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+    XksProxyUriEndpoint: endpoint,
+    XksProxyUriPath: uriPath,
+    XksProxyAuthenticationCredential: new ShownAs(
+      `AccessKeyId=${shellWord(accessKeyId)},RawSecretAccessKey="$XKS_SECRET"`,
+      { AccessKeyId: accessKeyId, RawSecretAccessKey: Buffer.from(secretAccessKey).toString() },
+    ),
+  });
+  return { steps, id: created['CustomKeyStoreId'] as string };
+}
+
+async function createOnCluster(
+  options: CreateOptions,
+  status: InstallationStatus,
+): Promise<Created> {
+  if (options.credential !== undefined) throw mistake('--credential needs --xks.');
+  if (options.region !== undefined) throw mistake("A key store is always in its cluster's region.");
+  const password = choosePassword(options);
+  const cluster = chooseCluster(options, status);
+  const onCluster = { ...options, cluster: cluster.id };
+  const steps = new AwsSteps(options, status, cluster);
+  const { trustAnchor } = await callOperator(steps.home, 'ClusterEndpoints', {
+    cluster: cluster.id,
+  });
+  const hasUser = (await fetchUsers(onCluster)).some((one) => one.username === KMS_USER.username);
+  const namesAdmin = (options.admin ?? options.adminPasswordFile) !== undefined;
+  const isUserReady = hasUser && options.passwordFile !== undefined && !namesAdmin;
+  using passwords = new Passwords();
+  await using admin = isUserReady ? undefined : await logInAdmin(onCluster, passwords);
+  // the store comes first: KMS refuses a cluster whose kmsuser another store depends on
+  const created = await steps.kms('CreateCustomKeyStore', {
+    CustomKeyStoreName: options.name,
+    CloudHsmClusterId: cluster.id,
+    TrustAnchorCertificate: new ShownAs(`file://${cluster.id}-ca.crt`, trustAnchor),
+    KeyStorePassword: hidePassword(password),
+  });
+  const id = created['CustomKeyStoreId'] as string;
+  try {
+    if (admin) await setUpKmsUser(steps, admin, password);
+  } catch (error) {
+    // a store that cannot connect would keep the name and the cluster from a second attempt
+    const isNew = !status.keyStores?.some((store) => store.id === id);
+    if (isNew) await steps.kms('DeleteCustomKeyStore', { CustomKeyStoreId: id });
+    throw error;
+  }
+  return { steps, id };
+}
+
+/** The cluster of `--cluster`, or else the only active one that backs nothing yet. */
+function chooseCluster(
+  { cluster: id, name }: CreateOptions,
+  status: InstallationStatus,
+): ClusterStatus {
+  const create = 'Create one with: keyspan cluster create --initialize';
+  if (id !== undefined) {
+    if (!isForKms(status, id)) return findCluster(status, id);
+    throw mistake(
+      `KMS keeps its own keys in ${id}, so a key store needs another cluster. ${create}`,
+    );
+  }
+  const { clusters, keyStores = [] } = status;
+  const isUsed = (one: string): boolean =>
+    isForKms(status, one) || keyStores.some(({ cluster }) => cluster === one);
+  const unused = clusters.filter((one) => !isUsed(one.id));
+  const [first, ...others] = unused.filter(({ state }) => state === 'ACTIVE');
+  if (first && others.length === 0) return first;
+  if (first) {
+    const choices = [first, ...others].map((one) => `--cluster ${one.id}`).join(' or ');
+    throw mistake(`Several clusters could back the key store. Add ${choices}.`);
+  }
+  if (keyStores.some((store) => store.name === name)) {
+    throw mistake(`A key store named ${name} already exists.`);
+  }
+  const unfinished = unused.find(({ nextStep }) => nextStep);
+  const remedy = unfinished ? `For ${unfinished.id}, keyspan status shows the next step.` : create;
+  throw mistake(`A key store needs an active cluster of its own. ${remedy}`);
+}

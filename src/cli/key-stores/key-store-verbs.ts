@@ -1,0 +1,122 @@
+import { KeyspanError } from '../../core/errors.js';
+import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import { AwsSteps } from '../clusters/aws-steps.js';
+import type { SharedOptions } from '../global-options.js';
+import { formatKeyTable } from '../kms/key-text.js';
+import { fetchKeys } from '../kms/key-verbs.js';
+import { callOperator } from '../operator-client.js';
+import { withHint } from '../terminal/error-text.js';
+import { EXIT, note, printResult } from '../terminal/output.js';
+import { Passwords } from '../terminal/passwords.js';
+import { logInAdmin } from '../users/admin-login.js';
+import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
+import { describeTrouble, keyStoreTable } from './key-store-text.js';
+import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
+
+interface StoreOptions extends SharedOptions {
+  /** a name or an id */
+  readonly store: string;
+}
+
+interface ConnectOptions extends StoreOptions, KmsUserOptions {
+  readonly resetPassword?: boolean;
+}
+
+export async function listKeyStores(options: SharedOptions): Promise<number> {
+  const { keyStores = [], clusters } = await callOperator(findHome(options.home), 'Status');
+  if (keyStores.length === 0 && !options.json) {
+    note('There are no key stores yet. Create one with: keyspan key-store create NAME');
+    return EXIT.ok;
+  }
+  const troubles = keyStores.flatMap((store) => describeTrouble(store, clusters));
+  return printResult(options, keyStores, [keyStoreTable(keyStores), ...troubles].join('\n'));
+}
+
+export async function showKeyStore(options: StoreOptions): Promise<number> {
+  const status = await callOperator(findHome(options.home), 'Status');
+  const store = findKeyStore(status, options.store);
+  const { id, name, state, cluster, proxy = '', region, account } = store;
+  const all = await fetchKeys({ ...options, region, account });
+  const keys = all.filter(({ keyStore }) => keyStore === id);
+  const lines = [
+    line`key store  ${id}`,
+    line`name       ${name}`,
+    line`state      ${state}`,
+    cluster === undefined ? line`proxy      ${proxy}` : line`cluster    ${cluster}`,
+    line`region     ${region}, account ${account}`,
+    '',
+    keys.length > 0 ? formatKeyTable(keys, undefined) : 'It has no keys.',
+    ...describeTrouble(store, status.clusters),
+  ];
+  return printResult(options, { ...store, keys }, lines.join('\n'));
+}
+
+async function begin(options: StoreOptions): Promise<[AwsSteps, KeyStoreSummary]> {
+  const status = await callOperator(findHome(options.home), 'Status');
+  const store = findKeyStore(status, options.store);
+  return [new AwsSteps(options, status, store), store];
+}
+
+const report = (steps: AwsSteps, store: KeyStoreSummary): number =>
+  steps.finish(store, line`The key store ${store.name} is ${store.state}.`);
+
+export async function connectKeyStore(options: ConnectOptions): Promise<number> {
+  const [steps, store] = await begin(options);
+  const { id: CustomKeyStoreId, state } = store;
+  const { resetPassword, passwordFile, cluster: CloudHsmClusterId } = options;
+  const hasNewPassword = resetPassword === true || passwordFile !== undefined;
+  const isRepair = hasNewPassword || CloudHsmClusterId !== undefined;
+  checkRepair(options, store, { isRepair });
+  const password = choosePassword(options);
+  // the login comes first, so that a wrong password leaves the store as it is
+  using passwords = new Passwords();
+  const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
+  await using admin = resetPassword ? await logInAdmin(onCluster, passwords) : undefined;
+  if (state === 'DISCONNECTING') await waitUntilSettled(steps, store.id);
+  else if (state === 'FAILED' || (isRepair && state !== 'DISCONNECTED')) {
+    await disconnect(steps, store.id);
+  }
+  // KMS checks that the cluster is related and free before its kmsuser is touched
+  if (CloudHsmClusterId !== undefined) {
+    await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
+  }
+  if (admin) await setUpKmsUser(steps, admin, password);
+  if (hasNewPassword) {
+    const KeyStorePassword = hidePassword(password);
+    await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });
+  }
+  return report(steps, await connect(steps, store.id));
+}
+
+function checkRepair(
+  { resetPassword, admin, adminPasswordFile }: ConnectOptions,
+  { name, cluster }: KeyStoreSummary,
+  { isRepair }: { readonly isRepair: boolean },
+): void {
+  if (isRepair && cluster === undefined) {
+    const message = `${name} is an external key store, which has no cluster and no kmsuser.`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  if (!resetPassword && (admin ?? adminPasswordFile) !== undefined) {
+    throw new KeyspanError('KeyspanUsage', 'Only --reset-password logs in as an admin.');
+  }
+}
+
+export async function disconnectKeyStore(options: StoreOptions): Promise<number> {
+  const [steps, { id }] = await begin(options);
+  return report(steps, await disconnect(steps, id));
+}
+
+export async function deleteKeyStore(options: StoreOptions): Promise<number> {
+  const [steps, { id, name, state }] = await begin(options);
+  await steps.kms('DeleteCustomKeyStore', { CustomKeyStoreId: id }).catch((error: unknown) => {
+    const hint =
+      state === 'DISCONNECTED'
+        ? `\`keyspan key-store show ${id}\` lists its keys, including those pending deletion.`
+        : `Run \`keyspan key-store disconnect ${id}\` first.`;
+    throw withHint(error, hint);
+  });
+  return steps.finish({ id, name }, line`Deleted the key store ${name}.`);
+}

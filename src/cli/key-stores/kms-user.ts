@@ -1,0 +1,48 @@
+import { randomBytes } from 'node:crypto';
+import { ServiceError } from '../../client/service-error.js';
+import type { Session } from '../cloudhsm/session.js';
+import { ShownAs, type AwsSteps } from '../clusters/aws-steps.js';
+import { withHint } from '../terminal/error-text.js';
+import { readNewPasswordFile } from '../terminal/passwords.js';
+import type { AdminOptions } from '../users/admin-login.js';
+
+export interface KmsUserOptions extends AdminOptions {
+  readonly passwordFile?: string;
+}
+
+export const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;
+const VARIABLE = '"$KMSUSER_PASSWORD"';
+
+/** Nobody needs to know a generated password, because KMS replaces it when the store connects. */
+export const choosePassword = ({ passwordFile }: KmsUserOptions): string =>
+  passwordFile === undefined ? randomBytes(12).toString('hex') : readNewPasswordFile(passwordFile);
+
+export const hidePassword = (password: string): ShownAs => new ShownAs(VARIABLE, password);
+
+/** Gives `kmsuser` a password on every active HSM, and creates the user where it is missing. */
+export async function setUpKmsUser(
+  steps: AwsSteps,
+  admin: Session,
+  password: string,
+): Promise<void> {
+  const { users } = await admin.query('UserList');
+  const user = users.find(({ username }) => username === KMS_USER.username);
+  const change = async (verb: string, action: 'UserCreate' | 'UserChangePassword') => {
+    const options = `--username kmsuser --role crypto-user --password ${VARIABLE}`;
+    steps.show(`keyspan cloudhsm-cli user ${verb} ${options} --cluster-id ${admin.login?.cluster}`);
+    await admin.act(action, { ...KMS_USER, password });
+  };
+  try {
+    if (user?.['cluster-coverage'] !== 'full')
+      await change('create', 'UserCreate').catch(ignoreExisting);
+    if (user) await change('change-password', 'UserChangePassword');
+  } catch (error) {
+    const hint = 'Set up kmsuser with `keyspan user`, and then pass --password-file.';
+    throw withHint(error, hint);
+  }
+}
+
+/** The HSMs can differ in something other than having the user, such as its lock. */
+function ignoreExisting(error: unknown): void {
+  if (!(error instanceof ServiceError && error.code === 'HsmAlreadyExists')) throw error;
+}

@@ -1,0 +1,26 @@
+import { findHome } from '../../core/system/home.js';
+import { Session } from '../cloudhsm/session.js';
+import { OperatorTransport } from '../cloudhsm/transport.js';
+import type { ClusterOptions } from '../global-options.js';
+import { callOperator } from '../operator-client.js';
+import type { Passwords } from '../terminal/passwords.js';
+
+export interface AdminOptions extends ClusterOptions {
+  /** by default the user `admin` */
+  readonly admin?: string;
+  readonly adminPasswordFile?: string;
+}
+
+/** An admin's session on the cluster of the options. Disposing it logs out. */
+export async function logInAdmin(
+  options: AdminOptions,
+  passwords: Passwords,
+): Promise<Session & AsyncDisposable> {
+  const { home, cluster, admin: username = 'admin', adminPasswordFile: file } = options;
+  const { admin } = await callOperator(findHome(home), 'Credentials', { cluster });
+  const isKnown = file === undefined && admin?.username === username.toLowerCase();
+  const password = isKnown ? admin.password : await passwords.read(username, file);
+  const session = new Session(new OperatorTransport(home));
+  await session.logIn({ username, role: 'admin', password }, cluster);
+  return Object.assign(session, { [Symbol.asyncDispose]: () => session.end() });
+}

@@ -1,0 +1,108 @@
+import { ServiceError } from '../../client/service-error.js';
+import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { CliRole } from '../../protocol/hsm/session.js';
+import type { ChangedUser, ListedUser } from '../../protocol/hsm/session-results.js';
+import { checkName, readApprovalParam } from '../cloudhsm/commands/user-commands.js';
+import { OperatorTransport } from '../cloudhsm/transport.js';
+import { listClusters } from '../clusters/selection.js';
+import type { ClusterOptions } from '../global-options.js';
+import { callOperator } from '../operator-client.js';
+import { EXIT, note, printResult, table } from '../terminal/output.js';
+import { Passwords } from '../terminal/passwords.js';
+import { confirm } from '../terminal/prompt.js';
+import { logInAdmin, type AdminOptions } from './admin-login.js';
+
+interface UserOptions extends AdminOptions {
+  readonly name: string;
+  readonly role?: CliRole;
+  readonly approval?: string;
+  readonly passwordFile?: string;
+}
+
+export async function fetchUsers({
+  home,
+  cluster,
+}: ClusterOptions): Promise<readonly ListedUser[]> {
+  return (await new OperatorTransport(home).call('UserList', { cluster })).users;
+}
+
+export async function listUsers(options: ClusterOptions): Promise<number> {
+  const users = await fetchUsers(options);
+  const rows = users.map((user) => [
+    user.username,
+    user.role,
+    { true: 'yes', false: 'no', inconsistent: 'on some HSMs' }[user.locked],
+    user.mfa.length > 0 ? 'yes' : 'no',
+    user.quorum.length > 0 ? 'yes' : 'no',
+    user['cluster-coverage'],
+  ]);
+  const head = ['USER', 'ROLE', 'LOCKED', 'MFA', 'QUORUM KEY', 'COVERAGE'];
+  return printResult(options, users, table(head, rows));
+}
+
+export async function createUser(options: UserOptions): Promise<number> {
+  checkName(options.name);
+  return await setPassword('UserCreate', options, options.role ?? 'crypto-user');
+}
+
+export async function changePassword(options: UserOptions): Promise<number> {
+  return await setPassword('UserChangePassword', options, await findRole(options));
+}
+
+async function setPassword(
+  action: 'UserCreate' | 'UserChangePassword',
+  options: UserOptions,
+  role: CliRole,
+): Promise<number> {
+  const { name: username } = options;
+  const approval = readApprovalParam(options);
+  const cluster = await nameCluster(options);
+  using passwords = new Passwords();
+  await using admin = await logInAdmin({ ...options, ...cluster }, passwords);
+  const password = await passwords.readNew(username, options.passwordFile);
+  const user = await admin.act(action, { username, role, password, ...approval });
+  const change = action === 'UserCreate' ? 'Created' : 'Changed the password of';
+  return report({ ...options, ...cluster }, change, user);
+}
+
+export async function deleteUser(
+  options: UserOptions & { readonly yes?: boolean },
+): Promise<number> {
+  const { name: username } = options;
+  const approval = readApprovalParam(options);
+  const [role, cluster] = [await findRole(options), await nameCluster(options)];
+  if (!options.yes && !(await confirm(line`Delete the ${role} ${username}?`))) {
+    note('Nothing was changed.');
+    return EXIT.failed;
+  }
+  using passwords = new Passwords();
+  await using admin = await logInAdmin({ ...options, ...cluster }, passwords);
+  const user = await admin.act('UserDelete', { username, role, ...approval });
+  return report({ ...options, ...cluster }, 'Deleted', user);
+}
+
+/** Names the cluster that the daemon would choose: the default cluster, or else the only one. */
+async function nameCluster({ home, cluster }: ClusterOptions): Promise<{ cluster?: string }> {
+  if (cluster !== undefined) return { cluster };
+  const status = await callOperator(findHome(home), 'Status');
+  const [first, second] = listClusters(status);
+  return first && (status.cluster || !second) ? { cluster: first.id } : {};
+}
+
+/** @throws ServiceError HsmUserNotFound, before any password is asked for */
+async function findRole(options: UserOptions): Promise<CliRole> {
+  const name = options.name.toLowerCase();
+  const user = (await fetchUsers(options)).find(({ username }) => username === name);
+  if (!user) throw new ServiceError('HsmUserNotFound', `There is no user ${options.name}.`);
+  return options.role ?? (user.role === 'admin' ? 'admin' : 'crypto-user');
+}
+
+function report(options: ClusterOptions, change: string, user: ChangedUser): number {
+  const { username, role, 'missed-by': missedBy } = user;
+  if (missedBy && !options.json) {
+    note(line`Repeat the command when these HSMs are back in service: ${missedBy.join(', ')}`);
+  }
+  const text = line`${change} the ${role} ${username} on ${options.cluster ?? 'the cluster'}.`;
+  return printResult(options, user, text);
+}

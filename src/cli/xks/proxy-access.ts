@@ -1,0 +1,47 @@
+import type { ProxyAccess } from '../../aws/xks/client/signed-request.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { readInputFile } from '../../core/text/input-file.js';
+import { parseInputJson } from '../../core/text/input-json.js';
+import { accept, open, text } from '../../protocol/schema.js';
+import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
+
+export interface ProxyOptions {
+  readonly url: string;
+  /** a file in the JSON format of the AWS console */
+  readonly credential: string;
+  readonly region?: string;
+}
+
+const credentialFile = open({
+  XksProxyUriPath: text({ max: XKS_BOUNDS.path_chars, pattern: /^[A-Za-z0-9/_-]*\/kms\/xks\/v1$/ }),
+  XksProxyAuthenticationCredential: open({
+    AccessKeyId: text({ max: 128 }),
+    RawSecretAccessKey: text({ max: 128 }),
+  }),
+});
+
+/** @throws KeyspanError KeyspanUsage */
+export function readProxyAccess({
+  url,
+  credential,
+  region = 'us-east-1',
+}: ProxyOptions): ProxyAccess {
+  if (!/^https:\/\/[^/?#@]+\/?$/.test(url) || !URL.canParse(url)) {
+    throw new KeyspanError('KeyspanUsage', 'the URL must be https://HOST or https://HOST:PORT');
+  }
+  const content = readInputFile(credential, LIMITS.settings_file_max_bytes);
+  const read = accept(credentialFile, parseInputJson(content));
+  if (!read) {
+    const message = `${credential} is not a credential in the JSON format of the AWS console`;
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const { AccessKeyId, RawSecretAccessKey } = read.XksProxyAuthenticationCredential;
+  return {
+    endpoint: url.replace(/\/$/, ''),
+    uriPath: read.XksProxyUriPath,
+    region,
+    accessKeyId: AccessKeyId,
+    secretAccessKey: Buffer.from(RawSecretAccessKey),
+  };
+}

@@ -1,0 +1,228 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { onScreen, useCommands } from '../../support/daemon/everyday.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
+
+/** The tests take one cluster and its key store through their lives, so their order matters. */
+const { daemon, home, run, text, json, failure } = useCommands({ xksPort: 0 });
+let [cluster, store] = ['', ''];
+
+function file(name: string, content: string): string {
+  writeFileSync(join(home, name), content);
+  return join(home, name);
+}
+
+const piped = (line: string, input: string) =>
+  quickKeyspan(line.split(' '), { home, input: Buffer.from(input) });
+
+/** The service and action of each command that was shown. */
+const listSteps = (commands: readonly string[]): string[] =>
+  commands.map((one) => /(?:keyspan (?:aws|cloudhsm-cli) )?(\S+ \S+)/.exec(one)?.[1] ?? '');
+const listShownSteps = (stderr: string): string[] =>
+  listSteps(stderr.split('\n').filter((line) => line.startsWith('  ')));
+
+const logIn = async (role: string, pin: string): Promise<number> => {
+  const env = { CLOUDHSM_ROLE: role, CLOUDHSM_PIN: pin };
+  return (await run(`cloudhsm-cli key list --cluster-id ${cluster}`, env)).code;
+};
+const readLetter = (): Promise<string> => text(['decrypt', join(home, 'letter.enc'), '-o', '-']);
+
+describe('a newcomer', () => {
+  test.each([
+    ['key-store create letters', 'Create one with: keyspan cluster create --initialize'],
+    ['key-store create letters --xks https://localhost', '--xks needs --credential'],
+    ['key-store create letters --credential x', '--credential needs --xks'],
+    ['key-store connect letters', 'there is no key store letters'],
+    ['cluster create --hsms 2', 'only one HSM until it is active'],
+    ['cluster create --initialize --hsms 0', 'at least one HSM'],
+    ['cluster create --admin-password-file x', 'needs --initialize'],
+    ['cluster create --from-backup backup-aaaaaaaaaaa', 'there is no backup'],
+    ['cluster create --subnet mine', 'subnetIds'],
+  ])('is told what is wrong with %s, and nothing is created', async (line, message) => {
+    expect(await failure(line)).toContain(message);
+    expect(await json('cluster list')).toHaveLength(1);
+  });
+
+  test('gets an active cluster in a pipe, and sees the AWS commands', async () => {
+    const { code, stdout, stderr } = await run('cluster create --initialize');
+    expect(code, stderr).toBe(0);
+    cluster = stdout.trim();
+    expect(listShownSteps(stderr)).toEqual([
+      'cloudhsmv2 create-cluster',
+      'cloudhsmv2 create-hsm',
+      'cloudhsmv2 describe-clusters',
+      'openssl req',
+      'openssl x509',
+      'cloudhsmv2 initialize-cluster',
+      'cluster activate',
+      'cloudhsmv2 create-hsm',
+    ]);
+    expect((await json('cluster list'))[1]).toMatchObject({
+      id: cluster,
+      state: 'ACTIVE',
+      hsms: [{ az: 'us-east-1a' }, { az: 'us-east-1b' }],
+    });
+    const { admin, cryptoUser } = await json(`credentials --cluster ${cluster}`);
+    expect([await logIn('admin', `admin:${admin.password}`), cryptoUser]).toEqual([0, undefined]);
+    expect(stderr).not.toContain(admin.password);
+  });
+
+  test('is left with no key store if kmsuser cannot be set up', async () => {
+    await piped(`user create kmsuser --role admin --cluster ${cluster}`, 'wrong-role\n');
+    const { code, stderr } = await run('key-store create letters');
+    expect([code, listShownSteps(stderr).at(-1)]).toEqual([254, 'kms delete-custom-key-store']);
+    expect(await json('key-store list')).toEqual([]);
+    await text(`user delete kmsuser --cluster ${cluster}`);
+  });
+
+  test('gets a connected key store at a terminal, without a question', async () => {
+    const [code, screen] = await onScreen(home, ['key-store', 'create', 'our letters']);
+    expect(code, screen).toBe(0);
+    store = (await json('key-store list'))[0].id;
+    expect(screen).toContain(
+      "  keyspan aws kms create-custom-key-store --custom-key-store-name 'our letters' " +
+        `--cloud-hsm-cluster-id ${cluster} --trust-anchor-certificate file://${cluster}-ca.crt ` +
+        '--key-store-password "$KMSUSER_PASSWORD" --region us-east-1\n',
+    );
+    expect(screen).toContain(`Created the key store our letters (${store}). It is CONNECTED.`);
+    const key = await text(`key create --key-store ${store} --alias letters`);
+    await text(['encrypt', file('letter', 'dear bob'), '--key', key, '-o', `${home}/letter.enc`]);
+    expect(await text(['key-store', 'show', 'our letters'])).toMatch(/CONNECTED[^]*alias\/letters/);
+  });
+
+  test('can complete their ids', async () => {
+    expect(await text('complete key-store show c')).toBe(`${store}\tCONNECTED`);
+    expect(await text('complete cluster delete c')).toContain(cluster);
+  });
+
+  test('cannot take kmsuser from a store or from KMS, or delete the default cluster', async () => {
+    const own = (await daemon.status()).cluster.id;
+    expect(await failure(`key-store create b --cluster ${cluster}`)).toMatch(/^\w+InUseException/);
+    expect(await failure(`key-store create b --cluster ${own}`)).toContain('its own keys');
+    expect(await failure(`cluster delete ${own}`)).toContain('KMS keeps its keys');
+    await text(`key-store disconnect ${store}`);
+    expect(await json(`key-store connect ${store}`)).toMatchObject({ state: 'CONNECTED' });
+  });
+});
+
+describe('users', () => {
+  test('are created with a piped password, unlocked by a typed one, and deleted', async () => {
+    const on = `--cluster ${cluster}`;
+    const created = await piped(`user create Alice ${on}`, 'first-password\n');
+    expect(created.stdout.toString()).toBe(`Created the crypto-user alice on ${cluster}.\n`);
+    expect(await logIn('crypto-user', 'alice:first-password')).toBe(0);
+    for (let attempt = 0; attempt < 5; attempt++) await logIn('crypto-user', 'alice:not-this-one');
+    expect(await text(`user list ${on}`)).toMatch(/^alice +crypto-user +yes /m);
+    const steps = [
+      ['New password of alice:', 'second-password\r'],
+      ['again:', 'second-password\r'],
+    ] as const;
+    const words = `user change-password alice ${on}`.split(' ');
+    const { code, screen } = await atTerminal('dist/cli/keyspan.cjs', words, { home, steps });
+    expect([code, screen.includes('second-password')], screen).toEqual([0, false]);
+    expect(await logIn('crypto-user', 'alice:second-password')).toBe(0);
+    await text(`user delete alice ${on}`);
+    expect(await failure(`user delete alice ${on}`)).toContain('There is no user alice');
+  });
+
+  test('can be managed by another admin, whose password is read first', async () => {
+    await text(`user create bob --role admin --password-file ${file('bob', 'bobs-password\n')}`);
+    const wrong = await piped('user create carol --admin bob', 'carols-password\nbobs-password\n');
+    expect(wrong.stderr).toContain('HsmCredentialsRefused');
+    await piped('user create carol --admin bob', 'bobs-password\ncarols-password\n');
+    expect(await text('user list')).toMatch(/^bob +admin [^]*^carol +crypto-user /m);
+  });
+
+  test.each([
+    ['user create dave', 'No password was given for dave'],
+    ['user create da-ve', "The character '-' is not allowed"],
+    ['user create dave --password top-secret', 'Use --password-file'],
+    ['user delete kmsuser', 'reserved for KMS'],
+  ])('%s is refused', async (line, message) => {
+    const refusal = await failure(line);
+    expect([refusal.includes(message), refusal.includes('top-secret')], refusal).toEqual([
+      true,
+      false,
+    ]);
+  });
+
+  test("keep working with the admin's changed password", async () => {
+    const password = file('admin', 'chosen-password');
+    await text(`user change-password admin --cluster ${cluster} --password-file ${password}`);
+    expect((await json(`credentials --cluster ${cluster}`)).admin.password).toBe('chosen-password');
+  });
+});
+
+describe('a failed key store', () => {
+  test('is in the status, with a command that repairs it', async () => {
+    await text(`key-store disconnect ${store}`);
+    await piped(`user change-password kmsuser --cluster ${cluster}`, 'someone-elses\n');
+    expect(await failure(`key-store connect ${store}`)).toMatch(/INVALID_CRED.*--reset-password/);
+    const status = await text('status');
+    expect(status).toContain('The key store our letters is FAILED with INVALID_CREDENTIALS.');
+    const { commands } = await json(/^ {2}keyspan (.*)/m.exec(status)?.[1] ?? '');
+    expect(listSteps(commands)).toEqual([
+      'kms disconnect-custom-key-store',
+      'user change-password',
+      'kms update-custom-key-store',
+      'kms connect-custom-key-store',
+    ]);
+    expect(await readLetter()).toBe('dear bob');
+    expect(await text('status')).not.toContain('FAILED');
+  });
+
+  test('connects when it is given the password of kmsuser', async () => {
+    const password = `--password-file ${file('kmsuser', 'known-to-both\r\n')}`;
+    await text(`key-store disconnect ${store}`);
+    await text(`user change-password kmsuser --cluster ${cluster} ${password}`);
+    const { state, commands } = await json(`key-store connect ${store} ${password}`);
+    expect([state, commands.length]).toEqual(['CONNECTED', 2]);
+  });
+
+  test("moves to a cluster from a backup, whose admin's password is still known", async () => {
+    const backup = await text(`backup create --cluster ${cluster}`);
+    expect(await text('backup list')).toMatch(new RegExp(`${backup} +READY .* ${cluster}`));
+    await text(`key-store disconnect ${store}`);
+    const deleted = await json(`cluster delete ${cluster}`);
+    expect(listSteps(deleted.commands)).toEqual([
+      'cloudhsmv2 delete-hsm',
+      'cloudhsmv2 delete-hsm',
+      'cloudhsmv2 delete-cluster',
+    ]);
+    expect(deleted.backup).not.toBe(backup);
+    expect(await failure(`key-store connect ${store}`)).toMatch(/CLUSTER_NOT_FOUND.*--from-backup/);
+    cluster = await text(`cluster create --from-backup ${backup}`);
+    await text(`key-store connect ${store} --cluster ${cluster} --reset-password`);
+    expect(await readLetter()).toBe('dear bob');
+  });
+
+  test('is deleted only as AWS allows', async () => {
+    expect(await failure(`key-store delete ${store}`)).toMatch(/^CustomKeyStoreInvalidState/);
+    await text(`key-store disconnect ${store}`);
+    expect(await failure(`key-store delete ${store}`)).toMatch(/^CustomKeyStoreHasCMKs/);
+  });
+});
+
+test('an external key store is created, connected and deleted in its region', async () => {
+  const credential = join(home, 'xks.json');
+  await text(`xks credential create -o ${credential}`);
+  const proxy = `--xks ${(await daemon.status()).endpoints.xks} --credential ${credential}`;
+  const created = await run(`key-store create orders ${proxy} --region eu-west-1 --no-connect`);
+  expect(created.stderr).toContain('RawSecretAccessKey="$XKS_SECRET" --region eu-west-1');
+  expect(await json('key-store show orders')).toMatchObject({ state: 'DISCONNECTED', keys: [] });
+  expect(await failure('key-store connect orders --reset-password')).toContain('no kmsuser');
+  expect(await text('key-store connect orders')).toBe('The key store orders is CONNECTED.');
+  await text('key-store disconnect orders');
+  await text('key-store delete orders');
+  expect(await json('key-store list')).toMatchObject([{ id: store }]);
+});
+
+test('a cluster that is not initialized shows its next step, and has no backup', async () => {
+  const { stdout, stderr } = await run('cluster create --mode non-fips --region eu-west-1');
+  expect(stderr).toMatch(/--mode NON_FIPS .*--region eu-west-1\n[^]*Create its first HSM/);
+  expect(await failure(`backup create --cluster ${stdout.trim()}`)).toContain('it is not active');
+  expect(await failure('key-store create more')).toContain('status shows the next step');
+  expect(await text(`cluster delete ${stdout.trim()}`)).toBe(`Deleted ${stdout.trim()}.`);
+});
