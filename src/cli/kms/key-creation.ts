@@ -1,9 +1,9 @@
-import { ServiceError } from '../../client/service-error.js';
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKeyStoreId } from '../../core/ids.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
+import { createNamedKey, type KeyCreator } from '../../protocol/aws/key-creation.js';
 import type { KeySpec } from '../../protocol/aws/kms-fields.js';
 import { ENVIRONMENT } from '../caller.js';
 import { readPolicyFile } from '../files/policy-file.js';
@@ -46,10 +46,7 @@ export async function createKey(given: CreateOptions): Promise<number> {
     XksKeyId: options.xksKey,
     ...(await findKeyStore(options)),
   };
-  for (const alias of aliases) await requireUnused(options, alias);
-  const { KeyMetadata } = await callKms(options, 'CreateKey', params);
-  const { Arn: arn } = KeyMetadata as { Arn: string };
-  for (const alias of aliases) await addAlias(options, alias, arn);
+  const arn = await createNamedKey(describeCreator(options), params, aliases);
   const key = await findKey({ ...options, key: arn });
   const kind = `${key.spec}, ${formatUsage(key.usage)}`;
   const text = line`Created ${nameKey(key)} (${kind}): ${key.arn}`;
@@ -86,27 +83,18 @@ async function findKeyStore(options: CreateOptions): Promise<object> {
   return { CustomKeyStoreId: store?.['CustomKeyStoreId'], Origin };
 }
 
-/** Checks an alias beforehand, because KMS cannot delete a key at once if its alias fails. */
-async function requireUnused(options: CreateOptions, alias: string): Promise<void> {
-  // only the daemon knows the account of an access key
-  if (options.as === ENVIRONMENT) return;
+function describeCreator(options: CreateOptions): KeyCreator {
   const account = parseArn(options.as ?? '')?.account ?? options.account;
-  const used = await findKey({ ...options, ...(account && { account }), key: alias }).catch(
-    (error: unknown) => {
-      if (error instanceof ServiceError && error.code === 'NotFoundException') return undefined;
-      throw error;
-    },
-  );
-  if (used) throw new KeyspanError('AlreadyExistsException', `${alias} already names ${used.arn}.`);
-}
-
-async function addAlias(options: CreateOptions, alias: string, arn: string): Promise<void> {
-  try {
-    await callKms(options, 'CreateAlias', { AliasName: alias, TargetKeyId: arn });
-  } catch (error) {
-    if (error instanceof Error) {
-      error.message = `${arn} was created, but without ${alias}: ${error.message}`;
-    }
-    throw withHint(error, 'Add it with `keyspan key alias add`, or use `keyspan key delete`.');
-  }
+  const hint = 'Add it with `keyspan key alias add`, or use `keyspan key delete`.';
+  return {
+    callKms: (action, params) =>
+      callKms(options, action, params).catch((error: unknown) => {
+        throw action === 'CreateAlias' ? withHint(error, hint) : error;
+      }),
+    // only the daemon knows the account of an access key
+    findKey: async (key) =>
+      options.as === ENVIRONMENT
+        ? undefined
+        : await findKey({ ...options, ...(account && { account }), key }),
+  };
 }

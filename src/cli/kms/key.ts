@@ -1,6 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { isAccount, isRegion } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
+import { ALIAS_RULE, toAliasName } from '../../protocol/aws/key-creation.js';
 import { KEY_SPECS } from '../../protocol/aws/kms-fields.js';
 import type { Command } from '../command.js';
 import { caller } from '../shared-options.js';
@@ -127,9 +128,7 @@ const addAlias = (text: string, before?: readonly string[]): string[] =>
   each(parseAlias(text), before);
 
 function parseAlias(text: string): string {
-  const name = text.replace(/^alias\//, '');
-  if (/^(?!aws\/)[\w/-]{1,250}$/.test(name)) return `alias/${name}`;
-  throw new InvalidArgumentError(
-    'It must be up to 250 letters, digits, /, _ and -, and must not begin with aws/.',
-  );
+  const name = toAliasName(text);
+  if (name === undefined) throw new InvalidArgumentError(`It must be ${ALIAS_RULE}.`);
+  return name;
 }

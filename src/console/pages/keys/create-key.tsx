@@ -1,8 +1,16 @@
+import {
+  ALIAS_RULE,
+  createNamedKey,
+  toAliasName,
+  type KeyCreator,
+} from '../../../protocol/aws/key-creation.js';
+import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import type { Action } from '../state/actions.js';
 import { call } from '../state/api.js';
+import { callerAt } from '../state/callers.js';
 import { link } from '../state/route.js';
 import { options } from '../state/shell-words.js';
 
@@ -19,53 +27,61 @@ const USAGES = {
 } as const;
 type Usage = keyof typeof USAGES;
 
-function createKey(wanted: {
-  usage: Usage;
-  spec: string;
-  alias: string;
-  description: string;
-}): Action<string> {
-  const { usage, spec, alias, description } = wanted;
-  const run = async (): Promise<string> => {
-    const params = { KeySpec: spec, KeyUsage: USAGES[usage][0], Description: description };
-    const { KeyMetadata } = await call('KmsCall', { action: 'CreateKey', params });
-    const { Arn } = KeyMetadata as { Arn: string };
-    const naming = { AliasName: `alias/${alias.replace(/^alias\//, '')}`, TargetKeyId: Arn };
-    if (alias) await call('KmsCall', { action: 'CreateAlias', params: naming });
-    return Arn;
-  };
-  return { command: `keyspan key create${options({ spec, usage, alias, description })}`, run };
+interface Wanted {
+  readonly usage: Usage;
+  readonly spec: string;
+  /** begins with `alias/` */
+  readonly alias: string | undefined;
+  readonly description: string;
+  readonly store: KeyStoreSummary | undefined;
+  readonly xksKey: string;
 }
 
-export function CreateKey() {
-  const [usageField, specField, alias, description] = [
-    useField('encrypt'),
-    useField(),
-    useField(),
-    useField(),
-  ];
+/** Returns the ARN of the new key. */
+function createKey({ usage, spec, alias, description, store, xksKey }: Wanted): Action<string> {
+  const caller = store ? callerAt(store) : {};
+  const params = {
+    KeySpec: spec,
+    KeyUsage: USAGES[usage][0],
+    Description: description,
+    CustomKeyStoreId: store?.id,
+    Origin: store && (store.proxy ? 'EXTERNAL_KEY_STORE' : 'AWS_CLOUDHSM'),
+    XksKeyId: xksKey || undefined,
+  };
+  const creator: KeyCreator = {
+    callKms: (action, fields) => call('KmsCall', { action, params: fields, ...caller }),
+    findKey: (key) => call('KeyShow', { key, account: store?.account, region: store?.region }),
+  };
+  const kind = store ? { 'key-store': store.id, 'xks-key': xksKey } : { spec, usage };
+  return {
+    command: `keyspan key create${options({ ...kind, alias, description, ...caller })}`,
+    run: () => createNamedKey(creator, params, alias ? [alias] : []),
+  };
+}
+
+/** @param props.store creates the key there. Such a key is always a symmetric encryption key. */
+export function CreateKey({ store }: { store?: KeyStoreSummary }) {
+  const [usageField, specField] = [useField('encrypt'), useField()];
+  const [aliasField, description, xksKey] = [useField(), useField(), useField()];
   const usage = usageField.value as Usage;
   const specs = USAGES[usage][1].split(' ');
   const spec = specs.find((one) => one === specField.value) ?? specs[0] ?? '';
-  // the alias is created second, so an invalid one would leave a key behind
-  const isAliasValid = /^[\w/-]*$/.test(alias.value.trim());
+  const typed = aliasField.value.trim();
+  const alias = toAliasName(typed);
+  const wanted = { usage, spec, alias, description: description.value, store };
   return (
     <Panel title="New key">
       <ActionForm
         submit="Create the key"
-        action={createKey({
-          usage,
-          spec,
-          alias: alias.value.trim(),
-          description: description.value,
-        })}
-        blocked={!isAliasValid && 'An alias has only letters, digits and the characters / _ -'}
+        action={createKey({ ...wanted, xksKey: xksKey.value.trim() })}
+        blocked={typed !== '' && !alias && `An alias must be ${ALIAS_RULE}.`}
         onDone={(key) => (location.hash = link('keys', { key }))}
       >
         <div class="fields">
-          <TextField label="Alias" placeholder="optional" {...alias} />
-          <Choice label="Usage" choices={Object.keys(USAGES)} {...usageField} />
-          <Choice label="Spec" choices={specs} {...specField} value={spec} />
+          <TextField label="Alias" placeholder="optional" {...aliasField} />
+          {!store && <Choice label="Usage" choices={Object.keys(USAGES)} {...usageField} />}
+          {!store && <Choice label="Spec" choices={specs} {...specField} value={spec} />}
+          {store?.proxy && <TextField label="Id of the external key" required {...xksKey} />}
           <TextField label="Description" placeholder="optional" {...description} />
         </div>
       </ActionForm>

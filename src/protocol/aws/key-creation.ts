@@ -1,0 +1,45 @@
+// How `keyspan key create` and the console create a key together with its aliases.
+import { KeyspanError } from '../../core/errors.js';
+
+export const ALIAS_RULE = 'up to 250 letters, digits, /, _ and -, and must not begin with aws/';
+
+/** Reads a name with or without `alias/`. Returns undefined if it breaks `ALIAS_RULE`. */
+export function toAliasName(text: string): string | undefined {
+  const name = text.replace(/^alias\//, '');
+  return /^(?!aws\/)[\w/-]{1,250}$/.test(name) ? `alias/${name}` : undefined;
+}
+
+/** Both act in the account and region of the new key. */
+export interface KeyCreator {
+  readonly callKms: (action: 'CreateKey' | 'CreateAlias', params: object) => Promise<object>;
+  /** rejects with the code NotFoundException if the alias is free */
+  readonly findKey: (alias: string) => Promise<{ readonly arn: string } | undefined>;
+}
+
+/**
+ * Checks the aliases first, because KMS cannot delete a key at once if its alias fails.
+ * @param params those of CreateKey
+ * @returns the key's ARN
+ */
+export async function createNamedKey(
+  { callKms, findKey }: KeyCreator,
+  params: object,
+  aliases: readonly string[],
+): Promise<string> {
+  for (const alias of aliases) {
+    const used = await findKey(alias).catch((error: { code?: unknown }) => {
+      if (error.code !== 'NotFoundException') throw error;
+    });
+    if (!used) continue;
+    throw new KeyspanError('AlreadyExistsException', `${alias} already names ${used.arn}.`);
+  }
+  const created = (await callKms('CreateKey', params)) as { KeyMetadata: { Arn: string } };
+  const arn = created.KeyMetadata.Arn;
+  for (const alias of aliases) {
+    await callKms('CreateAlias', { AliasName: alias, TargetKeyId: arn }).catch((error: Error) => {
+      error.message = `${arn} was created, but without ${alias}: ${error.message}`;
+      throw error;
+    });
+  }
+  return arn;
+}
