@@ -1,9 +1,6 @@
 import { printable } from '../../core/text/printable-text.js';
-import {
-  formatConstraints,
-  type KeyDetails,
-  type KeySummary,
-} from '../../protocol/keyspan/key-actions.js';
+import { formatConstraints } from '../../protocol/aws/grant-constraints.js';
+import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
 import { table } from '../terminal/output.js';
 import { formatUsage } from './key-kinds.js';
 

@@ -24,6 +24,9 @@ export const CONSOLE_LIMITS = {
   /** the newest PKCS #11 calls in one update of the trace, and the time between updates */
   console_trace_calls_max: 200,
   console_trace_interval_ms: 500,
+  /** the longest lists of S3 objects and of an HSM user's keys that are sorted and filtered */
+  console_objects_max: 10_000,
+  console_user_keys_max: 3_500,
   console_due_max: 50,
   console_principals_max: 500,
   /** attempts that are recorded for one request */

@@ -11,18 +11,34 @@ function compare(a: string | number, b: string | number): number {
   return collator.compare(String(a), String(b));
 }
 
-/** Rows without a value come last in both directions, and equal rows keep their order. */
+/**
+ * Rows without a value come last in both directions, and equal rows keep their order.
+ * @param count returns only the first rows, which saves sorting the others
+ */
 export function sortRows<Row>(
   rows: readonly Row[],
   read: (row: Row) => Sortable,
   isDescending: boolean,
+  count = Infinity,
 ): Row[] {
-  const valued = rows.map((row) => ({ row, value: read(row) ?? '' }));
-  valued.sort(({ value: a }, { value: b }) => {
+  type Entry = { readonly row: Row; readonly value: string | number };
+  const order = ({ value: a }: Entry, { value: b }: Entry): number => {
     if (a === '' || b === '') return Number(a === '') - Number(b === '');
     return isDescending ? compare(b, a) : compare(a, b);
-  });
-  return valued.map(({ row }) => row);
+  };
+  let kept: Entry[] = [];
+  let last: Entry | undefined;
+  for (const row of rows) {
+    const entry = { row, value: read(row) ?? '' };
+    if (last && order(entry, last) >= 0) continue;
+    if (kept.push(entry) < 2 * count) continue;
+    kept = kept.sort(order).slice(0, count);
+    last = kept.at(-1);
+  }
+  return kept
+    .sort(order)
+    .slice(0, count)
+    .map(({ row }) => row);
 }
 
 /** Returns a test of whether a text contains all words of the filter, in any case. */

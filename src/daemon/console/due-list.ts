@@ -37,6 +37,6 @@ function describeDue({ inventory }: Kms, due: DueKey): DueItem[] {
   if (!key) return [];
   const isExpiry = simulatedMs(key.imported?.nextExpiry ?? 0) === due.atMs;
   const scheduled = key.state === 'PendingDeletion' ? 'deletion' : 'rotation';
-  const [name] = inventory.describe(key, () => []).aliases;
+  const [name] = inventory.listAliases(key.arn);
   return [{ atMs: due.atMs, kind: isExpiry ? 'expiry' : scheduled, resource: key.arn, name }];
 }

@@ -22,7 +22,7 @@ interface ViewParts extends AwsOptions {
 /** The console's own actions (src/protocol/keyspan/console-api.ts). */
 export const createViews = (parts: ViewParts): ServiceViews => ({
   ...certificateViews(parts),
-  ...objectViews(parts.s3),
+  ...objectViews(parts.s3, (arn) => parts.kms.inventory.listAliases(arn)),
   ...userViews(parts.hsms.control),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),

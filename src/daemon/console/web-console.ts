@@ -66,7 +66,8 @@ export class WebConsole implements AsyncDisposable {
     const views: ViewHandlers = {
       ...serviceViews,
       ...applicationViews(parts),
-      AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
+      AuditSearch: (search) =>
+        searchAudit(parts.config.home.audit, search, (arn) => parts.kms.inventory.listAliases(arn)),
     };
     this.#actions = listPageActions({ operator, views, events, pressed });
   }

@@ -101,6 +101,8 @@ export const BUTTON_VIEWS = ['CloudHsmCall', 'ConnectionSecrets', 'VerifyHsmIden
 export interface AuditPage {
   /** newest first */
   readonly records: readonly Readonly<Record<string, unknown>>[];
+  /** the present aliases of the keys that the records name, by ARN */
+  readonly aliases: Readonly<Record<string, readonly string[]>>;
   /** the sequence number of the newest record of the log, whether or not it matches */
   readonly newest: number;
   /** the number of older records that were asked for but not searched */

@@ -1,12 +1,21 @@
 import { isAccount, REGION } from '../../core/arn.js';
 import { isKmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { GrantConstraints } from '../aws/grant-constraints.js';
 import { OPERATOR_ACCESS_KEY } from '../aws/policy-explanation.js';
-import { anything, id, int, object, optional, orElse, text } from '../schema.js';
+import { anything, flag, id, int, object, oneOf, optional, orElse, text } from '../schema.js';
 
 /** The operator's actions on KMS keys. */
 const account = optional(id<string>((value): value is string => isAccount(value)));
 const region = optional(text({ max: 32, pattern: REGION }));
+
+/** Sorts a whole list by one of `fields`, and skips the rows of earlier pages. */
+export const listOrder = <const Field extends string>(...fields: Field[]) =>
+  object({
+    by: oneOf(...fields),
+    descending: orElse(flag, false),
+    skip: orElse(int({ min: 0, max: Number.MAX_SAFE_INTEGER }), 0),
+  });
 
 export const KEY_ACTIONS = {
   /** without `account` or `region`: the keys of all of them. No policy is evaluated. */
@@ -17,6 +26,7 @@ export const KEY_ACTIONS = {
     keyStore: optional(text({ max: 64 })),
     /** part of an id, ARN, alias or description, in any case */
     search: optional(text({ min: 0, max: 2_048 })),
+    order: optional(listOrder('name', 'state', 'spec', 'description', 'region', 'created')),
     /** the previous page's `next` */
     after: optional(text({ max: 256 })),
     limit: orElse(int({ min: 1, max: LIMITS.listed_keys_max }), LIMITS.listed_keys_max),
@@ -71,13 +81,6 @@ export interface MaterialSummary {
   readonly hsms: readonly string[];
 }
 
-/** As in ListGrants. */
-export interface GrantConstraints {
-  readonly EncryptionContextEquals?: Readonly<Record<string, string>>;
-  readonly EncryptionContextSubset?: Readonly<Record<string, string>>;
-  readonly SourceArn?: string;
-}
-
 export interface GrantSummary {
   readonly id: string;
   readonly name?: string | undefined;
@@ -101,10 +104,11 @@ export interface KeyDetails extends KeySummary {
 }
 
 export interface KeyPage {
-  /** in the order of account, region and id */
+  /** by default in the order of account, region and id */
   readonly keys: readonly KeySummary[];
   /** the number of matching keys on all pages */
   readonly total: number;
+  /** absent with `order` */
   readonly next?: string | undefined;
 }
 
@@ -122,20 +126,4 @@ const ALMOST_AN_ID = /^(?:mrk-[\da-f]+|[\da-f]{8}-[\da-f-]{20,})$/i;
 export function toKeyReference(given: string): string {
   const isName = /^[\w/-]+$/.test(given) && !given.startsWith('alias/');
   return isName && !isKmsKeyId(given) && !ALMOST_AN_ID.test(given) ? `alias/${given}` : given;
-}
-
-/** Says what a request must have for a grant to apply. Empty if the grant has no constraints. */
-export function formatConstraints({ constraints = {} }: GrantSummary): string {
-  const { EncryptionContextEquals: equals, EncryptionContextSubset: subset } = constraints;
-  const formatPairs = (context: Readonly<Record<string, string>>): string =>
-    Object.entries(context)
-      .map((pair) => pair.join('='))
-      .join(', ');
-  return [
-    equals && `context is ${formatPairs(equals) || 'empty'}`,
-    subset && `context includes ${formatPairs(subset) || 'anything'}`,
-    constraints.SourceArn && `source is ${constraints.SourceArn}`,
-  ]
-    .filter(Boolean)
-    .join('; ');
 }

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { int, object, orElse, text } from '../schema.js';
+import { listOrder } from './key-actions.js';
 
 /** The console's views of S3. They evaluate no policy, and reveal neither data nor keys. */
 const bucket = text({ max: 63 });
@@ -7,10 +8,16 @@ const name = text({ min: 0, max: LIMITS.s3_key_max_bytes });
 
 export const OBJECT_VIEWS = {
   BucketList: object({}),
-  /** the latest versions; `after` is the previous page's `next` */
+  /**
+   * The latest versions. Too many to sort are listed by name and without the filter, and then
+   * `after` is the previous page's `next`.
+   */
   ObjectList: object({
     bucket,
     prefix: orElse(name, ''),
+    /** words of the name, the kind of encryption, or the key's ARN or aliases */
+    filter: orElse(name, ''),
+    order: listOrder('name', 'encryption', 'kmsKey', 'size', 'written'),
     after: orElse(name, ''),
     limit: int({ min: 1, max: LIMITS.s3_page_max }),
   }),
@@ -23,6 +30,7 @@ export interface ObjectSummary {
   readonly modifiedMs: number;
   readonly encryption: 'SSE-S3' | 'SSE-KMS' | 'SSE-C';
   readonly keyArn?: string | undefined;
+  readonly keyAliases: readonly string[];
 }
 
 export interface ObjectDetails extends ObjectSummary {
@@ -46,6 +54,11 @@ export interface ObjectDetails extends ObjectSummary {
 
 export interface ObjectViewResults {
   BucketList: { readonly buckets: readonly string[] };
-  ObjectList: { readonly objects: readonly ObjectSummary[]; readonly next?: string | undefined };
+  ObjectList: {
+    readonly objects: readonly ObjectSummary[];
+    /** the number of matches; absent if there are too many objects to sort */
+    readonly total?: number;
+    readonly next?: string | undefined;
+  };
   ObjectShow: ObjectDetails;
 }

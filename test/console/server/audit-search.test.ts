@@ -24,13 +24,17 @@ function writeLog(): string {
 }
 
 async function search(wanted: object) {
-  const { records, ...rest } = await searchAudit(writeLog(), { ...ALL, ...wanted });
+  const { records, ...rest } = await searchAudit(writeLog(), { ...ALL, ...wanted }, () => []);
   return { found: records.map(({ sequence }) => sequence), ...rest };
 }
 
 test('finds every match across chunks and files, newest first', async () => {
   const found = Array.from({ length: 75 }, (_, at) => 3_000 - 40 * at);
-  expect(await search({ text: ' wANTED  éé' })).toEqual({ found, newest: 3_001, unsearched: 0 });
+  expect(await search({ text: ' wANTED  éé' })).toMatchObject({
+    found,
+    newest: 3_001,
+    unsearched: 0,
+  });
 });
 
 test('filters errors and generated load', async () => {

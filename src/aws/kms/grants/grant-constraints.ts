@@ -1,4 +1,4 @@
-import type { GrantConstraints } from '../../../protocol/keyspan/key-actions.js';
+import type { GrantConstraints } from '../../../protocol/aws/grant-constraints.js';
 import type { GrantOperation } from '../../../protocol/aws/kms-fields.js';
 import type { EncryptionContext } from '../formats/ciphertext.js';
 import type { GrantRecord, GrantTerms } from '../records/grant-records.js';

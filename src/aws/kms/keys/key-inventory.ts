@@ -1,13 +1,16 @@
 import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
 import { isKmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
+import { sortRows } from '../../../core/text/list-order.js';
 import { parsePrincipal } from '../../../auth/principal.js';
 import type {
+  KEY_ACTIONS,
   KeyDetails,
   KeyPage,
   KeySummary,
   MaterialSummary,
 } from '../../../protocol/keyspan/key-actions.js';
+import type { Infer } from '../../../protocol/schema.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import { algorithmFields } from '../formats/key-spec.js';
 import { describeConstraints } from '../grants/grant-constraints.js';
@@ -20,12 +23,7 @@ interface Place {
 }
 type SomePlace = { readonly [K in keyof Place]?: string | undefined };
 
-export interface KeyQuery extends SomePlace {
-  readonly keyStore?: string | undefined;
-  readonly search?: string | undefined;
-  readonly after?: string | undefined;
-  readonly limit: number;
-}
+type KeyQuery = Infer<typeof KEY_ACTIONS.KeyList>;
 
 /** Lists a cluster's active HSMs that hold a key. */
 export type FindHolders = (cluster: string, hsmKey: string) => string[];
@@ -40,7 +38,7 @@ export class KeyInventory {
     this.#records = records;
   }
 
-  list({ account, region, keyStore, search = '', after = '', limit }: KeyQuery): KeyPage {
+  list({ account, region, keyStore, search = '', order, after = '', limit }: KeyQuery): KeyPage {
     const wanted = search.toLowerCase();
     const matching = this.#records
       .allKeys()
@@ -49,12 +47,32 @@ export class KeyInventory {
       .filter((key) => key.keyStore === (keyStore ?? key.keyStore))
       .filter((key) => wanted === '' || this.#matches(key, wanted));
     const rest = matching.filter(({ path }) => path > after);
-    const page = rest.slice(0, limit);
+    const page = order ? this.#sort(rest, order, limit) : rest.slice(0, limit);
     return {
       keys: page.map((key) => this.#summarize(key)),
       total: matching.length,
-      next: rest.length > limit ? page.at(-1)?.path : undefined,
+      next: !order && rest.length > limit ? page.at(-1)?.path : undefined,
     };
+  }
+
+  #sort(keys: StoredKey[], order: NonNullable<KeyQuery['order']>, limit: number): StoredKey[] {
+    const read = {
+      name: (key: StoredKey) => this.#records.findAliases(key)[0]?.name,
+      state: (key: StoredKey) => key.transition ?? key.state,
+      spec: (key: StoredKey) => key.spec,
+      description: (key: StoredKey) => key.description,
+      region: (key: StoredKey) => `${key.region} ${key.account}`,
+      created: (key: StoredKey) => key.createdAt,
+    }[order.by];
+    return sortRows(keys, read, order.descending, order.skip + limit).slice(order.skip);
+  }
+
+  /** The names of a key's aliases; none if the ARN is not that of an existing key. */
+  listAliases(arn: string): string[] {
+    const { account = '', region = '' } = parseArn(arn) ?? {};
+    const id = arn.slice(arn.lastIndexOf('/') + 1);
+    const key = isKmsKeyId(id) && this.#records.key(account, region, id);
+    return key ? this.#records.findAliases(key).map(({ name }) => name) : [];
   }
 
   #matches(key: StoredKey, wanted: string): boolean {

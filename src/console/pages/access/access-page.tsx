@@ -9,18 +9,17 @@ import { useQuery } from '../state/query.js';
 import { params, setParams } from '../state/route.js';
 import { Decision } from './decision.js';
 import { addStatement, PolicyEditor } from './policy-editor.js';
-import { ACTIONS, formatCommand, readQuestion } from './question.js';
+import { ACTIONS, formatCommand, readAction, readQuestion } from './question.js';
 
 export function AccessPage() {
   const question = readQuestion(params.value, installation.value?.account ?? '');
-  const { data: key } = useQuery(
-    'KeyShow',
-    question?.key === undefined ? undefined : { key: question.key },
-  );
+  const saved = useQuery('PolicyExplain', question);
+  // for an S3 action, the key is the one that S3 would use
+  const keyName = question?.action.startsWith('s3:') ? saved.data?.kms?.resource : question?.key;
+  const { data: key } = useQuery('KeyShow', keyName === undefined ? undefined : { key: keyName });
   const [edit, setEdit] = useState<{ readonly arn: string; readonly text: string }>();
   const policy = key ? indentPolicy(key.policy) : '';
   const draft = edit && edit.arn === key?.arn && edit.text !== policy ? edit.text : undefined;
-  const saved = useQuery('PolicyExplain', question);
   const drafted = useQuery(
     'PolicyExplain',
     question && draft !== undefined ? { ...question, keyPolicy: draft } : undefined,
@@ -35,11 +34,11 @@ export function AccessPage() {
       <div class="panel panel-body">
         <QuestionFields />
         {question && <Command text={formatCommand(question)} />}
+        <ErrorNotice error={saved.error} />
       </div>
-      <ErrorNotice error={saved.error} />
       {!question && (
         <div class="panel">
-          <Empty title="Choose a key">
+          <Empty title="Choose a key or an action">
             The decision appears here statement by statement, beside the key's policy. A denied
             request in the audit log links here with its fields filled in.
           </Empty>
@@ -68,6 +67,8 @@ function QuestionFields() {
   });
   const found =
     useQuery('KeyList', { search: params.value['key']?.trim(), limit: 20 }).data?.keys ?? [];
+  const { takesKey, takesResource } = readAction(params.value['action']);
+  const buckets = useQuery('BucketList', takesResource ? {} : undefined).data?.buckets ?? [];
   const { account, region } = installation.value ?? {};
   const keys = found.map((key) =>
     key.account === account && key.region === region ? (key.aliases[0] ?? key.id) : key.arn,
@@ -82,12 +83,34 @@ function QuestionFields() {
       />
       <TextField
         label="Action"
-        placeholder="kms:Decrypt"
+        placeholder="kms:Decrypt, s3:GetObject"
         suggestions={ACTIONS}
         {...bind('action')}
       />
-      <TextField label="Key" placeholder="Id, alias or ARN" suggestions={keys} {...bind('key')} />
-      <TextArea label="Encryption context" placeholder="name=value" rows={1} {...bind('context')} />
+      {takesResource && (
+        <TextField
+          label="Resource"
+          placeholder="s3://BUCKET/KEY"
+          suggestions={buckets.map((name) => `s3://${name}`)}
+          {...bind('resource')}
+        />
+      )}
+      {takesKey && (
+        <>
+          <TextField
+            label="Key"
+            placeholder="Id, alias or ARN"
+            suggestions={keys}
+            {...bind('key')}
+          />
+          <TextArea
+            label="Encryption context"
+            placeholder="name=value"
+            rows={1}
+            {...bind('context')}
+          />
+        </>
+      )}
       <TextArea
         label="Condition keys"
         placeholder="aws:SourceIp=::1"

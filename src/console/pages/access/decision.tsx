@@ -9,7 +9,6 @@ import { CodeBlock, Notice, Panel } from '../components/layout.js';
 import { Mark, Shape } from '../components/status.js';
 
 const POLICY_NAMES: Readonly<Record<string, string>> = {
-  'resource-based policy': 'Key policy',
   'identity-based policy': 'IAM policy',
   'permissions boundary': 'Permissions boundary',
   'session policy': 'Session policy',
@@ -24,7 +23,8 @@ interface DecisionProps {
 }
 
 export function Decision({ saved, drafted, onAdd }: DecisionProps) {
-  const { allowed, reason, denial, policies, principal } = drafted ?? saved;
+  const explanation = drafted ?? saved;
+  const { allowed, reason, denial, principal, kms } = explanation;
   const verdict = allowed ? 'Allowed' : 'Denied';
   return (
     <Panel
@@ -35,21 +35,34 @@ export function Decision({ saved, drafted, onAdd }: DecisionProps) {
         <strong class="verdict">{drafted ? `${verdict} with your edit` : verdict}</strong>
         <p>{denial?.reason ?? reason}</p>
       </Notice>
-      {policies.map(({ type, statements }, at) => (
-        <div key={at}>
-          <h3>{POLICY_NAMES[type] ?? type}</h3>
-          <ol class="statements">
-            {statements.map((statement) => (
-              <Statement key={statement.number} statement={statement} />
-            ))}
-          </ol>
-        </div>
-      ))}
+      <Policies explanation={explanation} />
+      {kms && (
+        <>
+          <p>
+            For the data key, S3 calls <code>{kms.action}</code> on the key.
+          </p>
+          <Policies explanation={kms} />
+        </>
+      )}
       {denial?.fixes.map((fix) => (
         <Fix key={fix.where} fix={fix} principal={principal} onAdd={onAdd} />
       ))}
     </Panel>
   );
+}
+
+function Policies({ explanation: { action, policies } }: { explanation: PolicyExplanation }) {
+  const resourcePolicy = action.startsWith('s3:') ? 'Bucket policy' : 'Key policy';
+  return policies.map(({ type, statements }, at) => (
+    <div key={at}>
+      <h3>{type === 'resource-based policy' ? resourcePolicy : (POLICY_NAMES[type] ?? type)}</h3>
+      <ol class="statements">
+        {statements.map((statement) => (
+          <Statement key={statement.number} statement={statement} />
+        ))}
+      </ol>
+    </div>
+  ));
 }
 
 function Statement({ statement }: { statement: ExplainedStatement }) {
@@ -102,7 +115,8 @@ function Fix({
   const { Effect, Principal = { AWS: principal }, Action } = fix.statement;
   const text = JSON.stringify(fix.statement, null, 2);
   // within one account, a key policy can allow whatever an IAM policy can
-  const canAdd = onAdd && /^(?:resource|identity)-based/.test(fix.policy);
+  const isForKms = [Action].flat().every((name) => name.startsWith('kms:'));
+  const canAdd = onAdd && isForKms && /^(?:resource|identity)-based/.test(fix.policy);
   return (
     <div class="stack">
       <div>

@@ -1,6 +1,7 @@
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
+import { FormButtons } from '../components/form-buttons.js';
 import { ErrorNotice, Panel } from '../components/layout.js';
 import type { ApiError } from '../state/api.js';
 import { callerAt, kmsAction } from '../state/callers.js';
@@ -51,24 +52,24 @@ export function PolicyEditor({ details: key, draft, error, onChange }: EditorPro
           suggestions={usePrincipals(key.account)}
           {...as}
         />
-        <div class="row">
-          <button
-            type="button"
-            aria-disabled={draft === undefined}
-            onClick={() => onChange(undefined)}
-          >
-            Discard
-          </button>
-          <ActionButton
-            class="primary"
-            action={kmsAction('PutKeyPolicy', change, callerAt(key, as.value))}
-            blocked={unchanged}
-            onDone={() => onChange(undefined)}
-          >
-            Save the policy
-          </ActionButton>
-        </div>
       </div>
+      <FormButtons>
+        <button
+          type="button"
+          aria-disabled={draft === undefined}
+          onClick={() => onChange(undefined)}
+        >
+          Discard
+        </button>
+        <ActionButton
+          class="primary"
+          action={kmsAction('PutKeyPolicy', change, callerAt(key, as.value))}
+          blocked={unchanged}
+          onDone={() => onChange(undefined)}
+        >
+          Save the policy
+        </ActionButton>
+      </FormButtons>
     </Panel>
   );
 }

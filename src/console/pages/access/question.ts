@@ -1,19 +1,37 @@
 import { parsePairs } from '../state/format.js';
 import { options } from '../state/shell-words.js';
 
-/** Suggestions. The daemon explains any permission of KMS. */
-export const ACTIONS = (
-  'Decrypt Encrypt GenerateDataKey ReEncryptFrom ReEncryptTo Sign Verify GetPublicKey ' +
-  'GenerateMac VerifyMac DescribeKey CreateGrant PutKeyPolicy ' +
-  'ScheduleKeyDeletion CreateKey ListKeys'
-)
-  .split(' ')
-  .map((name) => `kms:${name}`);
+const prefix = (service: string, names: string): string[] =>
+  names.split(' ').map((name) => `${service}:${name}`);
+
+/** Suggestions. The daemon explains any permission of KMS and S3. */
+export const ACTIONS = [
+  ...prefix(
+    'kms',
+    'Decrypt Encrypt GenerateDataKey ReEncryptFrom ReEncryptTo Sign Verify GetPublicKey ' +
+      'GenerateMac VerifyMac DescribeKey CreateGrant PutKeyPolicy ' +
+      'ScheduleKeyDeletion CreateKey ListKeys',
+  ),
+  ...prefix('s3', 'GetObject PutObject DeleteObject ListBucket PutBucketPolicy CreateBucket'),
+];
+
+/** Completes an action as `policy explain` does, and tells which other fields it takes. */
+export function readAction(text = '') {
+  const [, given = 'kms', name] = /^(?:(kms|s3):)?(.*)$/is.exec(text.trim()) ?? [];
+  const isS3 = given.toLowerCase() === 's3';
+  const action = isS3 ? `s3:${name || 'GetObject'}` : `kms:${name || 'Decrypt'}`;
+  return {
+    action,
+    takesKey: !isS3 || action === 's3:PutObject',
+    takesResource: isS3 && action !== 's3:ListAllMyBuckets',
+  };
+}
 
 /** The parameters of PolicyExplain. */
 export interface Question {
   readonly principal: string;
   readonly action: string;
+  readonly resource: string | undefined;
   readonly key: string | undefined;
   readonly encryptionContext: Readonly<Record<string, string>>;
   readonly conditions: Readonly<Record<string, readonly string[]>>;
@@ -24,19 +42,21 @@ export function readQuestion(
   fields: Readonly<Record<string, string | undefined>>,
   account: string,
 ): Question | undefined {
-  const [principal, action, key] = ['principal', 'action', 'key'].map(
+  const [principal, typed, key, resource] = ['principal', 'action', 'key', 'resource'].map(
     (name) => fields[name]?.trim() || undefined,
   );
-  if (key === undefined && action === undefined) return undefined;
+  if (key === undefined && typed === undefined) return undefined;
+  const { action, takesKey, takesResource } = readAction(typed);
   const conditions = new Map<string, string[]>();
   for (const [name, value] of parsePairs(fields['conditions'] ?? '')) {
     conditions.set(name, [...(conditions.get(name) ?? []), value]);
   }
   return {
     principal: principal ?? `arn:aws:iam::${account}:root`,
-    action: `kms:${action?.replace(/^kms:/, '') ?? 'Decrypt'}`,
-    key,
-    encryptionContext: Object.fromEntries(parsePairs(fields['context'] ?? '')),
+    action,
+    resource: takesResource ? resource : undefined,
+    key: takesKey ? key : undefined,
+    encryptionContext: takesKey ? Object.fromEntries(parsePairs(fields['context'] ?? '')) : {},
     conditions: Object.fromEntries(conditions),
   };
 }
@@ -44,6 +64,7 @@ export function readQuestion(
 export function formatCommand({
   principal,
   action,
+  resource,
   key,
   encryptionContext,
   conditions,
@@ -51,7 +72,7 @@ export function formatCommand({
   const pairs = (option: string, name: string, values: readonly string[]): string[] =>
     values.map((value) => options({ [option]: `${name}=${value}` }));
   return [
-    `keyspan policy explain${options({ as: principal, action, key })}`,
+    `keyspan policy explain${options({ as: principal, action, resource, key })}`,
     ...Object.entries(encryptionContext).flatMap(([name, value]) =>
       pairs('context', name, [value]),
     ),

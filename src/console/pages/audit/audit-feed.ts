@@ -48,9 +48,11 @@ export function useAuditFeed(search: ConsoleRequest<'AuditSearch'>, isPaused: bo
   return feed;
 }
 
-function addPage(before: Feed, { records, newest, unsearched }: AuditPage): Feed {
+function addPage(before: Feed, { records, aliases, newest, unsearched }: AuditPage): Feed {
   const isSampling = before.rows !== undefined && unsearched > 0;
-  const added: FeedRow[] = records.slice(0, isSampling ? SAMPLE_ROWS : ROWS_MAX).map(toRow);
+  const added: FeedRow[] = records
+    .slice(0, isSampling ? SAMPLE_ROWS : ROWS_MAX)
+    .map((record) => toRow(record, aliases));
   const oldest = isSampling ? added.pop() : undefined;
   if (oldest) added.push({ ...oldest, gap: oldest.sequence - (before.newest ?? 0) - 1 });
   const rows = [...added, ...(before.rows ?? [])];

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { sortRows } from '../../../core/text/list-order.js';
 import { CopyButton } from '../components/command.js';
 import { Checkbox, TextField } from '../components/fields.js';
 import { HsmName } from '../components/hsm-name.js';
@@ -6,6 +7,7 @@ import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../component
 import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, formatTime, plural } from '../state/format.js';
+import { readOrder } from '../state/list-view.js';
 import { params, setParams } from '../state/route.js';
 import { useAuditFeed, type FeedRow } from './audit-feed.js';
 
@@ -20,10 +22,14 @@ export function AuditPage() {
     if (opened !== sequence) setPaused(true);
     setOpened(opened === sequence ? undefined : sequence);
   };
+  const columns = listColumns(opened, toggle);
+  const order = readOrder('sort', columns, '-Time (UTC)');
+  const isNewestFirst = order.column === columns[0] && order.isDescending;
   const below = (row: FeedRow) =>
     row.sequence === opened ? (
       <RecordDetails row={row} />
     ) : (
+      isNewestFirst &&
       Boolean(row.gap) && <span class="muted">{plural(row.gap ?? 0, 'record')} skipped here</span>
     );
   const count = plural(rows?.length ?? 0, 'record');
@@ -54,8 +60,9 @@ export function AuditPage() {
           {rows.length > 0 ? (
             <Table
               label="Audit records"
-              columns={listColumns(opened, toggle)}
-              rows={rows}
+              columns={columns}
+              order={order}
+              rows={sortRows(rows, (row) => order.column?.value?.(row), order.isDescending)}
               rowKey={({ sequence }) => String(sequence)}
               below={below}
             />
@@ -83,7 +90,7 @@ function Filters() {
       <TextField
         label="Filter"
         type="search"
-        placeholder="Words of a record: action, caller, key, HSM"
+        placeholder="Words of a record: action, caller, key or alias, HSM"
         value={text}
         onInput={(value) => setParams({ text: value })}
       />
@@ -107,6 +114,7 @@ const listColumns = (
 ): Column<FeedRow>[] => [
   {
     title: 'Time (UTC)',
+    value: ({ sequence }) => sequence,
     cell: (row) => (
       <button
         type="button"
@@ -119,15 +127,36 @@ const listColumns = (
       </button>
     ),
   },
-  { title: 'Caller', class: 'audit-caller wide', cell: ({ caller }) => caller },
-  { title: 'Action', class: 'audit-action', cell: ({ action }) => action },
-  { title: 'Resource', class: 'fill mono muted wide', cell: ({ resource }) => resource },
+  {
+    title: 'Caller',
+    class: 'audit-caller wide',
+    value: ({ caller }) => caller,
+    cell: ({ caller }) => caller,
+  },
+  {
+    title: 'Action',
+    class: 'audit-action',
+    value: ({ action }) => action,
+    cell: ({ action }) => action,
+  },
+  {
+    title: 'Resource',
+    class: 'fill mono muted wide',
+    value: ({ resource }) => resource,
+    cell: ({ resource }) => resource,
+  },
   {
     title: 'Result',
     class: 'audit-result',
+    value: ({ error }) => error,
     cell: ({ error }) => (error ? <Mark tone="bad">{error}</Mark> : <span class="muted">OK</span>),
   },
-  { title: 'HSM', class: 'wide', cell: ({ hsm }) => hsm && <HsmName id={hsm} /> },
+  {
+    title: 'HSM',
+    class: 'wide',
+    value: ({ hsm }) => hsm,
+    cell: ({ hsm }) => hsm && <HsmName id={hsm} />,
+  },
 ];
 
 function RecordDetails({ row: { record, reason, explanation } }: { row: FeedRow }) {

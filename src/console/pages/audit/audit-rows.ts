@@ -10,12 +10,13 @@ export interface AuditRow {
   readonly time: string;
   readonly caller: string;
   readonly action: string;
+  /** a key is named by its alias, if it has one */
   readonly resource: string;
   readonly error: string | undefined;
   /** why it failed */
   readonly reason: string | undefined;
   readonly hsm: string | undefined;
-  /** for a denied KMS request, the address of its explanation */
+  /** for a denied request to KMS or S3, the address of its explanation */
   readonly explanation?: string | undefined;
   readonly record: AuditRecord;
 }
@@ -40,41 +41,58 @@ interface CallRecord {
   };
 }
 
-export const toRow = (record: AuditRecord): AuditRow =>
-  'eventName' in record ? describeCall(record) : describeEvent(record);
+const S3_DENIAL = /perform: (s3:\w+) on resource: "(.+?)" (?:because|with)/s;
 
-function describeCall(record: AuditRecord): AuditRow {
+type NameResource = (arn: string) => string;
+
+export function toRow(record: AuditRecord, aliases: AuditPage['aliases']): AuditRow {
+  const name: NameResource = (arn) => aliases[arn]?.[0] ?? shortenArn(arn);
+  return 'eventName' in record ? describeCall(record, name) : describeEvent(record, name);
+}
+
+/** Returns the address at which the Access page asks what a denied request asked. */
+function linkToExplanation(call: CallRecord): string | undefined {
+  if (call.errorCode !== 'AccessDenied') return undefined;
+  const principal = call.userIdentity.arn;
+  if (!call.eventSource.startsWith('kms.')) {
+    // S3's permissions are not named after its operations, but the message has the permission
+    const [, action, resource] = S3_DENIAL.exec(call.errorMessage ?? '') ?? [];
+    return action && link('access', { principal, action, resource });
+  }
+  const pairs = Object.entries(call.requestParameters?.encryptionContext ?? {});
+  return link('access', {
+    principal,
+    action: `kms:${call.eventName.replace(/^ReEncrypt$/, 'ReEncryptFrom')}`,
+    key: call.resources?.[0]?.ARN,
+    context: pairs.map((pair) => pair.join('=')).join('\n'),
+  });
+}
+
+function describeCall(record: AuditRecord, name: NameResource): AuditRow {
   const call = record as unknown as CallRecord;
   const { arn, invokedBy = 'unknown' } = call.userIdentity;
   const { hsm, reason, denial } = call.additionalEventData ?? {};
-  const key = call.resources?.[0]?.ARN;
-  const pairs = Object.entries(call.requestParameters?.encryptionContext ?? {});
-  const context = pairs.map((pair) => pair.join('=')).join('\n');
-  const isExplainable = call.errorCode === 'AccessDenied' && call.eventSource.startsWith('kms.');
-  const action = `kms:${call.eventName.replace(/^ReEncrypt$/, 'ReEncryptFrom')}`;
   return {
     sequence: call.sequence,
     time: call.eventTime,
     caller: shortenArn(arn ?? invokedBy),
     action: call.eventName,
-    resource: shortenArn(call.resources?.at(-1)?.ARN ?? ''),
+    resource: name(call.resources?.at(-1)?.ARN ?? ''),
     error: call.errorCode,
     reason: denial?.reason ?? reason ?? call.errorMessage,
     hsm,
-    explanation: isExplainable
-      ? link('access', { principal: arn, action, key, context })
-      : undefined,
+    explanation: linkToExplanation(call),
     record,
   };
 }
 
 /** Describes one of Keyspan's own events, such as `hsm.state` or `operator.action`. */
-function describeEvent(record: AuditRecord): AuditRow {
+function describeEvent(record: AuditRecord, name: NameResource): AuditRow {
   const fields = record as Readonly<Record<string, string | undefined>>;
   const { event = '', time = '', principal, user, action, step, to, code, reason, hsm } = fields;
   const { resource, target, key, cluster } = fields;
   const caller = event === 'operator.action' ? 'operator' : (principal ?? user ?? '');
-  const subject = shortenArn(resource ?? target ?? key ?? cluster ?? '');
+  const subject = name(resource ?? target ?? key ?? cluster ?? '');
   // the action itself has a record of its own, so this one is told apart from it
   const isButton = event === 'console.action';
   return {

@@ -1,6 +1,8 @@
+import { CONSOLE_LIMITS } from '../../../core/limits/console.js';
 import type { DueItem } from '../../../protocol/keyspan/console-api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
+import { KeyName } from '../components/key-name.js';
 import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import type { Column } from '../components/table.js';
@@ -8,7 +10,6 @@ import { defineAction } from '../state/actions.js';
 import { formatDateTime, formatDuration, shortenArn } from '../state/format.js';
 import { frame, simulatedMs } from '../state/live.js';
 import { useQuery } from '../state/query.js';
-import { link } from '../state/route.js';
 
 const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 } as const;
 type Unit = keyof typeof UNIT_MS;
@@ -41,7 +42,7 @@ const COLUMNS: readonly Column<DueItem>[] = [
     value: ({ resource, name }) => name ?? shortenArn(resource),
     cell: ({ resource, name }) =>
       resource.startsWith('arn:') ? (
-        <a href={link('keys', { key: resource })}>{name ?? shortenArn(resource)}</a>
+        <KeyName arn={resource} aliases={name ? [name] : []} />
       ) : (
         <code>{resource}</code>
       ),
@@ -67,6 +68,7 @@ export function ClockPage() {
           noun="event"
           name="due"
           sort="Due in"
+          aside={data.items.length === CONSOLE_LIMITS.console_due_max && 'Only the earliest:'}
           columns={COLUMNS}
           rows={data.items}
           rowKey={({ kind, resource }) => kind + resource}

@@ -5,7 +5,7 @@ import { readOrder } from '../state/list-view.js';
 import { params, setParams } from '../state/route.js';
 import { TextField } from './fields.js';
 import { Empty, Panel } from './layout.js';
-import { PAGE_ROWS, Pager, usePaging } from './pager.js';
+import { findNext, PAGE_ROWS, Pager, usePaging } from './pager.js';
 import { Table, type TableProps } from './table.js';
 
 interface ListProps<Row> extends Omit<TableProps<Row>, 'label' | 'order'> {
@@ -28,7 +28,7 @@ export function List<Row>(props: ListProps<Row>) {
   const { title, noun, name, columns, rows, rowKey, below, searchText } = props;
   const filter = params.value[`${name}.filter`] ?? '';
   const order = readOrder(`${name}.sort`, columns, props.sort);
-  const paging = usePaging(JSON.stringify([filter, order.title, order.isDescending]));
+  const paging = usePaging(filter, order.title, order.isDescending);
   const matches = matchWords(filter);
   const readText = (row: Row): string =>
     [...columns.map(({ value }) => value?.(row)), searchText?.(row)]
@@ -39,7 +39,6 @@ export function List<Row>(props: ListProps<Row>) {
   const sorted = read ? sortRows(found, read, order.isDescending) : found;
   const start = Number(paging.after ?? 0);
   const shown = sorted.slice(start, start + PAGE_ROWS);
-  const next = start + PAGE_ROWS < sorted.length ? String(start + PAGE_ROWS) : undefined;
   const aside = (
     <>
       {props.aside}
@@ -48,14 +47,7 @@ export function List<Row>(props: ListProps<Row>) {
         {plural(rows.length, noun)}
       </span>
       {(rows.length > 1 || filter) && (
-        <TextField
-          label={`Filter ${title}`}
-          type="search"
-          placeholder="Filter"
-          isCompact
-          value={filter}
-          onInput={(text) => setParams({ [`${name}.filter`]: text })}
-        />
+        <FilterField name={`${name}.filter`} label={`Filter ${title}`} placeholder="Filter" />
       )}
     </>
   );
@@ -68,7 +60,25 @@ export function List<Row>(props: ListProps<Row>) {
       ) : (
         props.empty
       )}
-      <Pager paging={paging} rows={shown.length} next={next} />
+      <Pager paging={paging} rows={shown.length} next={findNext(start, sorted.length)} />
     </Panel>
   );
 }
+
+/** A search box for the head of a panel. The address holds its text in the parameter `name`. */
+export const FilterField = ({
+  name,
+  ...texts
+}: {
+  name: string;
+  label: string;
+  placeholder: string;
+}) => (
+  <TextField
+    type="search"
+    isCompact
+    value={params.value[name] ?? ''}
+    onInput={(text) => setParams({ [name]: text })}
+    {...texts}
+  />
+);

@@ -10,8 +10,9 @@ export interface Paging {
   readonly setCursors: (cursors: readonly string[]) => void;
 }
 
-/** @param search a new search starts at the first page */
-export function usePaging(search: string): Paging {
+/** @param view what selects and orders the rows. A change of it starts at the first page. */
+export function usePaging(...view: readonly unknown[]): Paging {
+  const search = JSON.stringify(view);
   const [state, setState] = useState({ search, cursors: [] as readonly string[] });
   const cursors = state.search === search ? state.cursors : [];
   return {
@@ -20,6 +21,10 @@ export function usePaging(search: string): Paging {
     setCursors: (next) => setState({ search, cursors: next }),
   };
 }
+
+/** The next page of a list whose cursor is the number of rows to skip. */
+export const findNext = (skip: number, total: number): string | undefined =>
+  skip + PAGE_ROWS < total ? String(skip + PAGE_ROWS) : undefined;
 
 /** @param props.next where the next page starts; undefined on the last page */
 export function Pager({

@@ -26,7 +26,7 @@ export interface TableProps<Row> {
   /** content that spans the table below a row */
   readonly below?: (row: Row) => ComponentChildren;
   /** the order that the rows are in. It turns the headings of sortable columns into buttons. */
-  readonly order?: Order;
+  readonly order?: Order | undefined;
 }
 
 /** Draws every row, so the caller has to page long lists. */

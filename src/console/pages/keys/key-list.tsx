@@ -1,29 +1,32 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import type { ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
 import type { KeySummary } from '../../../protocol/keyspan/key-actions.js';
-import { TextField } from '../components/fields.js';
+import { KeyName } from '../components/key-name.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
-import { PAGE_ROWS, Pager, usePaging } from '../components/pager.js';
+import { FilterField } from '../components/list.js';
+import { findNext, PAGE_ROWS, Pager, usePaging } from '../components/pager.js';
 import { Status } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, plural } from '../state/format.js';
+import { readOrder } from '../state/list-view.js';
 import { installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
-import { link, params, setParams } from '../state/route.js';
+import { params } from '../state/route.js';
 import { CreateKey } from './create-key.js';
 
-const COLUMNS: readonly Column<KeySummary>[] = [
+type Field = NonNullable<ConsoleRequest<'KeyList'>['order']>['by'];
+
+const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
+  { title: 'Key', field: 'name', cell: (key) => <KeyName {...key} /> },
+  { title: 'State', field: 'state', cell: ({ state }) => <Status state={state} /> },
+  { title: 'Spec', field: 'spec', class: 'wide mono', cell: ({ spec }) => spec },
   {
-    title: 'Key',
-    cell: ({ arn, id, aliases: [alias, ...more] }) => (
-      <a href={link('keys', { key: arn })} class={alias ? undefined : 'mono'}>
-        {alias ?? id} {more.length > 0 && <span class="muted">+{more.length}</span>}
-      </a>
-    ),
+    title: 'Description',
+    field: 'description',
+    class: 'wide fill',
+    cell: (key) => key.description,
   },
-  { title: 'State', cell: ({ state }) => <Status state={state} /> },
-  { title: 'Spec', class: 'wide mono', cell: ({ spec }) => spec },
-  { title: 'Description', class: 'wide fill', cell: ({ description }) => description },
   {
     title: 'Id',
     class: 'wide mono muted',
@@ -31,22 +34,21 @@ const COLUMNS: readonly Column<KeySummary>[] = [
   },
   {
     title: 'Region',
+    field: 'region',
     class: 'wide muted',
     cell: ({ account, region }) =>
       account === installation.value?.account ? region : `${region} of ${account}`,
   },
-  { title: 'Created', class: 'wide muted end', cell: ({ created }) => formatDate(created) },
+  {
+    title: 'Created',
+    field: 'created',
+    class: 'wide muted end',
+    cell: (key) => formatDate(key.created),
+  },
 ];
 
 export function KeyList({ tabs }: { tabs: ComponentChildren }) {
-  const { search = '' } = params.value;
   const [isCreating, setCreating] = useState(false);
-  const paging = usePaging(search);
-  const { data, error } = useQuery('KeyList', {
-    search: search.trim(),
-    after: paging.after,
-    limit: PAGE_ROWS,
-  });
   const create = (
     <button
       type="button"
@@ -65,36 +67,63 @@ export function KeyList({ tabs }: { tabs: ComponentChildren }) {
     >
       {tabs}
       {isCreating && <CreateKey />}
-      <div class="toolbar">
-        <TextField
-          label="Search"
-          type="search"
-          placeholder="Id, alias, ARN or description"
-          value={search}
-          onInput={(text) => setParams({ search: text })}
-        />
-      </div>
+      <KmsKeys title="KMS keys">
+        <Empty title="No keys yet">
+          Choose New key, or create one with any AWS client. It appears here at once.
+        </Empty>
+      </KmsKeys>
+    </Page>
+  );
+}
+
+/**
+ * A panel of keys, which the daemon searches, sorts and pages.
+ * @param props.keyStore the id of a custom key store, to list only its keys
+ * @param props.children shown if there are no keys
+ */
+export function KmsKeys(props: { title: string; keyStore?: string; children: ComponentChildren }) {
+  const { title, keyStore } = props;
+  const { search = '' } = params.value;
+  const order = readOrder('sort', COLUMNS, '-Created');
+  const paging = usePaging(search, order.title, order.isDescending);
+  const skip = Number(paging.after ?? 0);
+  const { data, error } = useQuery('KeyList', {
+    search: search.trim(),
+    keyStore,
+    order: { by: order.column?.field ?? 'created', descending: order.isDescending, skip },
+    limit: PAGE_ROWS,
+  });
+  const aside = (
+    <>
+      <span role="status">{data && plural(data.total, 'key')}</span>
+      <FilterField name="search" label="Search" placeholder="Id, alias or description" />
+    </>
+  );
+  return (
+    <>
       <ErrorNotice error={error} />
-      {data && (
-        <Panel
-          title="KMS keys"
-          aside={<span role="status">{plural(data.total, 'key')}</span>}
-          flush
-        >
-          {data.total > 0 ? (
-            <Table label="KMS keys" columns={COLUMNS} rows={data.keys} rowKey={({ arn }) => arn} />
-          ) : search ? (
+      <Panel title={title} aside={aside} flush>
+        {data && data.total > 0 && (
+          <Table
+            label={title}
+            columns={COLUMNS}
+            rows={data.keys}
+            rowKey={({ arn }) => arn}
+            order={order}
+          />
+        )}
+        {data?.total === 0 &&
+          (search ? (
             <Empty title="No key matches">
               The search covers ids, aliases, ARNs and descriptions.
             </Empty>
           ) : (
-            <Empty title="No keys yet">
-              Choose New key, or create one with any AWS client. It appears here at once.
-            </Empty>
-          )}
-          <Pager paging={paging} rows={data.keys.length} next={data.next} />
-        </Panel>
-      )}
-    </Page>
+            props.children
+          ))}
+        {data && (
+          <Pager paging={paging} rows={data.keys.length} next={findNext(skip, data.total)} />
+        )}
+      </Panel>
+    </>
   );
 }

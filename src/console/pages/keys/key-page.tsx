@@ -1,10 +1,12 @@
+import { formatConstraints } from '../../../protocol/aws/grant-constraints.js';
 import type { GrantSummary, KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { startLoad } from '../cluster/cluster-actions.js';
 import { ActionButton } from '../components/action-button.js';
 import { CopyButton } from '../components/command.js';
 import { CodeBlock, Details, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { List } from '../components/list.js';
 import { Status } from '../components/status.js';
-import { Table, type Column } from '../components/table.js';
+import type { Column } from '../components/table.js';
 import { callerAt, kmsAction } from '../state/callers.js';
 import { formatDateTime, indentPolicy, shortenArn } from '../state/format.js';
 import { useQuery } from '../state/query.js';
@@ -132,27 +134,44 @@ function Overview({ details: key }: { details: KeyDetails }) {
 }
 
 const GRANT_COLUMNS: readonly Column<GrantSummary>[] = [
-  { title: 'Grantee', cell: ({ grantee }) => <span title={grantee}>{shortenArn(grantee)}</span> },
-  { title: 'Operations', class: 'fill wrap', cell: ({ operations }) => operations.join(', ') },
+  {
+    title: 'Grantee',
+    value: ({ grantee }) => shortenArn(grantee),
+    cell: ({ grantee }) => <span title={grantee}>{shortenArn(grantee)}</span>,
+  },
+  {
+    title: 'Allows',
+    class: 'fill wrap',
+    value: ({ operations }) => operations.join(', '),
+    cell: (grant) => (
+      <>
+        {grant.operations.join(', ')}
+        {formatConstraints(grant) && <p class="muted">if {formatConstraints(grant)}</p>}
+      </>
+    ),
+  },
   {
     title: 'Name',
-    class: 'muted',
+    class: 'muted wide',
+    value: ({ name }) => name,
     cell: ({ id, name }) => <span title={id}>{name ?? `${id.slice(0, 12)}…`}</span>,
   },
 ];
 
 const Grants = ({ details: { grants, hasMoreGrants } }: { details: KeyDetails }) => (
-  <Panel
+  <List
     title="Grants"
-    aside={hasMoreGrants && `The first ${grants.length}; ListGrants has all`}
-    flush
-  >
-    {grants.length > 0 ? (
-      <Table label="Grants" columns={GRANT_COLUMNS} rows={grants} rowKey={({ id }) => id} />
-    ) : (
+    noun="grant"
+    name="grants"
+    aside={hasMoreGrants && 'ListGrants has more than these'}
+    columns={GRANT_COLUMNS}
+    rows={grants}
+    rowKey={({ id }) => id}
+    searchText={(grant) => `${grant.id} ${grant.grantee} ${formatConstraints(grant)}`}
+    empty={
       <p class="panel-body muted">
         This key has no grants, so policies alone decide who may use it.
       </p>
-    )}
-  </Panel>
+    }
+  />
 );

@@ -1,8 +1,8 @@
 import type { KeyDetails, MaterialSummary } from '../../../protocol/keyspan/key-actions.js';
 import { HsmName } from '../components/hsm-name.js';
-import { Panel } from '../components/layout.js';
+import { List } from '../components/list.js';
 import { Mark } from '../components/status.js';
-import { Table, type Column } from '../components/table.js';
+import type { Column } from '../components/table.js';
 import { formatDate, formatDateTime } from '../state/format.js';
 import { clusters, simulatedMs } from '../state/live.js';
 
@@ -31,32 +31,34 @@ export function Materials({ details: { materials, created } }: { details: KeyDet
     {
       title: 'Material',
       class: 'mono',
+      value: ({ id }) => id,
       cell: ({ id }) => <span title={id}>{id.slice(0, 12)}…</span>,
     },
     { title: 'Use', cell: describeUse },
     {
       title: 'Created',
       class: 'muted wide',
+      value: ({ created: at }) => at,
       cell: ({ created: at }) => <span title={`${formatDateTime(at)} UTC`}>{formatDate(at)}</span>,
     },
     { title: 'Time in use', class: 'fill wide', cell: period },
     ...listHsmColumns(materials),
   ];
   return (
-    <Panel title="Key materials" aside="Newest first, with the HSMs that hold a copy" flush>
-      {materials.length > 0 ? (
-        <Table
-          label="Key materials"
-          columns={columns}
-          rows={materials.toReversed()}
-          rowKey={({ id }) => id}
-        />
-      ) : (
+    <List
+      title="Key materials"
+      noun="material"
+      name="materials"
+      sort="-Created"
+      columns={columns}
+      rows={materials.toReversed()}
+      rowKey={({ id }) => id}
+      empty={
         <p class="panel-body muted">
           This key has no material yet. Import it with ImportKeyMaterial.
         </p>
-      )}
-    </Panel>
+      }
+    />
   );
 }
 

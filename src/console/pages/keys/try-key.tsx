@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
 import { Choice, TextArea, TextField, useField } from '../components/fields.js';
+import { FormButtons } from '../components/form-buttons.js';
 import { Panel } from '../components/layout.js';
 import { usePrincipals } from '../state/principals.js';
 import { Mark } from '../components/status.js';
@@ -93,7 +94,7 @@ function RoundTrip({ trial: [forward, backward, inputName, outputName], request 
     <>
       <TextField label={inputName} {...input} />
       <TextArea label={`${outputName}, in base64`} rows={3} {...output} />
-      <div class="row">
+      <FormButtons>
         <ActionButton
           class="primary"
           action={request(forward, message)}
@@ -112,7 +113,7 @@ function RoundTrip({ trial: [forward, backward, inputName, outputName], request 
         <span role="status">
           {outcome?.command === check.command && <Mark tone="yes">{outcome.text}</Mark>}
         </span>
-      </div>
+      </FormButtons>
     </>
   );
 }

@@ -3,6 +3,7 @@ import type { SignMechanism } from '../../../protocol/hsm/mechanisms.js';
 import type { DescribedKey, KeyUser } from '../../../protocol/hsm/session-results.js';
 import { ActionButton } from '../components/action-button.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
+import { FormButtons } from '../components/form-buttons.js';
 import { HsmName } from '../components/hsm-name.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
@@ -136,7 +137,7 @@ function TryUserKey({
     <Panel title="Try it" aside={mechanism.name}>
       <TextField label="Message" {...message} />
       <TextArea label="Signature, in base64" rows={3} {...signature} />
-      <div class="row">
+      <FormButtons>
         {attributes['class'] === 'private-key' ? (
           <ActionButton
             class="primary"
@@ -161,7 +162,7 @@ function TryUserKey({
             </Mark>
           )}
         </span>
-      </div>
+      </FormButtons>
     </Panel>
   );
 }

@@ -1,9 +1,13 @@
+import type { ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
 import type { ObjectSummary } from '../../../protocol/keyspan/object-views.js';
 import { Choice, TextField } from '../components/fields.js';
+import { KeyName } from '../components/key-name.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
-import { PAGE_ROWS, Pager, usePaging } from '../components/pager.js';
+import { FilterField } from '../components/list.js';
+import { findNext, PAGE_ROWS, Pager, usePaging } from '../components/pager.js';
 import { Table, type Column } from '../components/table.js';
-import { formatDateTime, plural, shortenArn } from '../state/format.js';
+import { formatDateTime, plural } from '../state/format.js';
+import { readOrder } from '../state/list-view.js';
 import { useQuery } from '../state/query.js';
 import { link, params, setParams } from '../state/route.js';
 import { KeyChain } from './key-chain.js';
@@ -51,48 +55,80 @@ function Buckets() {
   );
 }
 
-const listColumns = (bucket: string): readonly Column<ObjectSummary>[] => [
+type Field = ConsoleRequest<'ObjectList'>['order']['by'];
+
+const listColumns = (bucket: string): readonly (Column<ObjectSummary> & { field: Field })[] => [
   {
     title: 'Object',
+    field: 'name',
     class: 'fill',
     cell: ({ key }) => <a href={link('objects', { bucket, object: key })}>{key}</a>,
   },
-  { title: 'Encryption', cell: ({ encryption }) => encryption },
+  { title: 'Encryption', field: 'encryption', cell: ({ encryption }) => encryption },
   {
     title: 'KMS key',
-    class: 'wide mono',
-    cell: ({ keyArn: key }) =>
-      key && <a href={link('keys', { key })}>{shortenArn(key).slice(0, 17)}…</a>,
+    field: 'kmsKey',
+    class: 'wide',
+    cell: ({ keyArn, keyAliases }) => keyArn && <KeyName arn={keyArn} aliases={keyAliases} />,
   },
-  { title: 'Size', class: 'wide end', cell: ({ size }) => plural(size, 'byte') },
+  { title: 'Size', field: 'size', class: 'wide end', cell: ({ size }) => plural(size, 'byte') },
   {
     title: 'Written (UTC)',
+    field: 'written',
     class: 'wide muted end',
     cell: (one) => formatDateTime(one.modifiedMs),
   },
 ];
 
 function ObjectList({ bucket, prefix }: { bucket: string; prefix: string }) {
-  const paging = usePaging(prefix);
-  const query = { bucket, prefix, after: paging.after, limit: PAGE_ROWS };
-  const { data, error } = useQuery('ObjectList', query);
+  const { filter = '' } = params.value;
+  const columns = listColumns(bucket);
+  const order = readOrder('sort', columns, '-Written (UTC)');
+  // a sorted list is paged by counting rows, and one that is too long by name
+  const [counted, named] = [
+    usePaging(prefix, filter, order.title, order.isDescending),
+    usePaging(prefix),
+  ];
+  const skip = Number(counted.after ?? 0);
+  const { data, error } = useQuery('ObjectList', {
+    bucket,
+    prefix,
+    filter,
+    order: { by: order.column?.field ?? 'written', descending: order.isDescending, skip },
+    after: named.after,
+    limit: PAGE_ROWS,
+  });
   if (!data) return <ErrorNotice error={error} />;
-  const { objects, next } = data;
+  const { objects, total } = data;
+  const aside =
+    total === undefined ? (
+      'Too many to sort or filter, so they are listed by name. Enter a prefix.'
+    ) : (
+      <>
+        <span role="status">{plural(total, 'object')}</span>
+        <FilterField name="filter" label="Filter Objects" placeholder="Name or key" />
+      </>
+    );
   return (
-    <Panel title="Objects" aside="Latest versions, by name" flush>
+    <Panel title="Objects" aside={aside} flush>
       {objects.length > 0 ? (
         <Table
           label="Objects"
-          columns={listColumns(bucket)}
+          columns={columns}
           rows={objects}
           rowKey={({ key }) => key}
+          order={total === undefined ? undefined : order}
         />
       ) : (
-        <Empty title={prefix ? 'No object has this prefix' : 'This bucket has no objects'}>
+        <Empty title={prefix || filter ? 'No object matches' : 'This bucket has no objects'}>
           Upload one with any S3 client, and it appears here.
         </Empty>
       )}
-      <Pager paging={paging} rows={objects.length} next={next} />
+      {total === undefined ? (
+        <Pager paging={named} rows={objects.length} next={data.next} />
+      ) : (
+        <Pager paging={counted} rows={objects.length} next={findNext(skip, total)} />
+      )}
     </Panel>
   );
 }

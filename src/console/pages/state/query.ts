@@ -18,6 +18,9 @@ const revision = signal(0);
 /** Repeats all queries now, because something has changed. */
 export const refreshQueries = (): void => void (revision.value += 1);
 
+/** Someone who returns from a terminal should see at once what the command did. */
+export const refreshOnFocus = (): void => addEventListener('focus', refreshQueries);
+
 export interface Query<T> {
   /** while new parameters are loading, this is still the previous result */
   readonly data?: T;
