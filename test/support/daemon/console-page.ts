@@ -9,6 +9,17 @@ const TABS_MAX = 60;
 /** They are tall, so that axe-core finds nothing scrolled under the command bar. */
 const LAPTOP = { width: 1280, height: 2400 };
 const PHONE = { width: 360, height: 4000 };
+/** The rules of axe-core whose outcome can change with the colours or the window's width. */
+const LAYOUT_RULES = [
+  'color-contrast',
+  'link-in-text-block',
+  'target-size',
+  'scrollable-region-focusable',
+  'button-name',
+  'link-name',
+  'region',
+];
+const HIDDEN = /.{0,20}(?![\n\t])[\p{Cc}\p{Default_Ignorable_Code_Point}]/gu;
 
 /** Runs `keyspan console --url`. */
 export async function getConsoleUrl(
@@ -77,18 +88,23 @@ export class ConsolePage {
     await within.getByText(text).filter({ visible: true }).first().waitFor();
   }
 
-  /** The command that the page shows while the pointer is on a button. */
+  /** The command of a button, once the button can be used. */
   async commandOf(name: string): Promise<string> {
     const button = this.button(name).or(this.page.getByRole('switch', { name }));
-    await button.waitFor();
-    const shown = this.page.locator('.command-line code');
-    const isShown = async (): Promise<boolean> => {
-      await this.page.mouse.move(0, 0);
-      await button.hover();
-      return (await shown.textContent()) === (await button.getAttribute('aria-description'));
-    };
-    await expect.poll(isShown).toBe(true);
-    return (await shown.textContent()) ?? '';
+    const usable = button.and(this.page.locator('[aria-disabled=false]'));
+    return (await usable.getAttribute('aria-description')) ?? '';
+  }
+
+  /** Acts as if the user came back from a terminal, which makes the page read its data again. */
+  async comeBack(): Promise<void> {
+    await this.page.evaluate("dispatchEvent(new Event('focus'))");
+  }
+
+  /** The addresses of all pages in the navigation, after `#/`. */
+  async listPages(): Promise<string[]> {
+    const links = this.page.locator('.sidebar nav a');
+    await links.first().waitFor();
+    return await links.evaluateAll((all) => all.map((one) => one.getAttribute('href').slice(2)));
   }
 
   /** Presses a button, and waits until its action has succeeded. */
@@ -115,11 +131,12 @@ export class ConsolePage {
 
   /** Checks the page as it is now: in light colours on a laptop, and in dark ones on a phone. */
   async expectAccessible(): Promise<void> {
+    await this.expectNothingHidden();
     expect(await this.#findViolations()).toEqual([]);
     await this.page.emulateMedia({ colorScheme: 'dark' });
     await this.page.setViewportSize(PHONE);
     try {
-      expect(await this.#findViolations()).toEqual([]);
+      expect(await this.#findViolations(LAYOUT_RULES)).toEqual([]);
       expect(await this.page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
     } finally {
       await this.page.emulateMedia({ colorScheme: 'light' });
@@ -127,15 +144,30 @@ export class ConsolePage {
     }
   }
 
-  /** Runs axe-core with all its rules on the page as it is now. */
-  async #findViolations(): Promise<string[]> {
+  /** Looks for invisible and direction-changing characters in all texts and attributes. */
+  async expectNothingHidden(): Promise<void> {
+    const texts: string[] = await this.page.evaluate(`[
+      document.documentElement.textContent,
+      ...[...document.querySelectorAll('*')]
+        .flatMap((element) => [...element.attributes])
+        .flatMap(({ name, value }) => (name === 'value' ? [] : value)),
+      ...[...document.querySelectorAll('input:not([type=password]), textarea')]
+        .filter(({ parentElement }) => !parentElement.textContent.includes('hidden characters'))
+        .map(({ value }) => value),
+    ]`);
+    expect(texts.flatMap((text) => text.match(HIDDEN) ?? [])).toEqual([]);
+  }
+
+  /** Runs axe-core on the page as it is now, by default with all its rules. */
+  async #findViolations(runOnly?: readonly string[]): Promise<string[]> {
     if (await this.page.evaluate('typeof axe === "undefined"')) {
       await this.page.evaluate(
         readFileSync(packageFile('node_modules/axe-core/axe.min.js'), 'utf8'),
       );
     }
+    const rules = { 'target-size': { enabled: true } };
     return await this.page.evaluate(`
-      axe.run({ resultTypes: ['violations'], rules: { 'target-size': { enabled: true } } })
+      axe.run(${JSON.stringify({ resultTypes: ['violations'], rules, runOnly })})
         .then(({ violations }) => violations.flatMap(({ id, nodes }) =>
           nodes.map(({ html, failureSummary }) => id + ': ' + html + ' ' + failureSummary)))`);
   }

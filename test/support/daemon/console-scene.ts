@@ -12,10 +12,7 @@ export const PASSWORDS = { ADMIN_PASSWORD: 'admin-password', KMSUSER_PASSWORD: '
 const policy = (...Statement: object[]): object => ({ Version: '2012-10-17', Statement });
 const forRoot = { Effect: 'Allow', Principal: { AWS: ROOT } };
 
-/** More keys than fit on one page of the console. */
-const FILLERS = 50;
-
-const SEED = {
+const buildSeed = (fillers: number): object => ({
   accounts: {
     123456789012: {
       roles: [{ name: 'billing', trust: policy({ ...forRoot, Action: 'sts:AssumeRole' }) }],
@@ -39,12 +36,12 @@ const SEED = {
     },
     { aliases: ['alias/release'], keySpec: 'ECC_NIST_P256', keyUsage: 'SIGN_VERIFY' },
     { aliases: ['alias/abroad'], account: '444455556666', region: 'eu-west-1' },
-    ...Array.from({ length: FILLERS }, (_, at) => ({ aliases: [`alias/filler-${at}`] })),
+    ...Array.from({ length: fillers }, (_, at) => ({ aliases: [`alias/filler-${at}`] })),
   ].map((key, at) => ({
     id: `${String(at).padStart(8, '0')}-6c0e-4a7d-9b35-e81f02c4d6a0`,
     ...key,
   })),
-};
+});
 
 /**
  * An installation with a role and keys, and the shell of someone who copies the page's commands.
@@ -61,14 +58,15 @@ export class ConsoleScene {
     this.#variables = variables;
   }
 
-  static async start(): Promise<ConsoleScene> {
+  /** @param fillers the number of further keys, named `filler-0` and so on */
+  static async start(fillers = 0): Promise<ConsoleScene> {
     const installation = await Installation.upWith({ hsmsPerRegion: 12 }, '--port', '0');
     const programs = installation.path('shell/bin');
     mkdirSync(programs, { recursive: true });
     for (const name of ['keyspan', 'cloudhsm-cli']) {
       symlinkSync(packageFile(`dist/cli/${name}.cjs`), join(programs, name));
     }
-    writeFileSync(installation.path('seed.json'), JSON.stringify(SEED));
+    writeFileSync(installation.path('seed.json'), JSON.stringify(buildSeed(fillers)));
     const seeded = await installation.keyspan(
       'up',
       '--detach',

@@ -1,0 +1,73 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import type { ConsolePage } from '../../support/daemon/console-page.js';
+import type { ConsoleScene } from '../../support/daemon/console-scene.js';
+import { ConsoleSuite } from '../../support/daemon/console-suite.js';
+
+const suite = new ConsoleSuite();
+const { link, run } = suite;
+let scene: ConsoleScene;
+let tab: ConsolePage;
+
+beforeAll(() => void ({ scene, tab } = suite));
+
+test('a denial is found in the audit log, understood and fixed', async () => {
+  const request =
+    '{"KeyId": "alias/orders", "Plaintext": "aGk=", "EncryptionContext": {"table": "orders"}}';
+  const encrypt = (): Promise<string> =>
+    scene.run(`keyspan call Encrypt '${request}' --as role/billing`);
+  await tab.go('audit');
+  await tab.field('Only errors and denials').check();
+  await tab.field('Filter').fill('BILLING encrypt alias/ord');
+  await tab.sees('No record matches');
+  await expect(encrypt()).rejects.toThrow('AccessDeniedException');
+  await tab.comeBack();
+  await tab.sees('alias/orders', tab.panel('Records'));
+  await tab.page.getByRole('button', { name: /\d Encrypt$/ }).click();
+  await tab.sees('Paused');
+  await tab.expectAccessible();
+  await link('Explain and fix it').click();
+
+  const decision = tab.panel('Decision');
+  await tab.sees(/^Denied$/, decision);
+  await tab.sees(/kms:EncryptionContext:table invoices but the request has orders/, decision);
+  await tab.expectAccessible();
+  const explain = await tab.page.locator('.command code').textContent();
+  expect(await scene.run(`${explain} || true`)).toContain('DENIED');
+
+  const editor = tab.panel('Key policy').getByRole('textbox').first();
+  const saved = await editor.inputValue();
+  await editor.fill(saved.replace('"invoices"', '"invoices" "'));
+  await tab.sees('MalformedPolicyDocumentException');
+  await editor.fill(saved.replace('"invoices"', '["invoices", "orders"]'));
+  await tab.sees('Allowed with your edit', decision);
+  await tab.button('Discard').click();
+  await tab.button('Allow it in the key policy instead').click();
+  await tab.sees('Allowed with your edit', decision);
+  await expect(encrypt()).rejects.toThrow('AccessDeniedException');
+  const save = await tab.commandOf('Save the policy');
+  await tab.press('Save the policy');
+  await tab.sees(/^Allowed$/, decision);
+  expect(await encrypt()).toContain('CiphertextBlob');
+  await run(save);
+  writeFileSync(join(scene.folder, 'old.json'), saved);
+  expect(await scene.run(`${explain} --key-policy old.json || true`)).toContain('DENIED');
+  expect(await scene.run(`${explain}`)).toContain('ALLOWED');
+});
+
+test('Access takes an alias without alias/', async () => {
+  await tab.go('access?key=orders&action=KMS:Encrypt');
+  await tab.sees(/^Allowed$/, tab.panel('Decision'));
+  await tab.sees('Saved', tab.panel('Key policy'));
+});
+
+test('the audit log samples heavy traffic, and says so', async () => {
+  await tab.go('audit?load=shown');
+  await tab.sees('Live');
+  await run('keyspan load start --rate 1000');
+  await tab.sees(/^Sampling/);
+  await tab.sees(/\d records skipped here/);
+  await run('keyspan load stop');
+  expect(await tab.page.getByRole('button', { expanded: false }).count()).toBeLessThanOrEqual(100);
+});
