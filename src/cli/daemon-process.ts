@@ -48,6 +48,13 @@ export interface DaemonProcess {
   readonly lifeline?: Socket;
 }
 
+interface ProcessSettings {
+  readonly detached: boolean;
+  readonly lifeline?: boolean;
+  /** further arguments of the daemon, which are not settings */
+  readonly args?: readonly string[];
+}
+
 /**
  * Starts the daemon in a new process and appends its output to the home's log. A detached daemon
  * runs in its own session and outlives this process unless it has a lifeline.
@@ -55,7 +62,7 @@ export interface DaemonProcess {
 export function startDaemon(
   home: Home,
   options: DaemonOptions,
-  settings: { readonly detached: boolean; readonly lifeline?: boolean },
+  settings: ProcessSettings,
 ): DaemonProcess {
   mkdirSync(home.root, { recursive: true, mode: 0o700 });
   mkdirSync(home.logs, { recursive: true, mode: 0o700 });
@@ -63,7 +70,9 @@ export function startDaemon(
   try {
     const entry = packageFile('dist/daemon/program.cjs');
     const program = [process.execPath, ...DAEMON_FLAGS, entry, ...daemonArgs(home, options)];
+    program.push(...(settings.args ?? []));
     if (settings.lifeline) program.push('--lifeline-fd', String(LIFELINE_FD));
+    else if (settings.detached) program.push('--detached');
     const child = spawn('/bin/sh', ['-c', EXEC_WITHOUT_CORE_DUMPS, ...program], {
       detached: settings.detached,
       // Node.js does not let other child processes inherit our end of a pipe

@@ -64,6 +64,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
   'Starting and watching:': [
     ['run', () => import('./run/run.js')],
     ['up start', () => import('./installation/up.js')],
+    ['restart', () => import('./installation/restart.js')],
     ['down stop', () => import('./installation/down.js')],
     ['status version', () => import('./installation/status.js')],
     ['env', () => import('./installation/env.js')],
@@ -74,6 +75,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
     ['top', () => import('./installation/top.js')],
   ],
   'PKCS #11 and SoftHSM2:': [
+    ['token', () => import('./softhsm/token.js')],
     ['pkcs11 doctor', () => import('./pkcs11/pkcs11.js')],
     ['softhsm', () => import('./softhsm/softhsm.js')],
     ['cloudhsm-client', () => import('./cloudhsm-client/cloudhsm-client.js')],

@@ -49,7 +49,7 @@ export const machineTable = (machines: readonly MachineStatus[]): string =>
     }),
   );
 
-function tokenTable(tokens: readonly TokenStatus[]): string {
+export function tokenTable(tokens: readonly TokenStatus[]): string {
   if (tokens.length === 0) return 'There are no tokens yet; slot 0 is free.';
   return table(
     ['TOKEN', 'SLOT', 'SERIAL', 'OBJECTS', 'HSM'],

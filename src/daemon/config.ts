@@ -1,12 +1,14 @@
 import { parseArgs } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
+import { readVariable } from '../core/system/environment.js';
 import { newHome, type Home } from '../core/system/home.js';
 import { readPasswordCost } from '../core/system/password-cost.js';
 import type { AccessKeyPair } from '../auth/callers/access-keys.js';
 import { areValidQuotas } from '../aws/kms/requests/request-quotas.js';
+import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
-import { readSettings } from '../settings/read-settings.js';
-import type { Settings } from '../settings/settings.js';
+import { readSettings, type Source } from '../settings/read-settings.js';
+import { ALL_SETTINGS, type SettingName, type Settings } from '../settings/settings.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
@@ -17,6 +19,8 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly pkcs11ProfileGiven: boolean;
   /** the access key of the account's root; if undefined, the existing key is kept */
   readonly accessKey?: AccessKeyPair | undefined;
+  /** for `keyspan restart` */
+  readonly startedWith: StartSettings;
 }
 
 /** @throws KeyspanError KeyspanConfig with a message that names the setting, or KeyspanUsage */
@@ -29,7 +33,8 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ({ name, long, type, default: unset }) =>
       [name, type.kind === 'switch' ? !unset : values[long]] as const,
   );
-  const { settings, sources } = await readSettings(home, Object.fromEntries(flags));
+  const config = (values['settings'] as string | undefined) ?? home.config;
+  const { settings, sources } = await readSettings({ ...home, config }, Object.fromEntries(flags));
   const { accessKeyId, secretAccessKey, ...others } = settings;
   const { requestQuotas } = settings.kms;
   if (typeof requestQuotas === 'object' && !areValidQuotas(requestQuotas)) {
@@ -39,13 +44,40 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const accessKey = accessKeyId && secretAccessKey ? { accessKeyId, secretAccessKey } : undefined;
   const hsmsGiven = sources.hsms !== 'default';
   const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
-  return { ...others, home, accessKey, hsmsGiven, pkcs11ProfileGiven };
+  const startedWith = { ...listOrigins(settings, sources), isDetached: 'detached' in values };
+  return { ...others, home, accessKey, hsmsGiven, pkcs11ProfileGiven, startedWith };
+}
+
+/** The variables that change what a daemon does, except those that hold secrets. */
+const VARIABLES = [
+  'KEYSPAN_HSM_MODULE',
+  'KEYSPAN_LOG_LEVEL',
+  'KEYSPAN_PASSWORD_COST',
+  ...ALL_SETTINGS.flatMap(({ variable, secret }) => (variable && !secret ? variable : [])),
+];
+
+function listOrigins(
+  settings: Settings,
+  sources: Partial<Record<SettingName, Source>>,
+): Omit<StartSettings, 'isDetached'> {
+  const pick = (source: Source): Record<string, unknown> => {
+    const found = ALL_SETTINGS.filter(({ name, secret }) => !secret && sources[name] === source);
+    return Object.fromEntries(found.map(({ name }) => [name, settings[name]]));
+  };
+  const variables = VARIABLES.flatMap((name) => {
+    const value = readVariable(name);
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  return { flags: pick('flag'), file: pick('file'), variables: Object.fromEntries(variables) };
 }
 
 function parseArguments(argv: readonly string[]): Record<string, unknown> {
   const options: Record<string, { type: 'string' | 'boolean'; multiple?: boolean }> = {};
-  // main.ts reads the two file descriptors
-  for (const long of ['home', 'ready-fd', 'lifeline-fd']) options[long] = { type: 'string' };
+  // main.ts reads the two file descriptors, and --check
+  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd']) {
+    options[long] = { type: 'string' };
+  }
+  for (const long of ['detached', 'check']) options[long] = { type: 'boolean' };
   for (const { long, type } of FLAGS) {
     const multiple = type.kind === 'list';
     options[long] = { type: type.kind === 'switch' ? 'boolean' : 'string', multiple };

@@ -89,8 +89,21 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   return ending.signal.reason instanceof KeyspanError ? 1 : 0;
 }
 
+/** For `keyspan restart`: reports whether a start is likely to work, without starting anything. */
+async function check(): Promise<number> {
+  const [{ readConfig }, { checkStart }] = await Promise.all([
+    import('./config.js'),
+    import('./check-start.js'),
+  ]);
+  await checkStart(await readConfig(argv));
+  report({ ready: {} });
+  return 0;
+}
+
 async function main(): Promise<number> {
+  const isCheck = argv.includes('--check');
   try {
+    if (isCheck) return await check();
     warm(Math.min(guessHsms() || 0, WARM_MAX));
     cacheCompiledCode();
     const [{ readConfig }, { openHome }] = await Promise.all([
@@ -105,6 +118,8 @@ async function main(): Promise<number> {
     const code = known ? error.code : 'InternalFailure';
     const message = error instanceof Error ? error.message : 'unknown';
     report({ failed: { code, message } });
+    // the log belongs to the daemon that is running
+    if (isCheck) return 1;
     const { openLog } = await import('../core/system/log.js');
     openLog({ name: 'daemon', path: findLog() }).fatal(
       { err: error },

@@ -36,12 +36,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
     await prepareHome(config);
     if (config.ephemeral) cleanup.defer(() => void removeHome(config.home));
     // read the seed first, so that an invalid one leaves nothing behind
-    const seed = config.seed === undefined ? undefined : await loadSeed(config.seed);
-    if (seed?.tokens?.length) checkProfileForTokens(config);
-    // an HSM would notice only at an application's call, which would then blame the token
-    if (config.softhsm || config.pkcs11Profile === 'softhsm' || seed?.tokens?.length) {
-      loadKoffiBinary();
-    }
+    const seed = await prepareSeed(config);
     const opened = await open(config, cleanup);
     cleanup.defer(() => removeGroupFolder(config.home));
     openGroupFolder(config);
@@ -50,6 +45,23 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
     return { parts: { error }, cleanup };
   }
 }
+
+/** Reads the seed, if there is one, and checks that tokens can be served if any are needed. */
+export async function prepareSeed(config: DaemonConfig): Promise<Seed | undefined> {
+  const seed = config.seed === undefined ? undefined : await loadSeed(config.seed);
+  if (seed?.tokens?.length) checkProfileForTokens(config);
+  // an HSM would notice only at an application's call, which would then blame the token
+  if (config.softhsm || config.pkcs11Profile === 'softhsm' || seed?.tokens?.length) {
+    loadKoffiBinary();
+  }
+  return seed;
+}
+
+export const loadKey = ({ home }: DaemonConfig): Promise<InstallationKey> =>
+  loadInstallationKey({
+    path: home.installationKey,
+    passphrase: readVariable('KEYSPAN_PASSPHRASE'),
+  });
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
 const loadSeed = async (path: string): Promise<Seed> =>
@@ -67,12 +79,9 @@ function checkProfileForTokens({ pkcs11Profile, pkcs11ProfileGiven }: DaemonConf
  */
 async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   const { home } = config;
-  const passphrase = readVariable('KEYSPAN_PASSPHRASE');
-  const loadKey = (): Promise<InstallationKey> =>
-    loadInstallationKey({ path: home.installationKey, passphrase });
   const [key, store] = await Promise.allSettled([
     // a machine that joins gets the key from the leader
-    config.join === undefined ? loadKey() : undefined,
+    config.join === undefined ? loadKey(config) : undefined,
     openLocalStore(config),
   ]);
   if (store.status === 'fulfilled') {
@@ -86,7 +95,7 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   if (key.status === 'rejected') throw key.reason;
   const local = store.value;
   const records = await openRecords(config, { local, cleanup });
-  return { key: key.value ?? (await loadKey()), store: records, local };
+  return { key: key.value ?? (await loadKey(config)), store: records, local };
 }
 
 async function openRecords(

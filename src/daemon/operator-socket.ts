@@ -55,7 +55,7 @@ export async function openOperatorSocket(
   const { clusters } = hsms;
   const handlers: Omit<
     OperatorHandlers,
-    ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault'
+    ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault' | 'TokenShow'
   > = {
     ...dataPlane.operator(),
     ...hsmHandlers({ ...hsms, signal: context.ending.signal }, events),
@@ -92,10 +92,11 @@ const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof MachineResults> = {
 
 /** The actions that concern this process, not the installation. */
 export const daemonHandlers = (
-  { events, ending }: DaemonContext,
+  { config, events, ending }: DaemonContext,
   status: OperatorParts['status'],
-): Pick<OperatorHandlers, 'Status' | 'AuditHead' | 'Shutdown'> => ({
+): Pick<OperatorHandlers, 'Status' | 'StartSettings' | 'AuditHead' | 'Shutdown'> => ({
   Status: status,
+  StartSettings: async () => config.startedWith,
   AuditHead: async () => events.auditHead,
   Shutdown: async () => {
     setImmediate(() => ending.abort());

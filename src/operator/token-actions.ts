@@ -24,12 +24,7 @@ export function tokenHandlers(options: TokenActionsOptions): Pick<OperatorHandle
     TokenCreate: (params) => createToken(options, params),
     TokenList: async () => ({ tokens: listTokens(clusters()) }),
     TokenDelete: async ({ serial }) => {
-      const partition = findTokenCluster(clusters())
-        ?.partitions.list()
-        .find((one) => one.serial === serial);
-      if (!partition) {
-        throw new KeyspanError('KeyspanUsage', `No token has the serial number ${serial}.`);
-      }
+      const partition = requireToken(findTokenCluster(clusters())?.partitions.list(), serial);
       const status = describeToken(partition);
       await partition.delete();
       events.operatorEvent({ action: 'token delete', target: serial });
@@ -54,10 +49,26 @@ export async function createToken(
   return describeToken(partition);
 }
 
+/** @throws KeyspanError KeyspanUsage */
+export function requireToken<P extends Partition>(
+  all: readonly P[] | undefined,
+  serial: string,
+): P {
+  const partition = all?.find((one) => one.serial === serial);
+  if (partition) return partition;
+  throw new KeyspanError('KeyspanUsage', `No token has the serial number ${serial}.`);
+}
+
 export const listTokens = (clusters: readonly ServedCluster[]): TokenStatus[] =>
   findTokenCluster(clusters)?.partitions.list().map(describeToken) ?? [];
 
-const describeToken = ({ serial, slot, info, objectCount, host }: Partition): TokenStatus => ({
+export const describeToken = ({
+  serial,
+  slot,
+  info,
+  objectCount,
+  host,
+}: Partition): TokenStatus => ({
   label: info?.label ?? '',
   serial,
   slot,
@@ -75,7 +86,7 @@ function checkLabel(label: string): string {
   throw new KeyspanError('KeyspanUsage', message);
 }
 
-function encodePin(pin: string, name: string): Buffer {
+export function encodePin(pin: string, name: string): Buffer {
   const bytes = Buffer.from(pin);
   const { partition_pin_min_bytes: min, partition_pin_max_bytes: max } = LIMITS;
   if (bytes.length >= min && bytes.length <= max) return bytes;

@@ -63,6 +63,8 @@ const kmsKey = {
   grants: [{ ...texts('id name grantee'), operations: [HOSTILE_TEXT] }],
 };
 
+const token = { ...texts('label hsm'), serial: '01', slot: 1, objects: 1 };
+
 /** The responses of the fake daemon. */
 const ANSWERS: Readonly<Record<string, object>> = {
   AuditHead: { sequence: 0, hash: '' },
@@ -114,6 +116,9 @@ const ANSWERS: Readonly<Record<string, object>> = {
     ],
   },
   UserLogin: { session: 'token', username: 'cu1', role: 'crypto-user' },
+  TokenDelete: token,
+  TokenList: { tokens: [token] },
+  TokenShow: { token, objects: [texts('class type size label id')], total: 1 },
   XksCredentialDelete: { accessKeyId: HOSTILE_TEXT },
   XksCredentialList: { tenants: [tenant] },
   XksPolicySet: { path: HOSTILE_TEXT },
@@ -186,6 +191,9 @@ const COMMANDS: readonly string[] = [
   'key list',
   'key show app',
   'key disable app',
+  'token list',
+  'token show 01',
+  'token delete 01',
   'key-store list',
   'key-store show cks-1',
   'key-store disconnect cks-1',
@@ -227,7 +235,7 @@ const COMMANDS: readonly string[] = [
 /** Commands whose output is read by a program, or that print no stored text. */
 const OTHERS = [
   ...'attest down env aws ceremony cloudhsm-cli pkcs11 doctor top help'.split(' '),
-  ...'cloudhsm-client softhsm'.split(' '),
+  ...'cloudhsm-client softhsm restart'.split(' '),
   ...'call encrypt decrypt sign verify run completion man console load version'.split(' '),
 ];
 

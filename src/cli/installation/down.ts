@@ -57,7 +57,7 @@ async function down(options: DownOptions): Promise<number> {
 }
 
 /** @returns whether a daemon was running */
-async function stop(home: Home, options: DownOptions): Promise<boolean> {
+export async function stop(home: Home, options: DownOptions): Promise<boolean> {
   const timeoutMs = options.timeout === undefined ? LIMITS.down_timeout_ms : options.timeout * 1000;
   const pid = await requestShutdown(home, timeoutMs);
   if (pid === undefined) return false;

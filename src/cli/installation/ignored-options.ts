@@ -10,7 +10,7 @@ type Setting = (typeof ALL_SETTINGS)[number];
 /** The value in use for each setting: null if it is unset, undefined if the daemon is too old. */
 type Running = Readonly<Record<string, unknown>>;
 
-function findRunningValues(status: InstallationStatus): Running {
+export function findRunningValues(status: InstallationStatus): Running {
   const { cluster, endpoints, settings, ephemeral, region, account } = status;
   const toPort = (url: string | undefined): number | null =>
     url ? Number(new URL(url).port || (url.startsWith('https:') ? 443 : 80)) : null;
@@ -84,8 +84,10 @@ const isSatisfied = ({ type }: Setting, wanted: unknown, actual: unknown): boole
 /** A restart changes most settings, but not those of the cluster or the home. */
 function explain(setting: Setting, actual: unknown, format: (value: unknown) => string): string {
   const { name, secret } = setting;
-  const restart = 'To change that, run `keyspan down` first.';
-  if (actual === undefined) return `an older version is running, which may differ. ${restart}`;
+  if (actual === undefined) {
+    return 'an older version is running, which may differ. To change that, run `keyspan down` first.';
+  }
+  const restart = 'To change that, use `keyspan restart` instead.';
   if (secret) return `the installation is running with another value. ${restart}`;
   if (name === 'ephemeral') return 'the installation is persistent.';
   if (name === 'ownCluster') return 'the installation already has a cluster.';

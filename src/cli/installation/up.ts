@@ -54,7 +54,7 @@ export function define(program: Command): void {
  * Starts the installation. If it is already running or another process is starting it, prints its
  * status instead.
  */
-async function up(given: UpOptions): Promise<number> {
+export async function up(given: UpOptions): Promise<number> {
   const tokens = parseTokens(given);
   const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);

@@ -32,6 +32,17 @@ export function parseTokens({ token = [] }: TokenOption): readonly TokenSpec[] {
     const advice = more.length > 0 ? ' For a label or PIN that contains a colon, use a seed.' : '';
     throw usage(`${name(at)} must be LABEL:PIN or LABEL:PIN:SO_PIN.${advice}`);
   });
+  return checkTokens(tokens, name);
+}
+
+/**
+ * @param name says where the token at a position was given
+ * @throws KeyspanError KeyspanUsage
+ */
+export function checkTokens(
+  tokens: readonly object[],
+  name: (at: number) => string,
+): readonly TokenSpec[] {
   try {
     return tokenSpecs(tokens);
   } catch (error) {

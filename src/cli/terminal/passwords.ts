@@ -4,7 +4,7 @@ import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { Terminal } from './terminal.js';
 
-const readPasswordFile = (file: string): string =>
+export const readPasswordFile = (file: string): string =>
   readInputFile(file, LIMITS.passphrase_file_max_bytes).split(/\r\n?|\n/, 1)[0] ?? '';
 
 /**
@@ -22,9 +22,17 @@ export function checkNewPassword(password: string): string {
 export const readNewPasswordFile = (file: string): string =>
   checkNewPassword(readPasswordFile(file));
 
-/** Reads HSM users' passwords from files, or else from prompts or the lines of standard input. */
+/** Reads passwords or PINs from files, or else from prompts or the lines of standard input. */
 export class Passwords implements Disposable {
   readonly #terminal = new Terminal();
+  readonly #noun: string;
+  readonly #check: (secret: string) => string;
+
+  /** @param check enforces the rules for a new secret, and returns it */
+  constructor(noun: 'password' | 'PIN' = 'password', check = checkNewPassword) {
+    this.#noun = noun;
+    this.#check = check;
+  }
 
   /** @throws KeyspanError KeyspanUsage if no password is given */
   async read(user: string, file: string | undefined): Promise<string> {
@@ -37,17 +45,17 @@ export class Passwords implements Disposable {
    * @throws KeyspanError KeyspanUsage
    */
   async readNew(user: string, file: string | undefined): Promise<string> {
-    if (file !== undefined) return readNewPasswordFile(file);
-    const password = checkNewPassword(await this.#ask(line`New password of ${user}:`, user));
+    if (file !== undefined) return this.#check(readPasswordFile(file));
+    const password = this.#check(await this.#ask(line`New ${this.#noun} of ${user}:`, user));
     const isTyped = process.stdin.isTTY && process.stderr.isTTY;
     if (!isTyped || password === (await this.#ask('Type it again:', user))) return password;
-    throw new KeyspanError('KeyspanUsage', 'The passwords do not match.');
+    throw new KeyspanError('KeyspanUsage', `The ${this.#noun}s do not match.`);
   }
 
   async #ask(question: string, user: string): Promise<string> {
     const answer = await this.#terminal.secret(question);
     if (answer) return answer;
-    const message = `No password was given for ${user}. Type it, pipe it in, or name a file.`;
+    const message = `No ${this.#noun} was given for ${user}. Type it, pipe it in, or name a file.`;
     throw new KeyspanError('KeyspanUsage', message);
   }
 

@@ -11,13 +11,14 @@ import type { DefaultToken } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from './seeded-tokens.js';
+import { showToken } from './show-token.js';
 import { registerForSoftHsm } from './softhsm-registration.js';
 
 export interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
   readonly tracer: Tracer;
   readonly tokens: SeededTokens;
-  readonly handlers: Pick<OperatorHandlers, 'TokenDefault'>;
+  readonly handlers: Pick<OperatorHandlers, 'TokenDefault' | 'TokenShow'>;
 }
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
@@ -60,7 +61,10 @@ export async function openPkcs11(
     endpoint,
     tracer,
     tokens,
-    handlers: { TokenDefault: async ({ cluster }) => ({ token: findDefault(cluster) }) },
+    handlers: {
+      TokenDefault: async ({ cluster }) => ({ token: findDefault(cluster) }),
+      TokenShow: (params) => showToken(clusters.all, params),
+    },
   };
 }
 

@@ -34,7 +34,8 @@ export class SeededTokens {
     if (config.pkcs11Profile !== 'softhsm') {
       const message =
         `Tokens need the softhsm profile, but the installation is running with the ` +
-        `${config.pkcs11Profile} profile. To change that, run \`keyspan down\` first.`;
+        `${config.pkcs11Profile} profile. To change that, run \`keyspan restart\` ` +
+        'with --pkcs11-profile softhsm.';
       throw new KeyspanError('KeyspanUsage', message);
     }
     return await this.#lock.exclusive(async () => {
@@ -82,7 +83,7 @@ export class SeededTokens {
 
   /** @returns undefined if no HSM can serve the token */
   async #hasPin(token: Partition, pin: string): Promise<boolean | undefined> {
-    const { isUserPin } = await import('../../pkcs11/softhsm/check-pin.js');
+    const { isUserPin } = await import('../../pkcs11/softhsm/inspection.js');
     try {
       if (await isUserPin(token, Buffer.from(pin))) return true;
     } catch (error) {

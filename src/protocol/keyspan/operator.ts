@@ -72,6 +72,36 @@ export interface TokenStatus {
   readonly hsm: string | null;
 }
 
+export interface TokenObject {
+  /** such as CKO_SECRET_KEY */
+  readonly class: string;
+  /** of a key, such as CKK_AES */
+  readonly type?: string;
+  /** of a key: its bits, or its curve */
+  readonly size?: string;
+  readonly label: string;
+  /** hexadecimal */
+  readonly id: string;
+  readonly isPrivate: boolean;
+}
+
+export interface TokenContents {
+  readonly token: TokenStatus;
+  readonly objects: readonly TokenObject[];
+  /** how many objects are visible, even beyond the limit; without a PIN, private ones are not */
+  readonly total: number;
+}
+
+/** How a daemon was started. Settings are by name, and secret ones are left out. */
+export interface StartSettings {
+  readonly flags: Readonly<Record<string, unknown>>;
+  /** from `keyspan.yaml`, as it was then */
+  readonly file: Readonly<Record<string, unknown>>;
+  readonly variables: Readonly<Record<string, string>>;
+  /** false if a terminal, a container or a service manager waits for it */
+  readonly isDetached: boolean;
+}
+
 /** The token that `keyspan env` names. */
 export interface DefaultToken {
   /** empty for the free slot of the `softhsm` profile */
@@ -214,6 +244,7 @@ const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated
 export const OPERATOR_ACTIONS = {
   Status: empty,
   ...CREDENTIAL_ACTIONS,
+  StartSettings: empty,
   AuditHead: empty,
   Shutdown: empty,
   /** creates everything in a seed that is missing */
@@ -246,6 +277,11 @@ export const OPERATOR_ACTIONS = {
   TokenSeed: object({ tokens: tokenSpecs }),
   TokenDefault: object({ cluster }),
   TokenList: empty,
+  TokenShow: object({
+    serial: text({ max: 16 }),
+    pin: optional(tokenText),
+    limit: orElse(int({ min: 1, max: LIMITS.p11_shown_objects_max }), LIMITS.p11_shown_objects_max),
+  }),
   TokenDelete: object({ serial: text({ max: 16 }) }),
   /** `from`: the previous page's `next`; without it, the trace starts now */
   Pkcs11Trace: object({
@@ -304,11 +340,13 @@ export interface OperatorResults
   StoreAdopt: InstallationStatus;
   ClusterEndpoints: ClusterEndpoints;
   PolicyExplain: PolicyExplanation;
+  StartSettings: StartSettings;
   TokenCreate: TokenStatus;
   TokenSeed: TokenSeedResult;
   /** no token while no cluster is active */
   TokenDefault: { readonly token?: DefaultToken | undefined };
   TokenList: { readonly tokens: readonly TokenStatus[] };
+  TokenShow: TokenContents;
   TokenDelete: TokenStatus;
   Pkcs11Trace: TracePage;
   /** the last refusals that are not routine, oldest first, and the number of all calls */

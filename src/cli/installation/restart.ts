@@ -1,0 +1,132 @@
+import { writeFileSync } from 'node:fs';
+import { KeyspanError } from '../../core/errors.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
+import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import type { Command } from '../command.js';
+import { openSeed, startDaemon, startTimeoutMs, startWithin } from '../daemon-process.js';
+import { DaemonFile } from '../files/daemon-file.js';
+import { callOperator, findStatus } from '../operator-client.js';
+import { checkRequirements } from '../requirements.js';
+import { createTokens } from '../softhsm/create-tokens.js';
+import { parseTokens, selectProfile } from '../softhsm/token-option.js';
+import { withStartOptions } from '../start-options.js';
+import { EXIT, getExitCode, note, printError } from '../terminal/output.js';
+import { stop } from './down.js';
+import { findRunningValues } from './ignored-options.js';
+import { up, type UpOptions } from './up.js';
+
+/** These flags create something once, and are not settings of the running daemon. */
+const USED_ONCE: ReadonlySet<string> = new Set(['seed', 'join', 'hsms']);
+
+export function define(program: Command): void {
+  const command = program
+    .add('restart', 'stop it and start it again, with the same options and any that you add')
+    .option('-d, --detach', 'leave it running in the background, as it always does');
+  const flags = FLAGS.filter(({ name }) => name !== 'ephemeral' && name !== 'join');
+  withStartOptions(command, flags).handle(restart);
+}
+
+/**
+ * Checks what it can before it stops the daemon. If the new start fails even so, it brings the
+ * daemon back as it was.
+ */
+async function restart(given: UpOptions): Promise<number> {
+  const home = findHome(given.home);
+  const status = await findStatus(home);
+  if (!status) {
+    note('Nothing was running, so there are no options to keep.');
+    return await up({ ...given, detach: true });
+  }
+  const previous = await callOperator(home, 'StartSettings');
+  requireRestartable(status, previous);
+  const kept = keepOptions(status, previous);
+  for (const [name, value] of Object.entries(previous.variables)) process.env[name] ||= value;
+  using seed = openSeed(given);
+  // without --no-cluster, `cluster` is true rather than unset
+  const cluster = given.cluster !== false && kept.cluster !== false;
+  const wanted = { ...kept, ...given, cluster, ...(seed && { seed: seed.path }), detach: true };
+  const options = { ...wanted, ...(await selectProfile(parseTokens(given), home, wanted)) };
+  await (seed?.during(checkStart(home, options)) ?? checkStart(home, options));
+  const tokens = await findKnownTokens(home, status);
+
+  await stop(home, given);
+  const code = await up(options).catch((error: unknown) => {
+    printError(error);
+    return getExitCode(error);
+  });
+  if (code !== EXIT.ok) await startAsBefore(home, kept, previous);
+  await nameTokenAgain(findHome(given.home), tokens);
+  return code;
+}
+
+/** @throws KeyspanError KeyspanRefused */
+function requireRestartable(status: InstallationStatus, { isDetached }: StartSettings): void {
+  const refuse = (message: string): KeyspanError => new KeyspanError('KeyspanRefused', message);
+  if (status.ephemeral) throw refuse('The installation is ephemeral: stopping it would delete it.');
+  if (!isDetached) {
+    throw refuse(
+      'The installation runs in the foreground of a terminal, a container or a service, ' +
+        'which would end with it. Restart it there.',
+    );
+  }
+  if (status.state === 'STARTING' || status.state === 'STOPPING') {
+    throw refuse(`The installation is ${status.state}. Try again when it has finished.`);
+  }
+  if (status.machine && status.state === 'UNAVAILABLE') {
+    throw refuse('This machine is UNAVAILABLE, and may not start again. See `keyspan status`.');
+  }
+}
+
+function keepOptions(status: InstallationStatus, { flags, file }: StartSettings): DaemonOptions {
+  const running = findRunningValues(status);
+  const kept = FLAGS.filter(({ name }) => name in flags && !USED_ONCE.has(name)).map(
+    // where any free port would do, clients now rely on the one that it got
+    ({ name, option }) => [option, flags[name] === 0 ? running[name] : flags[name]],
+  );
+  // the tokens of a seed select the profile too
+  const isSeeded = status.tokens && 'seed' in flags && !('pkcs11Profile' in file);
+  return { ...(isSeeded && { pkcs11Profile: 'softhsm' }), ...Object.fromEntries(kept) };
+}
+
+/** Has a second daemon read the settings, the passphrase and the files, and then exit. */
+async function checkStart(home: Home, options: UpOptions): Promise<void> {
+  try {
+    await checkRequirements(home);
+    const { ready } = startDaemon(home, options, { detached: false, args: ['--check'] });
+    await startWithin(ready, startTimeoutMs(options));
+  } catch (error) {
+    if (error instanceof Error) error.message += ' The installation was left running.';
+    throw error;
+  }
+}
+
+/** `keyspan.yaml` may be what has changed, so the daemon gets a copy of its earlier values. */
+async function startAsBefore(
+  home: Home,
+  kept: DaemonOptions,
+  { file, variables }: StartSettings,
+): Promise<void> {
+  using settings = new DaemonFile(home.config);
+  writeFileSync(settings.path, JSON.stringify(file));
+  Object.assign(process.env, variables);
+  const args = ['--settings', settings.path];
+  const { child, ready } = startDaemon(home, kept, { detached: true, args });
+  child.unref();
+  await startWithin(ready, startTimeoutMs({}));
+  note('The installation is running again with its previous settings.');
+}
+
+/** The token and PIN that `keyspan env` prints, which a daemon has only in memory. */
+async function findKnownTokens(home: Home, status: InstallationStatus): Promise<TokenSpec[]> {
+  const { token } = status.tokens ? await callOperator(home, 'TokenDefault') : {};
+  return token?.pin ? [{ label: token.label, pin: token.pin }] : [];
+}
+
+/** Does nothing if the profile has changed, or the new start has named a token of its own. */
+async function nameTokenAgain(home: Home, tokens: readonly TokenSpec[]): Promise<void> {
+  if (tokens.length === 0) return;
+  const { token } = await callOperator(home, 'TokenDefault');
+  if (token?.pin === '') await createTokens(tokens, home);
+}

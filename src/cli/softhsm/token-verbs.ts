@@ -1,0 +1,147 @@
+import { ServiceError } from '../../client/service-error.js';
+import { KeyspanError } from '../../core/errors.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type {
+  InstallationStatus,
+  TokenContents,
+  TokenStatus,
+} from '../../protocol/keyspan/operator.js';
+import type { SharedOptions } from '../global-options.js';
+import { callLongRunning, callOperator } from '../operator-client.js';
+import { tokenTable } from '../status-text.js';
+import { EXIT, note, printResult, table } from '../terminal/output.js';
+import { Passwords, readPasswordFile } from '../terminal/passwords.js';
+import { confirm } from '../terminal/prompt.js';
+import { checkTokens } from './token-option.js';
+
+interface PinOptions extends SharedOptions {
+  readonly pin?: string;
+  readonly pinFile?: string;
+}
+
+interface CreateOptions extends PinOptions {
+  readonly label: string;
+  readonly soPin?: string;
+  readonly soPinFile?: string;
+}
+
+interface OneToken extends PinOptions {
+  /** a label or a serial number */
+  readonly token: string;
+  readonly yes?: boolean;
+}
+
+const usage = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
+
+const readPin = (pin: string | undefined, file: string | undefined): string | undefined =>
+  file === undefined ? pin : readPasswordFile(file);
+
+/** Says where applications find tokens when the installation has another profile. */
+function explainProfile({ settings }: InstallationStatus): string {
+  const instead = settings?.['softhsm']
+    ? 'With --softhsm, programs keep their tokens in their own directories: use softhsm2-util.'
+    : 'In this profile each cluster is a token, as `keyspan pkcs11 show` shows.';
+  return (
+    `Tokens need the softhsm profile. ${instead} ` +
+    'To switch, run `keyspan restart --pkcs11-profile softhsm`.'
+  );
+}
+
+export async function listTokens(options: SharedOptions): Promise<number> {
+  const home = findHome(options.home);
+  const status = await callOperator(home, 'Status');
+  // tokens from an earlier start are kept in every profile
+  const { tokens } = await callOperator(home, 'TokenList');
+  if (!status.tokens) note(explainProfile(status));
+  if (options.json || tokens.length > 0) return printResult(options, tokens, tokenTable(tokens));
+  if (status.tokens) note('There are no tokens yet. Create one with: keyspan token create LABEL');
+  return EXIT.ok;
+}
+
+/** Creates a token as `up --token` does, so that `keyspan env` then names it and its PIN. */
+export async function createToken({ label, ...options }: CreateOptions): Promise<number> {
+  const home = findHome(options.home);
+  const status = await callOperator(home, 'Status');
+  if (!status.tokens) throw usage(explainProfile(status));
+  const taken = new KeyspanError('KeyspanRefused', line`The token ${label} already exists.`);
+  if (status.tokens.some((one) => one.label === label)) throw taken;
+  const soPin = readPin(options.soPin, options.soPinFile);
+  // checkTokens has the rules
+  using pins = new Passwords('PIN', (typed) => typed);
+  const pin = options.pin ?? (await pins.readNew(label, options.pinFile));
+  const spec = { label, pin, ...(soPin !== undefined && { soPin }) };
+  const tokens = checkTokens([spec], () => 'the token');
+  const { present, unavailable } = await callLongRunning(home, 'TokenSeed', { tokens });
+  if (present > 0) throw taken;
+  if (unavailable) {
+    throw new KeyspanError('KeyspanRefused', 'A token needs an HSM. Run `keyspan hsm add`.');
+  }
+  const token = await findToken(home, label);
+  return printResult(options, token, line`Created the token ${label} in slot ${`${token.slot}`}.`);
+}
+
+/** Applications can give several tokens the same label, but not the same serial number. */
+async function findToken(home: Home, name: string): Promise<TokenStatus> {
+  const { tokens } = await callOperator(home, 'TokenList');
+  const labelled = tokens.filter(({ label }) => label === name);
+  const found = tokens.find(({ serial }) => serial === name);
+  if (!found && labelled.length > 1) {
+    const serials = labelled.map(({ serial }) => serial).join(', ');
+    throw usage(line`Several tokens have the label ${name}. Give a serial number: ${serials}.`);
+  }
+  const token = found ?? labelled[0];
+  if (token) return token;
+  throw usage(line`There is no token ${name}. \`keyspan token list\` shows the tokens.`);
+}
+
+export async function showToken(options: OneToken): Promise<number> {
+  const home = findHome(options.home);
+  const token = await findToken(home, options.token);
+  const pin = readPin(options.pin, options.pinFile);
+  const contents =
+    (pin === undefined && (await readWithKnownPin(home, token))) ||
+    (await callLongRunning(home, 'TokenShow', { serial: token.serial, pin }));
+  printResult(options, contents, formatContents(contents));
+  const hidden = contents.token.objects - contents.total;
+  if (pin === undefined && hidden > 0) note(`Private objects: ${hidden}. --pin shows them.`);
+  return EXIT.ok;
+}
+
+/** Uses the PIN that `keyspan env` prints, if it is this token's and has not been changed. */
+async function readWithKnownPin(
+  home: Home,
+  { serial, slot }: TokenStatus,
+): Promise<TokenContents | undefined> {
+  const { token } = await callOperator(home, 'TokenDefault');
+  if (token?.slot !== slot || !token.pin) return undefined;
+  return await callLongRunning(home, 'TokenShow', { serial, pin: token.pin }).catch(
+    (error: unknown) => {
+      if (error instanceof ServiceError && error.code === 'KeyspanRefused') return undefined;
+      throw error;
+    },
+  );
+}
+
+function formatContents({ token, objects }: TokenContents): string {
+  const rows = objects.map((object) => [
+    object.class.replace('CKO_', ''),
+    [object.type?.replace('CKK_', '') ?? '-', object.size ?? ''].join(' '),
+    object.label || '-',
+    object.id || '-',
+    object.isPrivate ? 'yes' : 'no',
+  ]);
+  const list = rows.length > 0 ? [table(['OBJECT', 'TYPE', 'LABEL', 'ID', 'PRIVATE'], rows)] : [];
+  return [tokenTable([token]), ...list].join('\n\n');
+}
+
+export async function deleteToken(options: OneToken): Promise<number> {
+  const home = findHome(options.home);
+  const { label, serial } = await findToken(home, options.token);
+  if (!options.yes && !(await confirm(line`Delete the token ${label} with all its objects?`))) {
+    note('Nothing was changed.');
+    return EXIT.failed;
+  }
+  const deleted = await callLongRunning(home, 'TokenDelete', { serial });
+  return printResult(options, deleted, line`Deleted the token ${label}.`);
+}

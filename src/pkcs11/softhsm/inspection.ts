@@ -1,0 +1,131 @@
+// The daemon's own look into a token, through a session like an application's.
+import type { Partition } from '../../cluster/partitions/partition.js';
+import { CKA, CKF, CKR, CKU } from '../../core/pkcs11.js';
+import type { TokenContents, TokenObject } from '../../protocol/keyspan/operator.js';
+import type { P11Attribute } from '../../protocol/p11/attributes.js';
+import type { P11ReplyValue } from '../../protocol/p11/calls.js';
+import { readRequest } from '../../protocol/p11/codec.js';
+import { nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
+import { RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
+import { P11Failure } from '../failure.js';
+import { encodeCall, encodeRead } from './encode-call.js';
+import { TokenClient, type TokenSession } from './token-client.js';
+import type { TokenCall } from './token-session.js';
+
+const REFUSED: ReadonlySet<number> = new Set([CKR.PIN_INCORRECT, CKR.USER_PIN_NOT_INITIALIZED]);
+
+/** None of these is secret. */
+const SHOWN = [
+  CKA.CLASS,
+  CKA.KEY_TYPE,
+  CKA.LABEL,
+  CKA.ID,
+  CKA.PRIVATE,
+  CKA.VALUE_LEN,
+  CKA.MODULUS,
+  CKA.EC_PARAMS,
+];
+/** enough for the modulus of the largest RSA key */
+const BUFFER_BYTES = 2_048;
+
+/** Checks whether `pin` is the token's user PIN. */
+export const isUserPin = (partition: Partition, pin: Uint8Array): Promise<boolean> =>
+  withSession(partition, (session) => logIn(session, pin));
+
+/**
+ * Lists a token's objects. Private ones need the user's PIN.
+ * @returns undefined if the PIN is wrong
+ */
+export function listObjects(
+  partition: Partition,
+  { pin, limit }: { readonly pin: Uint8Array | undefined; readonly limit: number },
+): Promise<Omit<TokenContents, 'token'> | undefined> {
+  return withSession(partition, async (session) => {
+    if (pin && !(await logIn(session, pin))) return undefined;
+    const emptyTemplate = encodeCall('C_FindObjectsInit', (writer) => writer.u32(0));
+    await relay(session, emptyTemplate);
+    const handles = Array.isArray(session.found) ? session.found.toReversed() : [];
+    const objects: TokenObject[] = [];
+    for (const handle of handles.slice(0, limit)) objects.push(...(await read(session, handle)));
+    return { objects, total: handles.length };
+  });
+}
+
+async function withSession<T>(
+  partition: Partition,
+  work: (session: TokenSession) => Promise<T>,
+): Promise<T> {
+  let handles = 0;
+  const context = { version: 1, newHandle: () => (handles += 1), budget: { bytes: 0 } } as const;
+  const client = new TokenClient(partition, context);
+  try {
+    const session = await client.open({
+      id: 0,
+      call: 'C_OpenSession',
+      args: [partition.slot, CKF.SERIAL_SESSION],
+      body: encodeCall('C_OpenSession', (writer) => writer.u64(CKF.SERIAL_SESSION)),
+    });
+    return await work(session);
+  } finally {
+    await client.close();
+  }
+}
+
+/** @param object the handle of the object that the call is about */
+function relay(session: TokenSession, body: Buffer, object?: number): Promise<P11ReplyValue[]> {
+  const { id, call, args } = readRequest(body, 1);
+  const request = { id, call, body, args: object ? args.with(1, object) : args } as TokenCall;
+  return session.client.relay(session, request, RELAYED_CALLS[request.call] as RelayedCall);
+}
+
+async function logIn(session: TokenSession, pin: Uint8Array): Promise<boolean> {
+  const { partition } = session.client;
+  const body = encodeCall('C_Login', (writer) => {
+    writer.u64(CKU.USER);
+    writer.u8(1);
+    writer.array(pin);
+  });
+  // this is not an application's attempt, so it must not show in the token's flags
+  const { wrongPinFlags } = partition;
+  try {
+    await relay(session, body);
+    return true;
+  } catch (error) {
+    if (error instanceof P11Failure && REFUSED.has(error.rv)) return false;
+    throw error;
+  } finally {
+    partition.wrongPinFlags = wrongPinFlags;
+    body.fill(0);
+  }
+}
+
+/** @returns nothing if an application has destroyed the object since the search */
+async function read(session: TokenSession, handle: number): Promise<TokenObject[]> {
+  try {
+    const [attributes] = await relay(session, encodeRead(SHOWN, BUFFER_BYTES), handle);
+    return [describeObject(attributes as P11Attribute[])];
+  } catch (error) {
+    if (error instanceof P11Failure && error.rv === CKR.OBJECT_HANDLE_INVALID) return [];
+    throw error;
+  }
+}
+
+function describeObject(attributes: readonly P11Attribute[]): TokenObject {
+  const values = new Map(attributes.map(({ type, value }) => [type, value]));
+  const bytes = (type: number): Buffer => Buffer.from((values.get(type) ?? []) as Uint8Array);
+  const [type, length] = [values.get(CKA.KEY_TYPE), values.get(CKA.VALUE_LEN)];
+  const [modulus, curve] = [bytes(CKA.MODULUS), bytes(CKA.EC_PARAMS)];
+  const bits = typeof length === 'number' ? length * 8 : countBits(modulus);
+  const size = curve.length > 0 ? nameCurve(curve) : bits > 0 && `${bits} bits`;
+  return {
+    class: nameClass(values.get(CKA.CLASS) as number),
+    ...(typeof type === 'number' && { type: nameKeyType(type) }),
+    ...(size && { size }),
+    label: bytes(CKA.LABEL).toString(),
+    id: bytes(CKA.ID).toString('hex'),
+    isPrivate: values.get(CKA.PRIVATE) === true,
+  };
+}
+
+const countBits = (number: Buffer): number =>
+  number.length === 0 ? 0 : BigInt(`0x${number.toString('hex')}`).toString(2).length;

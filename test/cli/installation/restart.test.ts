@@ -1,0 +1,90 @@
+import { once } from 'node:events';
+import { rmSync, writeFileSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import { findHome } from '../../../src/core/system/home.js';
+import { keyspan } from '../../support/daemon/command.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
+
+describe('restart', () => {
+  const daemon = DaemonFixture.prepare();
+  const { root: home, config } = daemon.home;
+  const SECRET = { KEYSPAN_PASSPHRASE: 'open sesame' };
+  const run = (line: string, env: Record<string, string> = SECRET) =>
+    keyspan(line.split(' '), { home, env });
+  const status = () => callOperator(findHome(home), 'Status');
+
+  beforeAll(async () => {
+    writeFileSync(config, 'grantDelayMs: 1');
+    const line = 'up -d --hsms 1 --port 0 --faults --auth any --token a:1234 --token b:5678';
+    const { code, stderr } = await run(line, { ...SECRET, KEYSPAN_P11_USER: 'carol' });
+    expect(code, stderr).toBe(0);
+  });
+  afterAll(async () => {
+    await run('down');
+    await daemon[Symbol.asyncDispose]();
+  });
+
+  test('keeps flags, variables, the port and the PIN, and takes new flags and settings', async () => {
+    const before = await status();
+    writeFileSync(config, 'grantDelayMs: 2');
+    expect(await run('restart --auth verify')).toMatchObject({ code: 0, stderr: '' });
+    const after = await status();
+    expect(after.pid).not.toBe(before.pid);
+    expect(after.endpoints.aws).toBe(before.endpoints.aws);
+    const port = Number(new URL(before.endpoints.aws).port);
+    const changed = { auth: 'verify', grantDelayMs: 2, port, hsms: 3 };
+    expect(after.settings).toEqual({ ...before.settings, ...changed });
+    const { token } = await callOperator(findHome(home), 'TokenDefault');
+    expect(token).toMatchObject({ label: 'a', pin: '1234' });
+  });
+
+  test.each([
+    ['the passphrase is missing', '', {}, 'set KEYSPAN_PASSPHRASE'],
+    ['the settings are invalid', 'hsms: many', SECRET, 'The setting hsms'],
+    ['a file is missing', 'keyStoreCa: absent.pem', SECRET, 'The setting keyStoreCa'],
+  ])('leaves the daemon running if %s', async (_, settings, env, message) => {
+    const { pid } = await status();
+    writeFileSync(config, settings);
+    const { code, stderr } = await run('restart', env);
+    expect([code, stderr]).toEqual([1, expect.stringContaining(message)]);
+    expect(await status()).toMatchObject({ pid, state: 'READY' });
+  });
+
+  test('brings the daemon back as it was if the new start fails', async () => {
+    const { settings } = await status();
+    const taken = createServer().listen(0, '127.0.0.1');
+    onTestFinished(() => void taken.close());
+    await once(taken, 'listening');
+    writeFileSync(config, `metricsPort: ${(taken.address() as AddressInfo).port}`);
+    const { code, stderr } = await run('restart --auth any');
+    expect([code, stderr]).toEqual([1, expect.stringContaining('with its previous settings')]);
+    expect((await status()).settings).toEqual(settings);
+    rmSync(config);
+  });
+});
+
+test('restart starts what is not running, and then keeps --no-cluster', async () => {
+  const { root: home } = DaemonFixture.ofTest().home;
+  const run = (line: string) => keyspan(line.split(' '), { home });
+  try {
+    expect((await run('restart --no-cluster --port 0')).stderr).toContain('Nothing was running');
+    const { code, stdout } = await run('restart --json');
+    expect([code, JSON.parse(stdout.toString()).cluster]).toEqual([0, undefined]);
+  } finally {
+    await run('down');
+  }
+});
+
+test.each([
+  [{ ephemeral: true }, 'stopping it would delete it'],
+  [{}, 'runs in the foreground'],
+])('restart refuses a daemon that is not its to start: %j', async (options, message) => {
+  const daemon = DaemonFixture.ofTest();
+  await daemon.launch({ ...options, cluster: false, port: 0 });
+  const { code, stderr } = await quickKeyspan(['restart'], { home: daemon.home.root });
+  expect([code, stderr]).toEqual([1, expect.stringContaining(message)]);
+  expect((await callOperator(findHome(daemon.home.root), 'Status')).pid).toBe(daemon.pid);
+});
