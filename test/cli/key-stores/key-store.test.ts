@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { callOperator } from '../../../src/cli/operator-client.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
@@ -67,6 +68,8 @@ describe('a newcomer', () => {
     const { admin, cryptoUser } = await json(`credentials --cluster ${cluster}`);
     expect([await logIn('admin', `admin:${admin.password}`), cryptoUser]).toEqual([0, undefined]);
     expect(stderr).not.toContain(admin.password);
+    const again = callOperator(daemon.home, 'AdminPasswordCreate', { cluster });
+    await expect(again).rejects.toThrow('already has a password');
   });
 
   test('is left with no key store if kmsuser cannot be set up', async () => {

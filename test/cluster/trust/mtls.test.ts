@@ -184,6 +184,8 @@ test('enforcement shuts out every client without a certificate, including KMS (n
   await later.close();
   await expect(scene.encrypt(KeyId)).rejects.toThrow('KMS cannot communicate with your CloudHSM');
   const home = scene.account.daemon.home.root;
+  const status = String((await quickKeyspan(['status'], { home })).stdout);
+  expect(status).toMatch(/, mutual TLS enforced\n[^]*cannot be used: .*[^]*--level none/);
   const tail = ['audit', 'tail', '--event', 'Encrypt'];
   await expect
     .poll(async () => String((await quickKeyspan(tail, { home })).stdout))

@@ -184,3 +184,12 @@ test('an application keeps its session keys when it changes its PIN, unlike othe
   expect(await own.encrypt()).toEqual(expected);
   await expect(other.encrypt()).rejects.toThrow('CKR_');
 });
+
+test('a cluster, a key store and a backup are created through a follower', async () => {
+  for (const line of ['cluster create --initialize', 'key-store create ours', 'backup create']) {
+    const { code, stderr } = await follower.run(...line.split(' '));
+    expect(code, stderr).toBe(0);
+  }
+  const { keyStores } = await follower.operate('Status');
+  expect(keyStores).toMatchObject([{ name: 'ours', state: 'CONNECTED' }]);
+});

@@ -46,10 +46,6 @@ beforeAll(async () => {
 
 afterAll(() => machines[Symbol.asyncDispose]());
 
-test("a follower's status has the key stores", () => {
-  expect(b.started.keyStores).toMatchObject([{ name: 'ours', state: 'CONNECTED' }]);
-});
-
 test('a machine leads although no HSM is in service, and refuses to give up the keys', async () => {
   await persist(() => b.operate('ClockAdvance', { byMs: 1 }));
   await expect(b.operate('MachineRemove', { name: 'a', force: true })).rejects.toThrow(
