@@ -79,6 +79,25 @@ const head = `# Errors
 Every error has a stable code: compare codes, not messages. [S3](s3.md) returns AWS's codes,
 which are not repeated here.
 
+## Common mistakes
+
+A message that is AWS's own stays as it is. The next step is then on standard error, or in the
+audit record, which \`keyspan audit tail --errors\` shows.
+
+| mistake | where the next step is |
+|---|---|
+| no \`--cluster\` or \`--cluster-id\`, while another cluster exists | standard error |
+| a file's name without \`file://\` | the audit record; \`keyspan aws\` also warns |
+| a policy that is not JSON, or an alias without \`alias/\` | the audit record |
+| a bad date, number or address in a policy | the message, with the statement and the format |
+| a cluster's certificate and its trust anchor swapped | the message |
+| connecting a \`FAILED\` key store | the message |
+| a key store's id without its \`Origin\` | the message |
+| mutual TLS enforced under a connected key store | standard error, then each call's audit record |
+| a PIN without \`user:\` | the audit record, or the message of \`cloudhsm-cli\` or OpenSSL |
+| \`%%HSM_IP_ADDRESS%%\`, or \`~\` in a path of AWS's client | standard error, and its log |
+| a client certificate and its key swapped | the message; the configure tools also warn |
+
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->
 `;
 writeFileSync(new URL('../docs/errors.md', import.meta.url), [head, ...families].join('\n'));
