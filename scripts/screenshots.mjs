@@ -150,22 +150,69 @@ async function showKeyStore(page) {
   await press('Add HSM');
   await sees('Done');
   await go('key-stores');
+  await press('New key store');
+  await page.getByLabel('Kind').selectOption('external');
+  await shoot('key-stores-new-external');
+  await page.getByLabel('Kind').selectOption('cloudhsm');
   await fill('Password of the admin', 'rehearsal');
   await fill('Password of kmsuser', 'rehearsal');
   await shoot('key-stores-new');
   await press('Create the key store');
-  await sees('DISCONNECTED');
+  await press(/^Connect/);
+  await sees(/^CONNECTED/);
+}
+
+/** Runs `cloudhsm-cli` as the admin of the cluster that `showKeyStore` made. */
+function administer(keyspan) {
+  const [{ id, hsms }] = JSON.parse(keyspan('status --json')).clusters;
+  const login = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: 'admin:rehearsal' };
+  return { id, hsms, admin: (words) => keyspan(`cloudhsm-cli ${words} --cluster-id ${id}`, login) };
 }
 
 async function showRepair(page, keyspan) {
-  const { press, sees, shoot } = drive(page);
-  const [{ id }] = JSON.parse(keyspan('status --json')).clusters;
+  const { go, press, sees, shoot } = drive(page);
+  for (const alias of ['cards', 'ledger'])
+    keyspan(`key create --key-store my-store --alias ${alias}`);
+  await press('New key');
+  await sees('alias/ledger');
+  await shoot('key-store');
+  await press(/^Disconnect/);
+  await sees('DISCONNECTED');
   const user = '--username kmsuser --role crypto-user --password forgotten';
-  const admin = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: 'admin:rehearsal' };
-  keyspan(`cloudhsm-cli user change-password ${user} --cluster-id ${id}`, admin);
-  await press('Connect');
+  administer(keyspan).admin(`user change-password ${user}`);
+  await press(/^Connect/);
   await sees('INVALID_CREDENTIALS');
+  await shoot('key-store-failed');
+  await go('key-stores');
   await shoot('key-stores');
+  await go('cluster');
+  await shoot('cluster-failed-store');
+}
+
+async function showOperations(page, keyspan) {
+  const { go, press, sees, shoot } = drive(page);
+  const { id, hsms, admin } = administer(keyspan);
+  keyspan(`hsm stop ${hsms[1].id}`);
+  admin('user create --username carol --role crypto-user --password rehearsal');
+  keyspan(`hsm start ${hsms[1].id}`);
+  await go(`users?cluster=${id}`);
+  await sees('No such user');
+  await shoot('users');
+  await page.getByRole('link', { name: 'carol' }).click();
+  await shoot('user');
+  keyspan(`backup create --cluster ${id}`);
+  await go('backups');
+  await press('New backup');
+  await shoot('backups');
+  await page
+    .getByRole('link', { name: /^backup-/ })
+    .first()
+    .click();
+  await shoot('backup');
+  await go(`cluster?id=${id}`);
+  await press('Delete cluster');
+  await shoot('cluster-deletion');
+  await press('Cancel');
 }
 
 mkdirSync(target, { recursive: true });
@@ -176,7 +223,12 @@ try {
   browser = await launchChromium();
   const page = await browser.newPage({ viewport: WINDOW });
   await page.goto(keyspan('console --url'));
-  const tours = [showFailover, showKeys, showDenial, ...(all ? [showKeyStore, showRepair] : [])];
+  const tours = [
+    showFailover,
+    showKeys,
+    showDenial,
+    ...(all ? [showKeyStore, showRepair, showOperations] : []),
+  ];
   for (const show of tours) await show(page, keyspan);
 } finally {
   await browser?.close();

@@ -8,12 +8,14 @@ import { line } from '../../core/text/printable-text.js';
 import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
-import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { ClusterSteps } from '../../protocol/keyspan/cluster-steps.js';
+import type { HsmStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../global-options.js';
 import { callLongRunning, callOperator } from '../operator-client.js';
 import { shellWord } from '../own-command.js';
 import { note, printResult } from '../terminal/output.js';
 import { callCloudHsm } from './cloudhsm-api.js';
+import { findCluster } from './selection.js';
 
 type Params = Readonly<Record<string, unknown>>;
 
@@ -43,7 +45,7 @@ const pollMs = backoff({
 });
 
 /** The AWS requests of one command, made by an account's root and shown as they are made. */
-export class AwsSteps {
+export class AwsSteps implements ClusterSteps {
   readonly home: Home;
   readonly #options: SharedOptions;
   /** as it was before the first step */
@@ -97,6 +99,14 @@ export class AwsSteps {
     const params = { Filters: { clusterIds: [id] } };
     const [cluster] = (await this.callCloudHsm<Result>('DescribeClusters', params)).Clusters;
     return cluster?.State === 'DELETED' ? undefined : cluster;
+  }
+
+  async listHsms(id: string): Promise<readonly HsmStatus[]> {
+    return findCluster(await callOperator(this.home, 'Status'), id).hsms;
+  }
+
+  refusal(message: string): Error {
+    return new KeyspanError('KeyspanRefused', message);
   }
 
   /**

@@ -1,8 +1,8 @@
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { CloudHsmCluster, CloudHsmHsm } from '../../protocol/aws/cloudhsm.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
+import { createHsm, requestCluster, waitForState } from '../../protocol/keyspan/cluster-steps.js';
 import type { NextStep } from '../../protocol/keyspan/next-step.js';
 import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../global-options.js';
@@ -24,8 +24,6 @@ interface CreateOptions extends SharedOptions {
   readonly adminPasswordFile?: string;
 }
 
-/** Two zones, as a key store needs. Each new id would reserve a block of addresses for good. */
-const SUBNETS = ['subnet-0000000000000000a', 'subnet-0000000000000000b'];
 const MODES = { fips: 'FIPS', 'non-fips': 'NON_FIPS' } as const;
 
 /** In a pipe it prints only the id: CLUSTER=$(keyspan cluster create --initialize). */
@@ -36,14 +34,11 @@ export async function createCluster(options: CreateOptions): Promise<number> {
   const backup = await findBackup(home, options.fromBackup);
   const { account, region } = backup ?? status;
   const steps = new AwsSteps(options, status, { account, region: options.region ?? region });
-  const { Cluster } = await steps.cloudHsm<{ Cluster: CloudHsmCluster }>('CreateCluster', {
-    HsmType: 'hsm2m.medium',
-    Mode: options.mode && MODES[options.mode],
-    SourceBackupId: backup?.id,
-    SubnetIds: options.subnet ?? SUBNETS,
+  const { id, zones } = await requestCluster(steps, {
+    backup: backup?.id,
+    mode: options.mode && MODES[options.mode],
+    subnets: options.subnet,
   });
-  const id = Cluster.ClusterId ?? '';
-  const zones = Object.keys(Cluster.SubnetMapping ?? {}).sort();
   try {
     await waitForState(steps, id, backup ? 'ACTIVE' : 'UNINITIALIZED');
     for (let at = 0; at < hsms; at++) {
@@ -83,27 +78,6 @@ async function findBackup(home: Home, id: string | undefined): Promise<BackupSta
 
 const fetchCluster = async (home: Home, id: string): Promise<ClusterStatus> =>
   findCluster(await callOperator(home, 'Status'), id);
-
-async function waitForState(steps: AwsSteps, id: string, state: string): Promise<void> {
-  const hasState = async () => (await fetchCluster(steps.home, id)).state === state;
-  await steps.waitFor(`${id} to be ${state}`, hasState);
-}
-
-async function createHsm(steps: AwsSteps, id: string, zone: string | undefined): Promise<void> {
-  const params = { ClusterId: id, AvailabilityZone: zone };
-  const { HsmId } = (await steps.cloudHsm<{ Hsm: CloudHsmHsm }>('CreateHsm', params)).Hsm;
-  await steps.waitFor(`${HsmId} to be ACTIVE`, async () => {
-    // the API does not tell an HSM that failed from one that is still being created
-    const { hsms } = await fetchCluster(steps.home, id);
-    const { state = 'gone', reason = 'see keyspan logs' } =
-      hsms.find((one) => one.id === HsmId) ?? {};
-    if (state === 'FAILED' || state === 'gone') {
-      throw new KeyspanError('KeyspanRefused', `${HsmId} is ${state}: ${reason}`);
-    }
-    const described = state === 'ACTIVE' ? await steps.describeCluster(id) : undefined;
-    return described?.Hsms?.some((one) => one.HsmId === HsmId && one.State === 'ACTIVE');
-  });
-}
 
 /** Signs the CSR with the installation's CA, claims the cluster, and sets the admin's password. */
 async function initialize(steps: AwsSteps, id: string, chosen: string | undefined): Promise<void> {

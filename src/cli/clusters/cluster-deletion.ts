@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { CloudHsmHsm } from '../../protocol/aws/cloudhsm.js';
+import { deleteWithHsms } from '../../protocol/keyspan/cluster-steps.js';
 import type { SharedOptions } from '../global-options.js';
 import { callOperator } from '../operator-client.js';
 import { withHint } from '../terminal/error-text.js';
@@ -30,29 +30,9 @@ export async function deleteCluster(
     return EXIT.failed;
   }
   const steps = new AwsSteps(options, status, cluster);
-  const hsms = (await steps.describeCluster(id))?.Hsms ?? [];
-  // the last HSM makes the final backup, so it must be one that is in service
-  const rank = ({ State }: CloudHsmHsm): number => Number(State === 'ACTIVE');
-  for (const hsm of hsms.toSorted((a, b) => rank(a) - rank(b))) await deleteHsm(steps, id, hsm);
-  if (cluster.state !== 'DELETE_IN_PROGRESS')
-    await steps.cloudHsm('DeleteCluster', { ClusterId: id });
-  await steps.waitFor(`${id} to be deleted`, async () => !(await steps.describeCluster(id)));
+  await deleteWithHsms(steps, id);
   const { backups } = await callOperator(home, 'BackupList');
   const backup = backups.findLast((one) => one.cluster === id && !one.state.includes('DELET'))?.id;
   const undo = backup ? `\nTo restore it, run: keyspan cluster create --from-backup ${backup}` : '';
   return steps.finish({ id, backup }, `Deleted ${id}.${undo}`);
-}
-
-/** @throws KeyspanError KeyspanRefused if the HSM stays, because keys would be lost with it */
-async function deleteHsm(
-  steps: AwsSteps,
-  id: string,
-  { HsmId, State }: CloudHsmHsm,
-): Promise<void> {
-  if (State !== 'DELETE_IN_PROGRESS') await steps.cloudHsm('DeleteHsm', { ClusterId: id, HsmId });
-  await steps.waitFor(`${HsmId} to be deleted`, async () => {
-    const hsm = (await steps.describeCluster(id))?.Hsms?.find((one) => one.HsmId === HsmId);
-    if (!hsm || hsm.State === 'DELETE_IN_PROGRESS') return !hsm;
-    throw new KeyspanError('KeyspanRefused', `${id} still has ${HsmId}. ${hsm.StateMessage ?? ''}`);
-  });
 }

@@ -31,6 +31,20 @@ export const PAGES: readonly [PageEntry, ...PageEntry[]] = [
     load: async () => (await import('./initialization/initialization-page.js')).InitializationPage,
   },
   {
+    path: 'users',
+    title: 'HSM users',
+    group: 'HSMs',
+    icon: 'M10.8 5a2.8 2.8 0 1 1-5.6 0a2.8 2.8 0 0 1 5.6 0zM2.8 14a5.2 4 0 0 1 10.4 0',
+    load: async () => (await import('./users/users-page.js')).UsersPage,
+  },
+  {
+    path: 'backups',
+    title: 'Backups',
+    group: 'HSMs',
+    icon: 'M1.8 2.5h12.4v3H1.8zM3 5.5v8h10v-8M6.5 8.5h3',
+    load: async () => (await import('./backups/backups-page.js')).BackupsPage,
+  },
+  {
     path: 'keys',
     title: 'Keys',
     group: 'KMS',

@@ -82,6 +82,6 @@ export class LiveView {
       return state ? [{ ...hsm, state, rate: 0, ...(state === 'ACTIVE' && loads[hsm.id]) }] : [];
     });
     const zones = new Set([...Object.keys(cluster.record.subnets), ...hsms.map(({ az }) => az)]);
-    return [{ ...status, zones: [...zones].sort(), hsms }];
+    return [{ ...status, isForKms: cluster.holdsKmsKeys, zones: [...zones].sort(), hsms }];
   }
 }

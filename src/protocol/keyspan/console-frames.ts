@@ -31,6 +31,8 @@ export interface LiveFrame extends Pick<
 export interface LiveCluster extends Omit<ClusterStatus, 'hsms'> {
   /** whether it is the cluster that backs KMS */
   readonly isOwn: boolean;
+  /** whether KMS keeps its own keys in it, which is also true of another region's cluster */
+  readonly isForKms: boolean;
   readonly zones: readonly string[];
   readonly hsms: readonly LiveHsm[];
 }

@@ -63,6 +63,11 @@ const ADVICE: Readonly<Record<string, string>> = {
 const UNKNOWN =
   'The log of the daemon has the reason: run keyspan logs. Remove the cause, and then reconnect.';
 
+/** For an external store, INVALID_CREDENTIALS has nothing to do with `kmsuser`. */
+const WRONG_PROXY_CREDENTIAL =
+  'The proxy rejected the signature. Give the store a valid credential with ' +
+  "UpdateCustomKeyStore, or correct the proxy's clock, and then reconnect.";
+
 const USER_CHANGES: Readonly<Record<string, 'create' | 'change-password'>> = {
   INVALID_CREDENTIALS: 'change-password',
   USER_LOCKED_OUT: 'change-password',
@@ -80,9 +85,12 @@ export const needsNewCluster = (error: string): boolean =>
   error === 'CLUSTER_NOT_FOUND' || error === 'SUBNET_NOT_FOUND';
 
 /** @returns undefined unless the store has failed */
-export function findRepair({ id, error }: KeyStoreSummary): KeyStoreRepair | undefined {
+export function findRepair({ id, error, proxy }: KeyStoreSummary): KeyStoreRepair | undefined {
   if (error === undefined) return undefined;
   const [text, connect] = [adviseOn(error), `keyspan key-store connect ${id}`];
+  if (proxy !== undefined && error === 'INVALID_CREDENTIALS') {
+    return { text: WRONG_PROXY_CREDENTIAL, commands: [connect] };
+  }
   if (findKmsUserChange(error)) return { text, commands: [`${connect} --reset-password`] };
   if (!needsNewCluster(error)) return { text, commands: [connect] };
   const restore = ['keyspan backup list', 'keyspan cluster create --from-backup BACKUP'];

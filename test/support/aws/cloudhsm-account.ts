@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
@@ -6,6 +7,11 @@ import { OpensslAuthorities } from '../cryptography/openssl-authorities.js';
 
 export const REGION = 'us-west-2';
 export const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
+
+export interface AccountOptions extends DaemonOptions {
+  /** the contents of keyspan.yaml */
+  readonly settings?: object;
+}
 
 /** An installation without a default cluster, as a CloudHSM API client sees it. */
 export class CloudHsmAccount implements AsyncDisposable {
@@ -22,8 +28,9 @@ export class CloudHsmAccount implements AsyncDisposable {
     return new CloudHsmAccount(DaemonFixture.prepare());
   }
 
-  static async open(options: DaemonOptions = {}): Promise<CloudHsmAccount> {
+  static async open({ settings, ...options }: AccountOptions = {}): Promise<CloudHsmAccount> {
     const account = CloudHsmAccount.prepare();
+    if (settings) writeFileSync(account.daemon.home.config, JSON.stringify(settings));
     await account.up(options);
     return account;
   }

@@ -2,7 +2,7 @@ import * as kms from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
-import { CloudHsmAccount, REGION } from '../aws/cloudhsm-account.js';
+import { CloudHsmAccount, REGION, type AccountOptions } from '../aws/cloudhsm-account.js';
 import { eventually } from '../daemon/daemon-fixture.js';
 
 export const ADMIN_PASSWORD = 'changeme-please';
@@ -31,7 +31,7 @@ export class KeyStoreScene implements AsyncDisposable {
 
   /** @param createSubnets creates the cluster's subnets in EC2; by default they are made up */
   static async open(
-    options: DaemonOptions = {},
+    options: AccountOptions = {},
     createSubnets?: (account: CloudHsmAccount) => Promise<string[]>,
   ): Promise<KeyStoreScene> {
     const scene = new KeyStoreScene(await CloudHsmAccount.open(options));

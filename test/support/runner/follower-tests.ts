@@ -12,6 +12,7 @@ export const PLACES = [
   'test/cluster/key-stores/',
   'test/cluster/partitions/',
   'test/cluster/trust/',
+  'test/console/pages/operations',
   'test/daemon/aws/',
   'test/daemon/clusters/',
   'test/daemon/kms/',

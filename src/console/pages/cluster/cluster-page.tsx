@@ -1,20 +1,22 @@
 import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-frames.js';
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
 import { Empty, Notice, Page, Tabs } from '../components/layout.js';
-import { Status } from '../components/status.js';
+import { Mark, Status } from '../components/status.js';
+import { FailedStores } from '../key-stores/failed-stores.js';
 import { frame } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
 import { Failovers } from './failovers.js';
 import { Machines } from './machines.js';
 import { RecentChanges, RecentRequests } from './recent.js';
+import { DeleteCluster } from './removal.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 
 export function ClusterPage() {
-  const { clusters, load } = frame.value as LiveFrame;
+  const { clusters, load, failedKeyStores } = frame.value as LiveFrame;
   const cluster = clusters.find(({ id }) => id === params.value['id']) ?? clusters[0];
-  if (!cluster) return <NoCluster />;
+  if (!cluster) return <NoCluster failed={failedKeyStores} />;
   const latest = narrowTo(cluster, frame.value as LiveFrame);
   const hasOwn = clusters.some(({ isOwn }) => isOwn);
   const actions = (
@@ -32,15 +34,17 @@ export function ClusterPage() {
       >
         Add HSM
       </ActionButton>
+      {!cluster.isForKms && <DeleteCluster cluster={cluster} />}
     </>
   );
   return (
     <Page
       title="Cluster"
-      badge={<Status state={cluster.state} />}
+      badge={<Badges cluster={cluster} />}
       summary={describe(cluster)}
       actions={actions}
     >
+      <FailedStores stores={failedKeyStores} />
       {clusters.length > 1 && (
         <Tabs
           label="Clusters"
@@ -79,6 +83,17 @@ function narrowTo(cluster: LiveCluster, all: LiveFrame): LiveFrame {
   };
 }
 
+const Badges = ({ cluster: { id, state, mtlsEnforced } }: { cluster: LiveCluster }) => (
+  <>
+    <Status state={state} />
+    {mtlsEnforced && (
+      <Mark tone="yes">
+        <a href={link('users', { cluster: id })}>Mutual TLS enforced</a>
+      </Mark>
+    )}
+  </>
+);
+
 const describe = ({ id, region, isOwn }: LiveCluster) => (
   <>
     <span class="mono">{id}</span> in {region}
@@ -86,14 +101,15 @@ const describe = ({ id, region, isOwn }: LiveCluster) => (
   </>
 );
 
-const NoCluster = () => (
+const NoCluster = ({ failed }: { failed: LiveFrame['failedKeyStores'] }) => (
   <Page title="Cluster">
+    <FailedStores stores={failed} />
     <div class="panel">
       <Empty
         title="There is no cluster yet"
         action={<a href={link('initialization')}>Create and initialize a cluster</a>}
       >
-        This installation was started without a cluster of its own.
+        This installation has no cluster of its own.
       </Empty>
     </div>
   </Page>

@@ -3,6 +3,7 @@ import { ActionButton } from '../components/action-button.js';
 import { findTone, Status } from '../components/status.js';
 import { formatCount, formatMs } from '../state/format.js';
 import { addHsm, changeHsm } from './cluster-actions.js';
+import { RemoveHsm } from './removal.js';
 import { Sparkline } from './sparkline.js';
 
 /** Above this rate a line is solid, which also spares the machine the animation. */
@@ -54,7 +55,7 @@ export function Zones({
               {name}
             </h3>
             {hsms.map((hsm) => (
-              <HsmCard key={hsm.id} hsm={hsm} />
+              <HsmCard key={hsm.id} hsm={hsm} cluster={cluster} />
             ))}
             {hsms.length === 0 && <EmptyZone cluster={cluster} zone={name} />}
           </div>
@@ -82,11 +83,12 @@ const EmptyZone = ({ cluster, zone }: { cluster: LiveCluster; zone: string }) =>
   </div>
 );
 
-const HsmCard = ({ hsm }: { hsm: LiveHsm }) => (
+const HsmCard = ({ hsm, cluster }: { hsm: LiveHsm; cluster: LiveCluster }) => (
   <article class={`hsm is-${findTone(hsm.state)}`} aria-label={hsm.id}>
     <header>
       <h4 class="mono">{hsm.id}</h4>
       <Status state={hsm.state} />
+      <span class="mono muted address">{hsm.machine ? `on ${hsm.machine}` : hsm.eniIp}</span>
     </header>
     <dl>
       <div>
@@ -106,7 +108,7 @@ const HsmCard = ({ hsm }: { hsm: LiveHsm }) => (
     {hsm.reason && hsm.state === 'FAILED' && <p class="reason">{hsm.reason}</p>}
     <footer class="row">
       <HsmButtons hsm={hsm} />
-      <span class="mono muted address">{hsm.machine ? `on ${hsm.machine}` : hsm.eniIp}</span>
+      <RemoveHsm id={hsm.id} cluster={cluster} />
     </footer>
   </article>
 );

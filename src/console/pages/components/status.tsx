@@ -23,7 +23,7 @@ export const Shape = ({ tone }: { tone: Tone }) => (
 const TONES: readonly (readonly [Tone, RegExp])[] = [
   ['ok', /^(ACTIVE|READY|CONNECTED|Enabled)$/],
   ['bad', /^(KILLED|FAILED|OFFLINE|UNAVAILABLE|Unavailable)$/],
-  ['warn', /^(DEGRADED|HUNG|UNINITIALIZED|INITIALIZED|Pending\w+)$/],
+  ['warn', /^(DEGRADED|HUNG|UNINITIALIZED|INITIALIZED|PENDING_DELETION|Pending\w+)$/],
   ['paused', /^PAUSED$/],
   ['off', /^(STOPPED|REMOVED|DELETED|DISCONNECTED|Disabled)$/],
 ];

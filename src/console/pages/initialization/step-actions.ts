@@ -1,6 +1,7 @@
 import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
 import { defineAction, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
+import { awsCommand, callCloudHsm } from '../state/cloudhsm.js';
 import { installation, type Cluster } from '../state/live.js';
 import { sh } from '../state/shell-words.js';
 
@@ -8,21 +9,6 @@ type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
 
 /** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
 export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
-
-/** The commands are those of the CloudHSM User Guide, and use its file names. */
-function awsCommand({ account, region }: Place, words: string): string {
-  const isOwn = account === installation.value?.account;
-  const program = isOwn ? 'aws' : sh`keyspan aws --as ${`arn:aws:iam::${account}:root`}`;
-  return `${program} cloudhsmv2 ${words} --region ${region}`;
-}
-
-const callCloudHsm = (place: Place, words: string, action: string, params: object) =>
-  defineAction(awsCommand(place, words), 'CloudHsmCall', {
-    action,
-    params,
-    account: place.account,
-    region: place.region,
-  });
 
 export function createCluster(
   place: Place,
@@ -42,6 +28,7 @@ export function createHsm(cluster: Target, zone: string): Action {
   });
 }
 
+/** The files have the names that the CloudHSM User Guide gives them. */
 const download = (cluster: Target, name: string, extension = 'crt'): string =>
   awsCommand(cluster, `describe-clusters --filters clusterIds=${cluster.id}`) +
   ` \\\n  --output text --query 'Clusters[].Certificates.${name}'` +

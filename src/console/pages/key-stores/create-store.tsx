@@ -1,50 +1,116 @@
+import type { ComponentChildren } from 'preact';
+import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
-import { Panel } from '../components/layout.js';
-import { inOrder } from '../state/actions.js';
-import type { Cluster } from '../state/live.js';
+import { Empty, Panel } from '../components/layout.js';
+import { after } from '../state/actions.js';
+import { clusters, frame, type Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
-import { changeKmsUser, createStore } from './store-actions.js';
+import { link } from '../state/route.js';
+import { AdminHint } from '../users/admin-hint.js';
+import { useProxyFields } from './proxy-fields.js';
+import { changeKmsUser, createCloudHsmStore, createExternalStore } from './store-actions.js';
 
-/** @param props.clusters the active clusters that have no key store yet */
-export function CreateStore({ clusters }: { clusters: readonly Cluster[] }) {
-  const [name, chosen, admin, kmsuser] = [useField('my-store'), useField(), useField(), useField()];
-  const cluster = clusters.find(({ id }) => id === chosen.value) ?? clusters[0];
+const KINDS = [
+  ['cloudhsm', 'CloudHSM: your own cluster'],
+  ['external', 'External: an XKS proxy'],
+] as const;
+
+interface FormProps {
+  readonly name: string;
+  readonly nameField: ComponentChildren;
+  readonly onDone: (id: string) => void;
+}
+
+export function CreateStore(props: {
+  stores: readonly KeyStoreSummary[];
+  onDone: FormProps['onDone'];
+}) {
+  const [kind, name] = [useField('cloudhsm'), useField('my-store')];
+  const free = clusters.value.filter(
+    ({ id, isForKms, state }) =>
+      !isForKms && state === 'ACTIVE' && props.stores.every(({ cluster }) => cluster !== id),
+  );
+  const nameField = <TextField label="Name" required {...name} />;
+  const form = { name: name.value.trim(), nameField, onDone: props.onDone };
+  return (
+    <Panel title="New key store" aside="You connect it in the next step">
+      <div class="toolbar">
+        <Choice label="Kind" choices={KINDS} {...kind} />
+      </div>
+      {kind.value === 'external' ? (
+        <ExternalForm {...form} />
+      ) : (
+        <CloudHsmForm {...form} free={free} />
+      )}
+    </Panel>
+  );
+}
+
+/** @param props.free the active clusters that have no key store yet */
+function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: readonly Cluster[] }) {
+  const [chosen, admin, kmsuser] = [useField(), useField(), useField()];
+  const cluster = free.find(({ id }) => id === chosen.value) ?? free[0];
   const { data } = useQuery('UserList', cluster && { cluster: cluster.id });
-  if (!cluster) return null;
+  if (!cluster) return <NoFreeCluster />;
   const needsUser = !data?.users.some(({ username }) => username === 'kmsuser');
-  const zones = new Set(cluster.hsms.filter(({ state }) => state === 'ACTIVE').map(({ az }) => az));
-  const create = createStore(cluster, name.value, kmsuser.value);
+  const create = createCloudHsmStore(cluster, name, kmsuser.value);
   const passwords = { admin: admin.value, kmsuser: kmsuser.value };
   return (
-    <Panel
-      title="New key store"
-      aside={needsUser && 'This also creates kmsuser, the user that KMS logs in as'}
+    <ActionForm
+      submit="Create the key store"
+      action={needsUser ? after(changeKmsUser('create', cluster.id, passwords), create) : create}
+      blocked={findObstacle(cluster)}
+      onDone={onDone}
     >
-      <ActionForm
-        submit="Create the key store"
-        action={
-          needsUser ? inOrder(changeKmsUser('create', cluster.id, passwords), create) : create
-        }
-        blocked={
-          zones.size < 2 &&
-          'The cluster needs active HSMs in two zones. Add one on the Cluster page.'
-        }
-      >
-        <div class="fields">
-          <TextField label="Name" required {...name} />
-          <Choice
-            label="Cluster"
-            choices={clusters.map(({ id }) => id)}
-            {...chosen}
-            value={cluster.id}
-          />
-          {needsUser && (
-            <TextField label="Password of the admin" type="password" required {...admin} />
-          )}
-          <TextField label="Password of kmsuser" type="password" required {...kmsuser} />
-        </div>
-      </ActionForm>
-    </Panel>
+      <div class="fields">
+        {nameField}
+        <Choice label="Cluster" choices={free.map(({ id }) => id)} {...chosen} value={cluster.id} />
+        {needsUser && (
+          <TextField label="Password of the admin" type="password" required {...admin} />
+        )}
+        <TextField label="Password of kmsuser" type="password" required {...kmsuser} />
+      </div>
+      {needsUser && <p class="muted">This also creates kmsuser, the user that KMS logs in as.</p>}
+      {needsUser && <AdminHint cluster={cluster.id} />}
+    </ActionForm>
+  );
+}
+
+/** KMS would refuse these too, but only after kmsuser has been created. */
+function findObstacle({ hsms, mtlsEnforced }: Cluster): string | false {
+  if (mtlsEnforced) return 'The cluster enforces mutual TLS, which KMS does not support.';
+  const zones = new Set(hsms.filter(({ state }) => state === 'ACTIVE').map(({ az }) => az));
+  return (
+    zones.size < 2 && 'The cluster needs active HSMs in two zones. Add one on the Cluster page.'
+  );
+}
+
+const NoFreeCluster = () => (
+  <Empty
+    title="No cluster is available"
+    action={<a href={link('initialization')}>Initialize a cluster</a>}
+  >
+    Each CloudHSM key store needs an active cluster of your own, with HSMs in two zones.
+  </Empty>
+);
+
+function ExternalForm({ name, nameField, onDone }: FormProps) {
+  const { proxy, fields } = useProxyFields(`${frame.peek()?.xksProxy ?? ''}/kms/xks/v1`, {
+    needsCredential: true,
+    first: nameField,
+  });
+  return (
+    <ActionForm
+      submit="Create the key store"
+      action={createExternalStore(name, proxy)}
+      onDone={onDone}
+    >
+      {fields}
+      <p class="muted">
+        For Keyspan's own proxy, start it with <code>keyspan up --xks-port PORT</code>, and get a
+        file with <code>keyspan xks credential create -o xks.json</code>.
+      </p>
+    </ActionForm>
   );
 }

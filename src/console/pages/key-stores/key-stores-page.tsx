@@ -1,85 +1,82 @@
+import { useState } from 'preact/hooks';
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
-import { ActionButton } from '../components/action-button.js';
-import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { Empty, ErrorNotice, Page } from '../components/layout.js';
+import { List } from '../components/list.js';
+import { NewButton } from '../components/new-button.js';
 import { Status } from '../components/status.js';
-import { clusters } from '../state/live.js';
+import type { Column } from '../components/table.js';
+import { formatRegion } from '../state/callers.js';
 import { useQuery } from '../state/query.js';
-import { link } from '../state/route.js';
+import { link, params } from '../state/route.js';
 import { CreateStore } from './create-store.js';
-import { Repair } from './repair.js';
-import { connect, disconnect } from './store-actions.js';
+import { FailedStores } from './failed-stores.js';
+import { Connection, describeKind, StorePage } from './store-page.js';
+
+const COLUMNS: readonly Column<KeyStoreSummary>[] = [
+  {
+    title: 'Name',
+    value: ({ name }) => name,
+    cell: ({ id, name }) => <a href={link('key-stores', { id })}>{name}</a>,
+  },
+  { title: 'State', value: ({ state }) => state, cell: ({ state }) => <Status state={state} /> },
+  { title: 'Kind', class: 'wide', value: describeKind, cell: describeKind },
+  {
+    title: 'Backed by',
+    class: 'wide fill mono',
+    value: ({ cluster, proxy = '' }) => cluster ?? proxy,
+    cell: ({ cluster, proxy }) => cluster ?? proxy,
+  },
+  { title: 'Region', class: 'wide muted', value: formatRegion, cell: formatRegion },
+  {
+    title: 'Actions',
+    class: 'end',
+    cell: (store) => <Connection store={store} class="quiet" />,
+  },
+];
 
 export function KeyStoresPage() {
+  const [isCreating, setCreating] = useState(false);
   const { data, error } = useQuery('KeyStoreList', {});
-  const isFree = (id: string): boolean =>
-    data?.stores.every(({ cluster }) => cluster !== id) ?? false;
-  const free = clusters.value.filter(
-    ({ id, isOwn, state }) => !isOwn && state === 'ACTIVE' && isFree(id),
+  const chosen = data?.stores.find(({ id }) => id === params.value['id']);
+  if (chosen) return <StorePage key={chosen.id} store={chosen} />;
+  const show = (id: string): void => {
+    setCreating(false);
+    location.hash = link('key-stores', { id });
+  };
+  const create = (
+    <NewButton isOpen={isCreating} setOpen={setCreating}>
+      New key store
+    </NewButton>
   );
   return (
     <Page
       title="Key stores"
       summary="A custom key store makes KMS keep key material in your own cluster or key manager."
+      actions={create}
     >
       <ErrorNotice error={error} />
-      {data?.stores.map((store) => (
-        <KeyStore key={store.id} store={store} />
-      ))}
-      <CreateStore clusters={free} />
-      {data?.stores.length === 0 && free.length === 0 && (
-        <div class="panel">
-          <Empty
-            title="No custom key stores"
-            action={<a href={link('initialization')}>Initialize a cluster</a>}
-          >
-            A key store needs an active cluster of your own, with HSMs in two zones. Once you have
-            one, you can create the store here. External key stores also appear on this page.
-          </Empty>
-        </div>
+      {data && (
+        <>
+          <FailedStores stores={data.stores} />
+          {isCreating && <CreateStore stores={data.stores} onDone={show} />}
+          <List
+            title="Custom key stores"
+            noun="key store"
+            name="stores"
+            sort="Name"
+            columns={COLUMNS}
+            rows={data.stores}
+            rowKey={({ id }) => id}
+            searchText={({ id }) => id}
+            empty={
+              <Empty title="No custom key stores">
+                Choose New key store to back one with a cluster of your own, or with an external key
+                manager behind an XKS proxy.
+              </Empty>
+            }
+          />
+        </>
       )}
     </Page>
-  );
-}
-
-function KeyStore({ store }: { store: KeyStoreSummary }) {
-  const { id, name, state, cluster, proxy, account, region } = store;
-  const hsms = clusters.value.find((one) => one.id === cluster)?.hsms;
-  const [verb, action] =
-    state === 'DISCONNECTED' ? ['Connect', connect(store)] : ['Disconnect', disconnect(store)];
-  const controls = (
-    <>
-      <span role="status">
-        <Status state={state} />
-      </span>
-      <ActionButton action={action} label={`${verb} ${name}`}>
-        {verb}
-      </ActionButton>
-    </>
-  );
-  return (
-    <Panel title={name} aside={controls}>
-      <Details
-        items={[
-          ['Id', <code>{id}</code>],
-          ['Location', `${region}, account ${account}`],
-          [
-            'Cluster',
-            cluster &&
-              (hsms ? (
-                <a href={link('cluster', { id: cluster })}>{cluster}</a>
-              ) : (
-                `${cluster}, which no longer exists`
-              )),
-          ],
-          [
-            'Active HSMs',
-            hsms && `${hsms.filter((hsm) => hsm.state === 'ACTIVE').length} of ${hsms.length}`,
-          ],
-          ['XKS proxy', proxy && <code>{proxy}</code>],
-          ['Keys', state !== 'CONNECTED' && 'Unavailable until the store is connected'],
-        ]}
-      />
-      {store.error && <Repair key={store.error} store={store} error={store.error} />}
-    </Panel>
   );
 }

@@ -1,74 +1,112 @@
 import {
-  adviseOn,
   findKmsUserChange,
+  findRepair,
   needsNewCluster,
   type KeyStoreSummary,
 } from '../../../protocol/keyspan/key-stores.js';
 import { changeHsm } from '../cluster/cluster-actions.js';
 import { ActionForm } from '../components/action-button.js';
-import { TextField, useField } from '../components/fields.js';
-import { Notice } from '../components/layout.js';
+import { Choice, TextField, useField } from '../components/fields.js';
+import { Notice, Panel } from '../components/layout.js';
 import { inOrder, type Action } from '../state/actions.js';
 import { clusters } from '../state/live.js';
+import { link } from '../state/route.js';
+import { AdminHint } from '../users/admin-hint.js';
+import { useProxyFields } from './proxy-fields.js';
 import {
   changeKmsUser,
   connect,
-  disconnect,
+  disconnectFully,
   setStoreCluster,
   setStorePassword,
+  setStoreProxy,
 } from './store-actions.js';
 
+const SUBMIT = 'Repair and reconnect';
+
 /** A failed store has to be disconnected before it can be changed or connected again. */
-export function Repair({ store, error }: { store: KeyStoreSummary; error: string }) {
-  const [admin, kmsuser, replacement] = [useField(), useField(), useField()];
+const reconnect = (store: KeyStoreSummary, ...changes: Action[]): Action =>
+  inOrder(disconnectFully(store), ...changes, connect(store));
+
+export const Repair = ({ store, error }: { store: KeyStoreSummary; error: string }) => (
+  <Panel title="Repair">
+    <Notice tone="bad">
+      <strong>{error}</strong> {findRepair(store)?.text}
+    </Notice>
+    <RepairForm store={store} error={error} />
+  </Panel>
+);
+
+function RepairForm({ store, error }: { store: KeyStoreSummary; error: string }) {
+  if (store.proxy) return <ChangeProxy store={store} url={store.proxy} />;
   const verb = findKmsUserChange(error);
-  const reconnect = (...changes: Action[]): Action =>
-    inOrder(disconnect(store), ...changes, connect(store));
-  const down = clusters.value.find(({ id }) => id === store.cluster)?.hsms ?? [];
+  if (verb) return <ChangeKmsUser store={store} verb={verb} />;
+  if (needsNewCluster(error)) return <ChangeCluster store={store} />;
+  const hsms = clusters.value.find(({ id }) => id === store.cluster)?.hsms ?? [];
   const isStartable =
     error === 'INSUFFICIENT_CLOUDHSM_HSMS' &&
-    down.length > 0 &&
-    down.every(({ state }) => /^(KILLED|STOPPED|PAUSED)$/.test(state));
+    hsms.length > 0 &&
+    hsms.every(({ state }) => /^(KILLED|STOPPED|PAUSED)$/.test(state));
+  return isStartable ? (
+    <ActionForm
+      submit="Start the HSMs"
+      action={inOrder(...hsms.map(({ id }) => changeHsm('start', id)))}
+    />
+  ) : (
+    <ActionForm submit="Reconnect" action={reconnect(store)} />
+  );
+}
+
+function ChangeKmsUser(props: { store: KeyStoreSummary; verb: 'create' | 'change-password' }) {
+  const { store, verb } = props;
+  const [admin, kmsuser] = [useField(), useField()];
   const passwords = { admin: admin.value, kmsuser: kmsuser.value };
+  // the user comes first: if the admin's password is wrong, the store still shows its error
+  const action = inOrder(
+    changeKmsUser(verb, store.cluster ?? '', passwords),
+    reconnect(store, setStorePassword(store, kmsuser.value)),
+  );
+  return (
+    <ActionForm submit={SUBMIT} action={action}>
+      <div class="fields">
+        <TextField label="Password of the admin" type="password" required {...admin} />
+        <TextField label="New password of kmsuser" type="password" required {...kmsuser} />
+      </div>
+      <AdminHint cluster={store.cluster ?? ''} />
+    </ActionForm>
+  );
+}
+
+function ChangeCluster({ store }: { store: KeyStoreSummary }) {
+  const field = useField();
+  const choices = clusters.value
+    .filter(({ account, region }) => account === store.account && region === store.region)
+    .filter(({ id, isForKms, state }) => !isForKms && state === 'ACTIVE' && id !== store.cluster)
+    .map(({ id }) => id);
+  const chosen = choices.find((id) => id === field.value) ?? choices[0];
   return (
     <>
-      <Notice tone="bad">
-        <strong>{error}</strong> {adviseOn(error)}
-      </Notice>
-      {verb ? (
-        // the user comes first: if the admin's password is wrong, the store still shows its error
-        <ActionForm
-          submit="Repair and reconnect"
-          action={inOrder(
-            changeKmsUser(verb, store.cluster ?? '', passwords),
-            reconnect(setStorePassword(store, kmsuser.value)),
-          )}
-        >
-          <div class="fields">
-            <TextField label="Password of the admin" type="password" required {...admin} />
-            <TextField label="New password of kmsuser" type="password" required {...kmsuser} />
-          </div>
+      <a href={link('backups', { 'backups.filter': store.cluster })}>
+        Restore a backup of {store.cluster}
+      </a>
+      {chosen && (
+        <ActionForm submit={SUBMIT} action={reconnect(store, setStoreCluster(store, chosen))}>
+          <Choice label="New cluster" choices={choices} {...field} value={chosen} />
         </ActionForm>
-      ) : needsNewCluster(error) ? (
-        <ActionForm
-          submit="Repair and reconnect"
-          action={reconnect(setStoreCluster(store, replacement.value.trim()))}
-        >
-          <TextField
-            label="Id of the new cluster"
-            required
-            suggestions={clusters.value.map(({ id }) => id)}
-            {...replacement}
-          />
-        </ActionForm>
-      ) : isStartable ? (
-        <ActionForm
-          submit="Start the HSMs"
-          action={inOrder(...down.map(({ id }) => changeHsm('start', id)))}
-        />
-      ) : (
-        <ActionForm submit="Reconnect" action={reconnect()} />
       )}
     </>
+  );
+}
+
+function ChangeProxy({ store, url }: { store: KeyStoreSummary; url: string }) {
+  const { proxy, fields } = useProxyFields(url, { needsCredential: false });
+  const isChanged = proxy.endpoint + proxy.path !== url || proxy.accessKeyId !== '';
+  return (
+    <ActionForm
+      submit={isChanged ? SUBMIT : 'Reconnect'}
+      action={isChanged ? reconnect(store, setStoreProxy(store, proxy)) : reconnect(store)}
+    >
+      {fields}
+    </ActionForm>
   );
 }

@@ -1,79 +1,139 @@
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
-import type { Action } from '../state/actions.js';
+import { waitFor, type Action } from '../state/actions.js';
 import { call } from '../state/api.js';
-import { callerAt, cloudhsmCli, withLogin, type Place } from '../state/callers.js';
-import type { Cluster } from '../state/live.js';
+import { callerAt, type Place } from '../state/callers.js';
+import { installation, type Cluster } from '../state/live.js';
 import { options, sh } from '../state/shell-words.js';
+import { changeUser } from '../users/user-actions.js';
 
-const PASSWORD = ' --key-store-password "$KMSUSER_PASSWORD"';
-
-function awsCommand(place: Place, words: string): string {
-  const { as, region } = callerAt(place);
-  return `keyspan aws${options({ as })} kms ${words}${options({ region })}`;
+export interface Proxy {
+  readonly endpoint: string;
+  readonly path: string;
+  readonly accessKeyId: string;
+  readonly secret: string;
 }
 
-function storeAction(
-  store: KeyStoreSummary,
-  verb: string,
-  more: { flags?: string; params?: object } = {},
-): Action {
-  const words = sh`${verb.toLowerCase()}-custom-key-store --custom-key-store-id ${store.id}`;
-  const params = { CustomKeyStoreId: store.id, ...more.params };
+/** Parameters of a request, and the AWS CLI's options for them. */
+interface Settings {
+  readonly flags: string;
+  readonly params: object;
+}
+
+function storeAction(place: Place, verb: string, ...settings: readonly Settings[]) {
+  const { as, region } = callerAt(place);
+  const flags = settings.map((one) => one.flags).join('');
+  const words = `${verb.toLowerCase()}-custom-key-store${flags}`;
+  const params: unknown = Object.assign({}, ...settings.map((one) => one.params));
   return {
-    command: awsCommand(store, words + (more.flags ?? '')),
-    run: () => call('KmsCall', { action: `${verb}CustomKeyStore`, params, ...callerAt(store) }),
+    command: `keyspan aws${options({ as })} kms ${words}${options({ region })}`,
+    run: () => call('KmsCall', { action: `${verb}CustomKeyStore`, params, as, region }),
   };
 }
 
-export const connect = (store: KeyStoreSummary): Action => storeAction(store, 'Connect');
-export const disconnect = (store: KeyStoreSummary): Action => storeAction(store, 'Disconnect');
+/** The AWS CLI's options are named after the parameters: `--custom-key-store-id`. */
+function plain(params: Readonly<Record<string, string | undefined>>): Settings {
+  const toOption = (name: string): string => name.replaceAll(/(?<=.)[A-Z]/g, '-$&').toLowerCase();
+  const named = Object.entries(params).map(([name, value]) => [toOption(name), value]);
+  return { flags: options(Object.fromEntries(named)), params };
+}
 
-export const setStorePassword = (store: KeyStoreSummary, KeyStorePassword: string): Action =>
-  storeAction(store, 'Update', { flags: PASSWORD, params: { KeyStorePassword } });
+const password = (KeyStorePassword: string): Settings => ({
+  flags: ' --key-store-password "$KMSUSER_PASSWORD"',
+  params: { KeyStorePassword },
+});
+
+const credential = ({ accessKeyId, secret }: Proxy): Settings => ({
+  flags:
+    sh` --xks-proxy-authentication-credential AccessKeyId=${accessKeyId || 'ID'}` +
+    ',RawSecretAccessKey="$XKS_SECRET"',
+  params: {
+    XksProxyAuthenticationCredential: { AccessKeyId: accessKeyId, RawSecretAccessKey: secret },
+  },
+});
+
+/** The endpoint is given as JSON, because version 1 of the AWS CLI downloads an option's URL. */
+const address = ({ endpoint: XksProxyUriEndpoint, path: XksProxyUriPath }: Proxy): Settings => ({
+  flags: options({
+    'cli-input-json': JSON.stringify({ XksProxyUriEndpoint }),
+    'xks-proxy-uri-path': XksProxyUriPath,
+  }),
+  params: { XksProxyUriEndpoint, XksProxyUriPath },
+});
+
+const change = (store: KeyStoreSummary, verb: string, ...settings: Settings[]): Action =>
+  storeAction(store, verb, plain({ CustomKeyStoreId: store.id }), ...settings);
+
+export const connect = (store: KeyStoreSummary): Action => change(store, 'Connect');
+export const disconnect = (store: KeyStoreSummary): Action => change(store, 'Disconnect');
+export const deleteStore = (store: KeyStoreSummary): Action => change(store, 'Delete');
+
+/** Also waits, because disconnecting takes a while under `--time-scale`. */
+export const disconnectFully = (store: KeyStoreSummary): Action => ({
+  command: disconnect(store).command,
+  run: async () => {
+    await disconnect(store).run();
+    await waitFor(`${store.name} to disconnect`, async () => {
+      const { stores } = await call('KeyStoreList', {});
+      return stores.find(({ id }) => id === store.id)?.state !== 'DISCONNECTING';
+    });
+  },
+});
+
+export const setStorePassword = (store: KeyStoreSummary, value: string): Action =>
+  change(store, 'Update', password(value));
 
 export const setStoreCluster = (store: KeyStoreSummary, CloudHsmClusterId: string): Action =>
-  storeAction(store, 'Update', {
-    flags: options({ 'cloud-hsm-cluster-id': CloudHsmClusterId }),
-    params: { CloudHsmClusterId },
-  });
+  change(store, 'Update', plain({ CloudHsmClusterId }));
+
+/** Without an access key id, the store keeps its credential. */
+export const setStoreProxy = (store: KeyStoreSummary, proxy: Proxy): Action =>
+  change(store, 'Update', address(proxy), ...(proxy.accessKeyId ? [credential(proxy)] : []));
 
 /** Creates `kmsuser` or sets its password, as the cluster's admin. */
-export function changeKmsUser(
+export const changeKmsUser = (
   verb: 'create' | 'change-password',
   cluster: string,
   passwords: { admin: string; kmsuser: string },
-): Action {
-  const admin = { cluster, username: 'admin', role: 'admin' } as const;
-  const user = { username: 'kmsuser', role: 'crypto-user' } as const;
-  const action = verb === 'create' ? 'UserCreate' : 'UserChangePassword';
-  return {
-    command: cloudhsmCli(admin, `user ${verb}${options(user)} --password "$KMSUSER_PASSWORD"`),
-    run: () =>
-      withLogin(admin, passwords.admin, (session) =>
-        call(action, { session, ...user, password: passwords.kmsuser }),
-      ),
+): Action =>
+  changeUser(
+    verb,
+    { cluster, username: 'admin', password: passwords.admin },
+    { username: 'kmsuser', role: 'crypto-user', password: passwords.kmsuser },
+  );
+
+/** @returns an action whose result is the store's id */
+export function createCloudHsmStore(
+  cluster: Cluster,
+  name: string,
+  secret: string,
+): Action<string> {
+  const create = (TrustAnchorCertificate: string) =>
+    storeAction(
+      cluster,
+      'Create',
+      plain({ CustomKeyStoreName: name, CloudHsmClusterId: cluster.id }),
+      {
+        flags: ' --trust-anchor-certificate file://customerCA.crt',
+        params: { TrustAnchorCertificate },
+      },
+      password(secret),
+    );
+  const run = async (): Promise<string> => {
+    const { certificates } = await call('InspectClaim', { cluster: cluster.id });
+    const anchors = certificates.slice(1).map(({ pem }) => pem);
+    return (await create(anchors.join('')).run())['CustomKeyStoreId'] as string;
   };
+  return { command: create('').command, run };
 }
 
-export function createStore(cluster: Cluster, name: string, password: string): Action {
-  const flags = options({
-    'custom-key-store-name': name,
-    'cloud-hsm-cluster-id': cluster.id,
-    'trust-anchor-certificate': 'file://customerCA.crt',
+/** @returns an action whose result is the store's id */
+export function createExternalStore(name: string, proxy: Proxy): Action<string> {
+  const kind = plain({
+    CustomKeyStoreName: name,
+    CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+    XksProxyConnectivity: 'PUBLIC_ENDPOINT',
   });
-  const run = async (): Promise<unknown> => {
-    const { certificates } = await call('InspectClaim', { cluster: cluster.id });
-    const TrustAnchorCertificate = certificates
-      .slice(1)
-      .map(({ pem }) => pem)
-      .join('');
-    const params = {
-      CustomKeyStoreName: name,
-      CloudHsmClusterId: cluster.id,
-      TrustAnchorCertificate,
-      KeyStorePassword: password,
-    };
-    return await call('KmsCall', { action: 'CreateCustomKeyStore', params, ...callerAt(cluster) });
-  };
-  return { command: awsCommand(cluster, `create-custom-key-store${flags}${PASSWORD}`), run };
+  const place = installation.value as Place;
+  const { command, run } = storeAction(place, 'Create', kind, address(proxy), credential(proxy));
+  return { command, run: async () => (await run())['CustomKeyStoreId'] as string };
 }

@@ -5,7 +5,7 @@ import type {
   ConsoleResults,
 } from '../../../protocol/keyspan/console-api.js';
 import type { Exact } from '../../../protocol/schema.js';
-import { call, type ApiError } from './api.js';
+import { ApiError, call } from './api.js';
 import { refreshQueries } from './query.js';
 
 /** What a button does, and the shell command that does the same. */
@@ -30,6 +30,34 @@ export const inOrder = (...actions: readonly Action[]): Action<void> => ({
     for (const action of actions) await action.run();
   },
 });
+
+/** Runs `last` once `first` has succeeded, and returns its result. */
+export const after = <T>(first: Action, last: Action<T>): Action<T> => ({
+  command: inOrder(first, last).command,
+  run: () => first.run().then(last.run),
+});
+
+/** Long enough for AWS's slowest step, under `--time-scale 1`. */
+const PATIENCE_MS = 1_800_000;
+const POLL_MS = { first: 100, max: 5_000 };
+
+/**
+ * Polls until `find` returns something.
+ * @param what completes "waiting for"
+ */
+export async function waitFor<T>(
+  what: string,
+  find: () => Promise<T | undefined | false>,
+): Promise<T> {
+  const start = performance.now();
+  for (let waited = 0; waited < PATIENCE_MS; waited = performance.now() - start) {
+    const found = await find();
+    if (found) return found;
+    const pause = Math.min(POLL_MS.first + waited / 4, POLL_MS.max);
+    await new Promise((resolve) => setTimeout(resolve, pause));
+  }
+  throw new ApiError('KeyspanDeadlineExceeded', `Gave up waiting for ${what}.`);
+}
 
 /** The command of the button that was last pointed at, focused or pressed. */
 export const shownCommand = signal<{

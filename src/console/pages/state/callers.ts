@@ -9,6 +9,10 @@ export interface Place {
   readonly region: string;
 }
 
+/** The account is named only if it is not the installation's. */
+export const formatRegion = ({ account, region }: Place): string =>
+  account === installation.value?.account ? region : `${region} of ${account}`;
+
 /** Who makes a KMS request, and where. Both are undefined for the installation's defaults. */
 export interface Caller {
   readonly as?: string | undefined;

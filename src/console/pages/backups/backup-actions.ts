@@ -1,0 +1,40 @@
+import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
+import {
+  createHsm,
+  requestCluster,
+  waitForState,
+} from '../../../protocol/keyspan/cluster-steps.js';
+import { defineAction, type Action } from '../state/actions.js';
+import { callCloudHsm, stepsAt } from '../state/cloudhsm.js';
+import { sh } from '../state/shell-words.js';
+
+export const createBackup = (cluster: string): Action =>
+  defineAction(sh`keyspan backup create --cluster ${cluster}`, 'BackupCreate', { cluster });
+
+export const deleteBackup = (backup: BackupStatus): Action =>
+  callCloudHsm(backup, sh`delete-backup --backup-id ${backup.id}`, 'DeleteBackup', {
+    BackupId: backup.id,
+  });
+
+/** AWS's RestoreBackup only undoes a deletion. */
+export const undeleteBackup = (backup: BackupStatus): Action =>
+  callCloudHsm(backup, sh`restore-backup --backup-id ${backup.id}`, 'RestoreBackup', {
+    BackupId: backup.id,
+  });
+
+/** @returns an action whose result is the new cluster's id */
+export const createFromBackup = (backup: BackupStatus, hsms: number): Action<string> => ({
+  command: sh`keyspan cluster create --from-backup ${backup.id} --hsms ${hsms}`,
+  run: async () => {
+    const steps = stepsAt(backup);
+    const { id, zones } = await requestCluster(steps, { backup: backup.id });
+    try {
+      await waitForState(steps, id, 'ACTIVE');
+      for (let at = 0; at < hsms; at += 1) await createHsm(steps, id, zones[at % zones.length]);
+    } catch (error) {
+      if (error instanceof Error) error.message = `${id} was created, but then: ${error.message}`;
+      throw error;
+    }
+    return id;
+  },
+});

@@ -1,0 +1,106 @@
+import { useState } from 'preact/hooks';
+import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
+import { ActionForm } from '../components/action-button.js';
+import { Choice, useField } from '../components/fields.js';
+import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { List } from '../components/list.js';
+import { NewButton } from '../components/new-button.js';
+import { Status } from '../components/status.js';
+import type { Column } from '../components/table.js';
+import { formatRegion } from '../state/callers.js';
+import { formatDateTime } from '../state/format.js';
+import { clusters } from '../state/live.js';
+import { useQuery } from '../state/query.js';
+import { link, params } from '../state/route.js';
+import { BackupPage, Source } from './backup-page.js';
+import { createBackup } from './backup-actions.js';
+
+const COLUMNS: readonly Column<BackupStatus>[] = [
+  {
+    title: 'Backup',
+    class: 'mono',
+    value: ({ id }) => id,
+    cell: ({ id }) => <a href={link('backups', { id })}>{id}</a>,
+  },
+  { title: 'State', value: ({ state }) => state, cell: ({ state }) => <Status state={state} /> },
+  {
+    title: 'Cluster',
+    class: 'wide fill',
+    value: ({ cluster }) => cluster,
+    cell: ({ cluster }) => <Source id={cluster} />,
+  },
+  { title: 'Region', class: 'wide muted', value: formatRegion, cell: formatRegion },
+  {
+    title: 'Created',
+    class: 'wide muted',
+    value: ({ created }) => Date.parse(created),
+    cell: ({ created }) => formatDateTime(created),
+  },
+  {
+    title: 'Actions',
+    class: 'wide end',
+    cell: ({ id, state }) =>
+      state === 'READY' && (
+        <a href={link('backups', { id })}>
+          Restore<span class="unseen"> {id}</span>
+        </a>
+      ),
+  },
+];
+
+export function BackupsPage() {
+  const [isCreating, setCreating] = useState(false);
+  const { data, error } = useQuery('BackupList', {});
+  const chosen = data?.backups.find(({ id }) => id === params.value['id']);
+  if (chosen) return <BackupPage key={chosen.id} backup={chosen} />;
+  const create = (
+    <NewButton isOpen={isCreating} setOpen={setCreating}>
+      New backup
+    </NewButton>
+  );
+  return (
+    <Page
+      title="Backups"
+      summary="Each cluster's keys and users are backed up daily, and whenever its HSMs change."
+      actions={create}
+    >
+      <ErrorNotice error={error} />
+      {isCreating && <CreateBackup onDone={() => setCreating(false)} />}
+      {data && (
+        <List
+          title="All backups"
+          noun="backup"
+          name="backups"
+          sort="-Created"
+          columns={COLUMNS}
+          rows={data.backups}
+          rowKey={({ id }) => id}
+          empty={
+            <Empty title="No backups yet">
+              The first one is taken shortly after a cluster becomes active.
+            </Empty>
+          }
+        />
+      )}
+    </Page>
+  );
+}
+
+function CreateBackup({ onDone }: { onDone: () => void }) {
+  const field = useField();
+  const active = clusters.value.filter(({ state }) => state === 'ACTIVE').map(({ id }) => id);
+  const cluster = active.find((id) => id === field.value) ?? active[0];
+  return (
+    <Panel title="New backup" aside="AWS has no call for this, and takes backups by itself">
+      {cluster ? (
+        <ActionForm submit="Take the backup" action={createBackup(cluster)} onDone={onDone}>
+          <div class="toolbar">
+            <Choice label="Cluster" choices={active} {...field} value={cluster} />
+          </div>
+        </ActionForm>
+      ) : (
+        <Empty title="No cluster is active">Only an active cluster can be backed up.</Empty>
+      )}
+    </Panel>
+  );
+}

@@ -1,0 +1,52 @@
+import type { LiveCluster } from '../../../protocol/keyspan/console-frames.js';
+import { ActionButton } from '../components/action-button.js';
+import { plural } from '../state/format.js';
+import { link } from '../state/route.js';
+import { changeHsm, deleteCluster, removeLastHsm } from './cluster-actions.js';
+
+export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster }) {
+  const isLast = cluster.hsms.length === 1;
+  return (
+    <ActionButton
+      action={isLast ? removeLastHsm(cluster, id) : changeHsm('remove', id)}
+      label={`Remove ${id}`}
+      blocked={isLast && cluster.isForKms && "The cluster's last HSM holds the keys of KMS."}
+      confirm={[`Remove ${id}?`, describeRemoval(cluster)]}
+    >
+      Remove
+    </ActionButton>
+  );
+}
+
+function describeRemoval({ hsms, state }: LiveCluster): string {
+  if (hsms.length > 1) {
+    return 'The HSM and its token are removed, provided that the others hold every key and user.';
+  }
+  return state === 'ACTIVE'
+    ? 'This is the last HSM, so nothing can use the cluster until you add another. That one is ' +
+        'restored from a backup, which is taken now.'
+    : "The cluster's key goes with its first HSM, so the initialization starts again.";
+}
+
+export function DeleteCluster({ cluster }: { cluster: LiveCluster }) {
+  const { id, state, hsms } = cluster;
+  const kept =
+    state === 'ACTIVE'
+      ? ' Its backups stay, and a key store on it stops working until you move it to a restored ' +
+        'cluster.'
+      : '';
+  return (
+    <ActionButton
+      class="danger"
+      action={deleteCluster(cluster)}
+      blocked={state === 'DELETE_IN_PROGRESS' && 'The cluster is being deleted.'}
+      confirm={[
+        `Delete ${id}?`,
+        `This deletes the cluster and ${plural(hsms.length, 'HSM')}.${kept}`,
+      ]}
+      onDone={() => (location.hash = link('cluster'))}
+    >
+      Delete cluster
+    </ActionButton>
+  );
+}

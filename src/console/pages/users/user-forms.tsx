@@ -1,0 +1,111 @@
+import type { ComponentChildren } from 'preact';
+import type { CliUser } from '../../../protocol/hsm/session-results.js';
+import type { UserReport } from '../../../protocol/keyspan/user-views.js';
+import { ActionForm } from '../components/action-button.js';
+import { Choice, TextField, useField } from '../components/fields.js';
+import { Panel } from '../components/layout.js';
+import type { Action } from '../state/actions.js';
+import type { Cluster } from '../state/live.js';
+import { AdminHint } from './admin-hint.js';
+import { changeUser, deleteUser, type Admin } from './user-actions.js';
+
+export interface FormProps {
+  readonly cluster: Cluster;
+  readonly report: UserReport;
+  readonly onDone?: () => void;
+}
+
+/** @param props.existing a user that only some HSMs have */
+export function CreateUser({ existing, ...props }: FormProps & { existing?: CliUser }) {
+  const [name, role, password] = [useField(), useField('crypto-user'), useField()];
+  const user = existing ?? { username: name.value.trim(), role: role.value as CliUser['role'] };
+  const shown = { ...user, username: user.username || 'NAME' };
+  return (
+    <Panel title={existing ? 'Add it to the other HSMs' : 'New user'}>
+      <AdminForm
+        {...props}
+        submit="Create the user"
+        change={(admin) => changeUser('create', admin, { ...shown, password: password.value })}
+        blocked={user.username === '' && 'Enter a name.'}
+      >
+        {!existing && <TextField label="Name" required {...name} />}
+        {!existing && <Choice label="Role" choices={['crypto-user', 'admin']} {...role} />}
+        <TextField label="Password" type="password" required {...password} />
+      </AdminForm>
+    </Panel>
+  );
+}
+
+export function ChangePassword({ target, ...props }: FormProps & { target: CliUser }) {
+  const password = useField();
+  return (
+    <Panel title="Password" aside="A new password also unlocks the user">
+      <AdminForm
+        {...props}
+        submit="Set the password"
+        change={(admin) =>
+          changeUser('change-password', admin, { ...target, password: password.value })
+        }
+        onDone={() => password.onInput('')}
+      >
+        <TextField label="New password" type="password" required {...password} />
+      </AdminForm>
+    </Panel>
+  );
+}
+
+export function DeleteUser({ target, ...props }: FormProps & { target: CliUser }) {
+  const name = useField();
+  return (
+    <Panel title="Deletion" aside="This cannot be undone">
+      <AdminForm
+        {...props}
+        submit="Delete the user"
+        change={(admin) => deleteUser(admin, target)}
+        blocked={name.value.trim() !== target.username && `Type ${target.username} to confirm.`}
+      >
+        <TextField label="Name of the user" required {...name} />
+      </AdminForm>
+    </Panel>
+  );
+}
+
+interface AdminFormProps extends FormProps {
+  readonly submit: string;
+  readonly change: (admin: Admin) => Action;
+  readonly blocked?: string | false;
+  readonly children: ComponentChildren;
+}
+
+/** A form for a change that an admin makes, who is logged in only while it runs. */
+function AdminForm({ cluster, report, change, blocked, children, ...form }: AdminFormProps) {
+  const [name, password] = [useField('admin'), useField()];
+  const admins = (report.users ?? []).filter(({ role }) => role === 'admin');
+  const admin = admins.find(({ username }) => username === name.value) ?? admins[0];
+  const username = admin?.username ?? name.value;
+  const approvals = Math.max(...(report.quorum ?? []).map(({ value }) => value.user));
+  return (
+    <ActionForm
+      {...form}
+      action={change({ cluster: cluster.id, username, password: password.value })}
+      blocked={
+        (approvals > 1 && `This needs ${approvals} approvals. Use cloudhsm-cli with --approval.`) ||
+        (admin?.mfa.length ? `${username} has a second factor. Use cloudhsm-cli.` : blocked)
+      }
+    >
+      <div class="fields">
+        {children}
+        {admins.length > 1 && (
+          <Choice
+            label="Admin"
+            choices={admins.map((one) => one.username)}
+            {...name}
+            value={username}
+          />
+        )}
+        <TextField label="Password of the admin" type="password" required {...password} />
+      </div>
+      <AdminHint cluster={cluster.id} />
+    </ActionForm>
+  );
+}

@@ -1,0 +1,68 @@
+import type { ReportedUser } from '../../../protocol/keyspan/user-views.js';
+import { Details, Notice, Page, Panel } from '../components/layout.js';
+import { link } from '../state/route.js';
+import { ChangePassword, CreateUser, DeleteUser, type FormProps } from './user-forms.js';
+import { Copies, describeRole, isDisputed, KeyState, LockState } from './user-state.js';
+
+export function UserPage(props: FormProps & { user: ReportedUser }) {
+  const { cluster, report, user } = props;
+  const { username } = user;
+  const list = link('users', { cluster: cluster.id });
+  // a user with two roles is repaired one role at a time
+  const role = user.copies.find(({ value }) => value)?.value?.role;
+  const isReserved = cluster.isForKms && username === 'kmsuser';
+  const target =
+    !isReserved && (role === 'admin' || role === 'crypto-user') ? { username, role } : undefined;
+  const advice = adviseOn(user);
+  return (
+    <Page
+      title={username}
+      badge={<LockState user={user} />}
+      summary={<a href={list}>All users of {cluster.id}</a>}
+    >
+      {advice && <Notice tone="warn">{advice}</Notice>}
+      <div class="columns">
+        <Panel title="Overview">
+          <Details
+            items={[
+              ['Role', describeRole(user.role)],
+              ['Second factor', <KeyState strategies={user.mfa} />],
+              ['Quorum key', <KeyState strategies={user.quorum} />],
+            ]}
+          />
+        </Panel>
+        <Panel title="On the HSMs" aside={isDisputed(user) ? 'They disagree' : 'They agree'}>
+          <Copies user={user} />
+        </Panel>
+      </div>
+      {target && user['cluster-coverage'] === 'inconsistent' && (
+        <CreateUser cluster={cluster} report={report} existing={target} />
+      )}
+      {target ? (
+        <div class="columns">
+          <ChangePassword {...props} target={target} />
+          <DeleteUser {...props} target={target} onDone={() => (location.hash = list)} />
+        </div>
+      ) : (
+        <p class="muted">
+          {isReserved ? 'KMS' : 'CloudHSM itself'} logs in as this user, so it cannot be changed.
+        </p>
+      )}
+    </Page>
+  );
+}
+
+/** The repairs of docs/cloudhsm-cli.md, "Users that differ". */
+function adviseOn(user: ReportedUser): string | undefined {
+  if (user.role === 'inconsistent') {
+    return 'The HSMs give this user different roles. Delete it once for each, and create it again.';
+  }
+  if (user['cluster-coverage'] === 'inconsistent') {
+    return 'Some HSMs lack this user. Create it again with its password, or delete it.';
+  }
+  if (user.locked !== 'false') {
+    return 'Too many wrong passwords have locked this user. A new password unlocks it.';
+  }
+  if (!isDisputed(user)) return undefined;
+  return 'An HSM missed a change to this user. Repeat that change while the HSM is active.';
+}

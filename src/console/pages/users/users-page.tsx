@@ -1,0 +1,132 @@
+import { useState } from 'preact/hooks';
+import type { ReportedUser, UserReport } from '../../../protocol/keyspan/user-views.js';
+import { Empty, ErrorNotice, Page, Tabs } from '../components/layout.js';
+import { List } from '../components/list.js';
+import { NewButton } from '../components/new-button.js';
+import { Mark } from '../components/status.js';
+import type { Column } from '../components/table.js';
+import { clusters, type Cluster } from '../state/live.js';
+import { useQuery } from '../state/query.js';
+import { link, params } from '../state/route.js';
+import { MutualTls, Quorums } from './policies.js';
+import { CreateUser } from './user-forms.js';
+import { UserPage } from './user-page.js';
+import { Copies, describeRole, isDisputed, KeyState, LockState } from './user-state.js';
+
+export function UsersPage() {
+  const active = clusters.value.filter(({ state }) => state === 'ACTIVE');
+  const cluster = active.find(({ id }) => id === params.value['cluster']) ?? active[0];
+  if (!cluster) return <NoActiveCluster />;
+  // the key discards the previous cluster's report, which a query would go on showing
+  return <ClusterUsers key={cluster.id} cluster={cluster} all={active} />;
+}
+
+function ClusterUsers({ cluster, all }: { cluster: Cluster; all: readonly Cluster[] }) {
+  const [isCreating, setCreating] = useState(false);
+  const { data: report, error } = useQuery('UserReport', { cluster: cluster.id });
+  const user = report?.users?.find(({ username }) => username === params.value['user']);
+  if (report && user) {
+    return <UserPage key={user.username} cluster={cluster} report={report} user={user} />;
+  }
+  const create = report?.users && (
+    <NewButton isOpen={isCreating} setOpen={setCreating}>
+      New user
+    </NewButton>
+  );
+  const summary = (
+    <>
+      Who may use <span class="mono">{cluster.id}</span>. Each HSM keeps its own users, so they can
+      disagree.
+    </>
+  );
+  return (
+    <Page title="HSM users" summary={summary} actions={create}>
+      {all.length > 1 && (
+        <Tabs
+          label="Clusters"
+          tabs={all.map(({ id }) => [id, link('users', { cluster: id }), id === cluster.id])}
+        />
+      )}
+      <ErrorNotice error={error} />
+      {report?.users && isCreating && (
+        <CreateUser cluster={cluster} report={report} onDone={() => setCreating(false)} />
+      )}
+      {report && <Users cluster={cluster} report={report} />}
+      {report && (
+        <div class="columns">
+          {report.quorum && <Quorums quorum={report.quorum} users={report.users ?? []} />}
+          <MutualTls mtls={report.mtls} cluster={cluster} />
+        </div>
+      )}
+    </Page>
+  );
+}
+
+const listColumns = (cluster: string): Column<ReportedUser>[] => [
+  {
+    title: 'User',
+    value: ({ username }) => username,
+    cell: ({ username: user }) => <a href={link('users', { cluster, user })}>{user}</a>,
+  },
+  {
+    title: 'Role',
+    value: ({ role }) => describeRole(role),
+    cell: ({ role }) => describeRole(role),
+  },
+  { title: 'Login', value: ({ locked }) => locked, cell: (user) => <LockState user={user} /> },
+  { title: 'Second factor', class: 'wide', cell: ({ mfa }) => <KeyState strategies={mfa} /> },
+  { title: 'Quorum key', class: 'wide', cell: ({ quorum }) => <KeyState strategies={quorum} /> },
+  {
+    title: 'HSMs',
+    class: 'wide',
+    cell: (user) =>
+      isDisputed(user) ? <Mark tone="warn">Disagree</Mark> : <Mark tone="yes">Agree</Mark>,
+  },
+];
+
+function Users({ cluster, report: { users, mtls } }: { cluster: Cluster; report: UserReport }) {
+  if (users) {
+    return (
+      <List
+        title="Users"
+        noun="user"
+        name="users"
+        columns={listColumns(cluster.id)}
+        rows={users}
+        rowKey={({ username }) => username}
+        empty={<Empty title="No users" />}
+        below={(user) => isDisputed(user) && <Copies user={user} />}
+      />
+    );
+  }
+  return (
+    <div class="panel">
+      {mtls.level === 'cluster' ? (
+        <Empty title="Mutual TLS shuts the console out">
+          Only a client with a certificate from a trust anchor can list or change this cluster's
+          users.
+        </Empty>
+      ) : (
+        <Empty
+          title="No HSM is active"
+          action={<a href={link('cluster', { id: cluster.id })}>Start or add an HSM</a>}
+        >
+          The users are kept on the HSMs.
+        </Empty>
+      )}
+    </div>
+  );
+}
+
+const NoActiveCluster = () => (
+  <Page title="HSM users">
+    <div class="panel">
+      <Empty
+        title="No cluster is active"
+        action={<a href={link('initialization')}>Initialize a cluster</a>}
+      >
+        HSM users exist only in an active cluster.
+      </Empty>
+    </div>
+  </Page>
+);
