@@ -1,5 +1,5 @@
 // Builds the installation that the screenshots of the web console show.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -63,7 +63,7 @@ export function startScene(folder) {
       timeout: 120_000,
     });
   writeFileSync(join(folder, 'seed.json'), JSON.stringify(SEED));
-  keyspan(`up --detach --port 0 --seed ${join(folder, 'seed.json')}`);
+  keyspan(`up --detach --port 0 --pkcs11-profile softhsm --seed ${join(folder, 'seed.json')}`);
   return keyspan;
 }
 
@@ -85,4 +85,29 @@ export function addHistory(keyspan) {
     login,
   );
   return user;
+}
+
+/**
+ * Creates keys on the default token, and has one refused.
+ * @returns an application that stays logged in
+ */
+export function useToken(keyspan) {
+  const env = { ...process.env, ...JSON.parse(keyspan('pkcs11 env --json')) };
+  const { KEYSPAN_PKCS11_MODULE: module, KEYSPAN_P11_SLOT: slot, KEYSPAN_P11_PIN: pin } = env;
+  const toArguments = (words) => [
+    '--module',
+    module,
+    ...`--slot ${slot} --pin ${pin} ${words}`.split(' '),
+  ];
+  // it waits for its input
+  const hashing = spawn('pkcs11-tool', toArguments('--login --hash --mechanism SHA256'), { env });
+  for (const words of [
+    '--keygen --key-type AES:32 --label salaries --id 01 --private',
+    '--keypairgen --key-type EC:prime256v1 --label payslips --id 02',
+    '--keypairgen --key-type rsa:1024 --label legacy --id 03',
+    '--keygen --key-type AES:20',
+  ]) {
+    spawnSync('pkcs11-tool', toArguments(words), { env });
+  }
+  return hashing;
 }

@@ -22,7 +22,7 @@ export const CONSOLE_LIMITS = {
   console_audit_search_max_bytes: 64 << 20,
   console_audit_update_max_bytes: 2 << 20,
   /** the newest PKCS #11 calls in one update of the trace, and the time between updates */
-  console_trace_calls_max: 200,
+  console_trace_calls_max: 500,
   console_trace_interval_ms: 500,
   /** the longest lists of S3 objects and of an HSM user's keys that are sorted and filtered */
   console_objects_max: 10_000,

@@ -1,0 +1,92 @@
+import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
+import { ActionButton } from '../components/action-button.js';
+import { Command } from '../components/command.js';
+import { HsmName } from '../components/hsm-name.js';
+import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { defineAction } from '../state/actions.js';
+import { plural } from '../state/format.js';
+import { useQuery } from '../state/query.js';
+import { link } from '../state/route.js';
+import { sh } from '../state/shell-words.js';
+import { pkcs11Tool } from './pkcs11-tool.js';
+import { TokenObjects } from './token-objects.js';
+
+/** An application may initialize a token without a label. */
+export const nameToken = ({ label, serial }: TokenStatus): string => label || serial;
+
+/** Returns the label if it can stand for this token, and no other, in a command. */
+function findUsableLabel({ label }: TokenStatus, all: readonly TokenStatus[]): string | undefined {
+  const isUnique = all.filter((one) => one.label === label).length === 1;
+  return isUnique && /^(?!-)\P{Cc}+$/u.test(label) ? label : undefined;
+}
+
+const AllTokens = () => <a href={link('tokens')}>All tokens</a>;
+
+export function TokenPage({ serial }: { serial: string }) {
+  const { data, error } = useQuery('TokenList', {});
+  if (!data) return <ErrorNotice error={error} />;
+  const token = data.tokens.find((one) => one.serial === serial);
+  if (!token) {
+    return (
+      <Page title="Token not found">
+        <div class="panel">
+          <Empty title={`No token has the serial number ${serial}`} action={<AllTokens />} />
+        </div>
+      </Page>
+    );
+  }
+  const label = findUsableLabel(token, data.tokens);
+  return (
+    <Page
+      title={nameToken(token)}
+      summary={<AllTokens />}
+      actions={
+        <ActionButton
+          class="danger"
+          action={defineAction(sh`keyspan token delete ${label ?? serial} --yes`, 'TokenDelete', {
+            serial,
+          })}
+          confirm={[
+            `Delete the token ${nameToken(token)}?`,
+            `This destroys ${plural(token.objects, 'object')}, and closes all its sessions.`,
+          ]}
+          onDone={() => (location.hash = link('tokens'))}
+        >
+          Delete the token
+        </ActionButton>
+      }
+    >
+      <div class="columns">
+        <About {...token} />
+        <UseIt slot={token.slot} label={label} />
+      </div>
+      <TokenObjects token={token} name={label ?? serial} />
+    </Page>
+  );
+}
+
+const About = ({ slot, serial, hasPin, hsm }: TokenStatus) => (
+  <Panel title="Token">
+    <Details
+      items={[
+        ['Slot', <code>{slot}</code>],
+        ['Serial number', <code>{serial}</code>],
+        ['User PIN', hasPin ? 'Set' : 'Not set. The security officer sets it with C_InitPIN.'],
+        ['Served by', hsm === null ? <span class="muted">Not in use</span> : <HsmName id={hsm} />],
+      ]}
+    />
+  </Panel>
+);
+
+function UseIt({ slot, label }: { slot: number; label: string | undefined }) {
+  const { data, error } = useQuery('ConnectionShow', {});
+  const token = label === undefined ? sh`--slot ${slot}` : sh`--token-label ${label}`;
+  return (
+    <Panel title="Use it" aside={<a href={link('connect')}>Other clients</a>}>
+      <ErrorNotice error={error} />
+      {data && (
+        <Command text={`${pkcs11Tool(data)} ${token} --login --pin "$PIN" --list-objects`} />
+      )}
+    </Panel>
+  );
+}

@@ -1,0 +1,81 @@
+import { useState } from 'preact/hooks';
+import { ErrorNotice, Page, Tabs } from '../components/layout.js';
+import { Mark } from '../components/status.js';
+import { call } from '../state/api.js';
+import { formatCount } from '../state/format.js';
+import { link, params } from '../state/route.js';
+import { OtherMachines } from '../tokens/other-machines.js';
+import { Calls } from './calls.js';
+import { Findings } from './findings.js';
+import { useTraceFeed, type TraceFeed } from './trace-feed.js';
+
+export function TracePage() {
+  const { view, fips } = params.value;
+  const [live, clearLists] = useTraceFeed(fips ? 'cloudhsm-fips' : 'cloudhsm');
+  // the trace goes on while the lists stand still
+  const [paused, setPaused] = useState<TraceFeed>();
+  const { calls, refusals } = paused ?? live;
+  const { report } = live;
+  const clear = (): void => {
+    setPaused(undefined);
+    clearLists();
+    void call('TraceClear', {}).catch(() => undefined);
+  };
+  const tab = (title: string, count: number, name?: string) =>
+    [
+      `${title} (${formatCount(count)})`,
+      link('trace', { ...params.value, view: name }),
+      name === view,
+    ] as const;
+  const findings = report?.findings.filter(({ kind }) => kind !== 'token').length ?? 0;
+  return (
+    <Page
+      title="PKCS #11 trace"
+      badge={report && <FeedState feed={live} isPaused={paused !== undefined} />}
+      summary={
+        <>
+          The calls of all applications, for as long as this page is open.{' '}
+          <code>keyspan pkcs11 trace</code> prints the same.
+        </>
+      }
+      actions={
+        <>
+          <button type="button" onClick={() => setPaused(paused ? undefined : live)}>
+            {paused ? 'Resume' : 'Pause'}
+          </button>
+          <button type="button" onClick={clear}>
+            Clear
+          </button>
+        </>
+      }
+    >
+      <Tabs
+        label="Views of the trace"
+        tabs={[
+          tab('Calls', calls.length),
+          tab('Refusals', refusals.length, 'refusals'),
+          tab('CloudHSM check', findings, 'check'),
+        ]}
+      />
+      <ErrorNotice error={live.error} />
+      <OtherMachines />
+      {report && view === 'check' && <Findings report={report} />}
+      {report && view !== 'check' && (
+        <Calls
+          key={view}
+          kind={view === 'refusals' ? 'refusal' : 'call'}
+          rows={view === 'refusals' ? refusals : calls}
+          // new calls would push the opened one out of sight
+          onOpen={() => setPaused(paused ?? live)}
+        />
+      )}
+    </Page>
+  );
+}
+
+function FeedState({ feed, isPaused }: { feed: TraceFeed; isPaused: boolean }) {
+  if (feed.error) return <Mark tone="bad">Interrupted</Mark>;
+  if (isPaused) return <Mark tone="paused">Paused</Mark>;
+  if (feed.isSampling) return <Mark tone="warn">Sampling: calls arrive too fast to show all</Mark>;
+  return <Mark tone="ok">Live</Mark>;
+}
