@@ -63,7 +63,7 @@ export function startScene(folder) {
       timeout: 120_000,
     });
   writeFileSync(join(folder, 'seed.json'), JSON.stringify(SEED));
-  keyspan(`up --detach --port 0 --pkcs11-profile softhsm --seed ${join(folder, 'seed.json')}`);
+  keyspan(`up --detach --port 0 --token payroll:rehearsal --seed ${join(folder, 'seed.json')}`);
   return keyspan;
 }
 

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { launchChromium } from './chromium.mjs';
-import { addHistory, startScene } from './console-scene.mjs';
+import { addHistory, startScene, useToken } from './console-scene.mjs';
 
 const { all } = parseArgs({ options: { all: { type: 'string' } } }).values;
 const target = all ?? new URL('../docs/images', import.meta.url).pathname;
@@ -22,7 +22,7 @@ const WINDOW = { width: 1280, height: 800 };
 const VARIANTS = [
   ['light', 1280],
   ['dark', 1280],
-  ['light', 360],
+  ['light', 390],
   ['dark', 3840],
 ];
 
@@ -120,13 +120,31 @@ async function showDenial(page) {
   await fill('Caller', 'role/billing');
   await press('Encrypt');
   await shoot('denied');
-  await press('Dismiss');
   await go('audit');
   await page
     .getByRole('button', { name: /\d Encrypt/ })
     .first()
     .click();
   await shoot('audit');
+}
+
+async function showApplications(page, keyspan) {
+  const { go, sees, shoot } = drive(page);
+  const open = (name) => page.locator('main').getByRole('link', { name }).first().click();
+  await go('connect');
+  await shoot('connect');
+  await go('trace');
+  await sees('Waiting for calls');
+  const application = useToken(keyspan);
+  await sees('C_GenerateKey');
+  await shoot('trace');
+  await open(/^CloudHSM check/);
+  await shoot('trace-check');
+  await go('tokens');
+  await shoot('tokens');
+  await open('payroll');
+  await shoot('token');
+  application.kill();
 }
 
 async function showKeyStore(page) {
@@ -227,7 +245,7 @@ try {
     showFailover,
     showKeys,
     showDenial,
-    ...(all ? [showKeyStore, showRepair, showOperations] : []),
+    ...(all ? [showApplications, showKeyStore, showRepair, showOperations] : []),
   ];
   for (const show of tours) await show(page, keyspan);
 } finally {

@@ -44,7 +44,7 @@ export function mtlsActions({ findCluster, sessions, events }: UserContext): Mtl
     MtlsSetEnforcement: ({ session, ...fields }, _call, chain) =>
       change(`set-enforcement ${fields.level}`, session, async (admin) => {
         await setEnforcement(admin, { ...fields, isMutual: admin.cluster.mtls.trusts(chain) });
-        const { record, logins } = admin.cluster;
+        const { record, logins } = findCluster(sessions.use(session).cluster.id);
         const hasKeyStore = record.origin !== 'installation' && logins.has(USERS.kms);
         return fields.level === 'cluster' && hasKeyStore ? { cutsOffKms: true } : {};
       }),

@@ -84,9 +84,8 @@ const isSatisfied = ({ type }: Setting, wanted: unknown, actual: unknown): boole
 /** A restart changes most settings, but not those of the cluster or the home. */
 function explain(setting: Setting, actual: unknown, format: (value: unknown) => string): string {
   const { name, secret } = setting;
-  if (actual === undefined) {
-    return 'an older version is running, which may differ. To change that, run `keyspan down` first.';
-  }
+  const older = 'an older version is running, which may differ.';
+  if (actual === undefined) return `${older} To change that, run \`keyspan down\` first.`;
   const restart = 'To change that, use `keyspan restart` instead.';
   if (secret) return `the installation is running with another value. ${restart}`;
   if (name === 'ephemeral') return 'the installation is persistent.';

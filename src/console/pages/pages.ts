@@ -73,6 +73,27 @@ export const PAGES: readonly [PageEntry, ...PageEntry[]] = [
     load: async () => (await import('./objects/objects-page.js')).ObjectsPage,
   },
   {
+    path: 'connect',
+    title: 'Connect',
+    group: 'Applications',
+    icon: 'M5.5 1.8V5M10.5 1.8V5M3.5 5h9v2.5a4.5 4 0 0 1-9 0zM8 11.5v2.7',
+    load: async () => (await import('./connect/connect-page.js')).ConnectPage,
+  },
+  {
+    path: 'tokens',
+    title: 'Tokens',
+    group: 'Applications',
+    icon: 'M1.8 3.5h12.4v9H1.8zM4.3 6.3h3v3.4h-3zM9.8 6.8h2M9.8 9.2h2',
+    load: async () => (await import('./tokens/tokens-page.js')).TokensPage,
+  },
+  {
+    path: 'trace',
+    title: 'PKCS #11 trace',
+    group: 'Applications',
+    icon: 'M1.5 8h3L6.3 3l3.4 10l1.8-5h3',
+    load: async () => (await import('./trace/trace-page.js')).TracePage,
+  },
+  {
     path: 'audit',
     title: 'Audit log',
     group: 'Installation',

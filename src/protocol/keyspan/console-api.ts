@@ -30,6 +30,7 @@ export const READING_ACTIONS = [
   'KeyShow',
   'PolicyExplain',
   'TokenList',
+  'TokenShow',
   'UserList',
 ] as const satisfies readonly OperatorAction[];
 
@@ -52,8 +53,8 @@ export const BUTTON_ACTIONS = [
   'LoadStart',
   'LoadStop',
   'SignClusterCsr',
-  'TokenCreate',
   'TokenDelete',
+  'TokenSeed',
   'UserChangePassword',
   'UserCreate',
   'UserDelete',

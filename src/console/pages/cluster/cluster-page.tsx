@@ -2,7 +2,7 @@ import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-f
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
 import { Empty, Notice, Page, Tabs } from '../components/layout.js';
 import { Mark, Status } from '../components/status.js';
-import { FailedStores } from '../key-stores/failed-stores.js';
+import { FailedStores } from '../components/failed-stores.js';
 import { frame } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { addHsm, startLoad, stopLoad } from './cluster-actions.js';

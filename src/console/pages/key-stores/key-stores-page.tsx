@@ -9,7 +9,7 @@ import { formatRegion } from '../state/callers.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { CreateStore } from './create-store.js';
-import { FailedStores } from './failed-stores.js';
+import { FailedStores } from '../components/failed-stores.js';
 import { Connection, describeKind, StorePage } from './store-page.js';
 
 const COLUMNS: readonly Column<KeyStoreSummary>[] = [

@@ -1,6 +1,6 @@
 import { findRepair, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
-import { Command } from '../components/command.js';
-import { Notice } from '../components/layout.js';
+import { Command } from './command.js';
+import { Notice } from './layout.js';
 import { link } from '../state/route.js';
 
 /** A notice for each store that failed to connect. The start page shows these too. */
