@@ -79,7 +79,7 @@ function FindingItem({ outcome, subject, count, reason, advice, firstCall }: Fin
       </div>
       <Details
         items={[
-          ['Why', `${reason}.`],
+          ['Why', `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`],
           ['Instead', advice],
           ['First call', first],
         ]}
