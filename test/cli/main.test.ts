@@ -35,6 +35,11 @@ test('--help lists every command', async () => {
     expect(stdout.toString()).toMatch(new RegExp(`^ +${verb}[ |]`, 'm'));
 });
 
+test("--help leaves out a group's hidden commands", async () => {
+  const { stdout } = await keyspan(['--help']);
+  expect(stdout.toString()).toMatch(/install,\s+uninstall,\s+jar$/m);
+});
+
 test('each command is available when only its own part of the program is loaded', async () => {
   const { stdout } = await keyspan(['--help']);
   const [, listed = ''] = stdout.toString().split('Starting and watching:');

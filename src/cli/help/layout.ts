@@ -26,7 +26,8 @@ export const HELP_LAYOUT: HelpConfiguration = {
     return command.parent?.parent ? term : term.replace(/ .*/, '');
   },
   subcommandDescription(command) {
-    const verbs = command.commands.map((verb) => verb.name());
+    const shown = command.createHelp().visibleCommands(command);
+    const verbs = shown.map((verb) => verb.name()).filter((name) => name !== 'help');
     return command.description() + (verbs.length > 0 ? `: ${verbs.join(', ')}` : '');
   },
 };

@@ -26,6 +26,6 @@ async function credentials(options: ClusterOptions): Promise<number> {
   const rows = Object.entries(document).flatMap(([kind, fields]) =>
     Object.entries(fields as Record<string, string>).map(([name, value]) => [kind, name, value]),
   );
-  print(table(['WHAT', 'MEMBER', 'VALUE'], rows));
+  print(table(['WHAT', 'FIELD', 'VALUE'], rows));
   return EXIT.ok;
 }
