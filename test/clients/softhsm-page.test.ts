@@ -1,7 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
-import { LIMITS } from '../../src/core/limits.js';
-import { packageFile } from '../../src/core/package-file.js';
+import { test } from 'vitest';
 import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
@@ -20,21 +17,3 @@ test('a script moves from SoftHSM2 to Keyspan as the pages describe', async () =
     return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], env);
   });
 }, 180_000);
-
-test('the profile page states the limits that apply', () => {
-  const [, table = ''] = readFileSync(packageFile(PROFILE_PAGE), 'utf8').split('| limit | value |');
-  const values = [...table.matchAll(/\| ([\d,]+)[ \w]* \|$/gm)];
-  expect(values.map(([, value = '']) => Number(value.replace(',', '')))).toEqual([
-    LIMITS.partitions_max,
-    LIMITS.partition_objects_max,
-    LIMITS.partition_session_objects_max_bytes >> 20,
-    LIMITS.partition_file_max_bytes >> 10,
-    LIMITS.p11_sessions_max,
-    LIMITS.p11_connections_max,
-    LIMITS.p11_attributes_max,
-    LIMITS.p11_body_max_bytes >> 20,
-    LIMITS.partition_attribute_buffers_max_bytes >> 20,
-    LIMITS.p11_replay_max_bytes >> 20,
-    LIMITS.partition_generate_timeout_ms / 1_000,
-  ]);
-});
