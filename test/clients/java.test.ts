@@ -140,7 +140,7 @@ function isPromised(row: string, module: 'ours' | 'stock'): boolean {
   const cells = line.split('|').map((cell) => cell.trim());
   const [, , ours = '', old = '', wide = '', , java = ''] = cells;
   if (java === '' || java.startsWith('no')) return false;
-  if (module === 'stock' && java === 'with our module') return false;
+  if (module === 'stock' && java === "with Keyspan's module") return false;
   const stock = clientVersion()?.isWide ? wide : old;
   const carried = module === 'ours' ? ours : stock;
   return java.includes('hashes itself') || carried.startsWith('yes');
