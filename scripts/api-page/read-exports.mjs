@@ -1,7 +1,6 @@
 // Turns each export into an entry of the reference:
 // { name, kind, doc, code: lines of TypeScript, groups: lists of { code, doc } }.
 import { SymbolFlags } from 'typescript/unstable/sync';
-import { FLAGS } from '../../dist/settings/flags.js';
 import { formatName, isBuiltIn, TypePrinter } from './type-printer.mjs';
 
 /** A type with more members has only their names listed. */
@@ -83,13 +82,6 @@ export class ExportReader {
 
   #doc(symbol) {
     const text = symbol.getDocumentationComment(this.#checker);
-    return { text: text || this.#nameFlag(symbol), tags: symbol.getJsDocTags(this.#checker) };
-  }
-
-  /** The options that come from the table of settings have no doc comment of their own. */
-  #nameFlag(symbol) {
-    const flag = FLAGS.find(({ option }) => option === symbol.name);
-    const isSetting = symbol.declarations.every(({ path }) => path.includes('/src/settings/'));
-    return flag && isSetting ? `see [\`--${flag.long}\`](configuration.md)` : '';
+    return { text, tags: symbol.getJsDocTags(this.#checker) };
   }
 }

@@ -15,8 +15,8 @@ export type { InstallationSnapshot } from './installation-snapshot.js';
 export type { TestHsm } from './test-hsm.js';
 
 /**
- * The options of `keyspan run` that describe the installation. Unlike there, `faults` is on by
- * default.
+ * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
+ * case. Here `faults` is on by default. The options for several machines are refused.
  */
 export interface KeyspanOptions extends Omit<EphemeralOptions, 'seed' | 'ephemeral'> {
   /** the path of a seed file, or its content */
