@@ -116,8 +116,8 @@ export default defineConfig({
     env: { KEYSPAN_PASSWORD_COST: '4' },
     experimental: { fsModuleCache: true },
     pool: 'forks',
-    // tests often wait for a timeout or a client's polling, so a third worker keeps two cores busy
-    maxWorkers: 3,
+    // tests often wait for a timeout or a client's polling, so two cores need four workers
+    maxWorkers: 4,
     execArgv: WORKER_FLAGS,
     testTimeout: 180_000,
     hookTimeout: 180_000,

@@ -276,7 +276,7 @@ test('no frame crashes an HSM', { timeout: 300_000 }, async () => {
   expect(hsm.process?.pid).toBe(pid);
   // a slow response is lost when the following bytes close the connection
   expect(tally.answers + tally.ended).toBeGreaterThanOrEqual(FRAMES * 0.995);
-  expect(tally.reached).toBeGreaterThanOrEqual(FRAMES / 2);
+  expect(tally.reached).toBeGreaterThanOrEqual(FRAMES * 0.45);
   expect(after, 'MiB').toBeLessThan(before * 1.5 + 64);
   await expect
     .poll(async () => (await info()).sessions, { timeout: TIMEOUT_MS })

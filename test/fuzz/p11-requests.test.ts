@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { P11CallName } from '../../src/protocol/p11/calls.js';
 import { P11_NAMES, P11_VERSIONS } from '../support/pkcs11/p11-arbitraries.js';
-import { fuzzSeed } from '../support/faults/mutation.js';
+import { fuzzFrames, fuzzSeed } from '../support/faults/mutation.js';
 import { p11Mutants, type P11Handles } from '../support/pkcs11/p11-mutation.js';
 
-const FRAMES = 50_000;
+const FRAMES = fuzzFrames();
 const HANDLES: P11Handles = {
   slot: 1,
   session: 0x11,

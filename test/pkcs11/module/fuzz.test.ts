@@ -1,17 +1,18 @@
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { fuzzFrames, fuzzSeed } from '../../support/faults/mutation.js';
 import { MODULE_SOURCES, ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 
 const programs = new ModulePrograms();
 afterAll(() => programs[Symbol.dispose]());
 
-const CALLS = 58_000;
+const CALLS = fuzzFrames();
 
 test('no call or reply makes the module access memory out of bounds', async () => {
   const module = await programs.sanitizedModule(['-DDIRECT_AFTER=1']);
   const own = ['tables.c', 'bytes.c'].map((name) => join(MODULE_SOURCES, name));
   const fuzz = await programs.program('fuzz', { files: ['liar', ...own] });
-  const seed = String(Date.now() % 1_000_000);
+  const seed = String(fuzzSeed());
   const socket = join(programs.folder, 'liar.sock');
   const words = [fuzz, module, socket, String(CALLS), seed];
   const { code, output } = await new RunningProgram(words, {}).ended;
