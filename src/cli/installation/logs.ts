@@ -5,6 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { LogReader } from '../../core/system/log-reader.js';
 import { printable } from '../../core/text/printable-text.js';
+import { resolveHsm } from '../clusters/selection.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, note, print } from '../terminal/output.js';
@@ -23,7 +24,7 @@ export function define(program: Command): void {
   program
     .add('logs', 'print the logs of the daemon and all HSMs, merged by time')
     .option('-f, --follow', 'wait for new lines')
-    .option('--hsm <id>', 'only lines about this HSM')
+    .option('--hsm <hsm>', 'only lines about this HSM: its id or its zone')
     .option('--request <id>', 'only lines about this request, from all processes')
     .handle(logs);
 }
@@ -32,15 +33,25 @@ export function define(program: Command): void {
 async function logs(options: LogsOptions): Promise<number> {
   const home = findHome(options.home);
   if (existsSync(home.machine)) note(ONE_MACHINE);
+  const filter = { ...options, ...(await findHsm(options)) };
   const files = new LogFiles(home);
   for (;;) {
     files.open();
     for await (const line of merge(files.read(options.follow ?? false))) {
-      if (isWanted(line, options)) print(options.json ? line.text : formatLine(line.text));
+      if (isWanted(line, filter)) print(options.json ? line.text : formatLine(line.text));
     }
     if (!options.follow) return EXIT.ok;
     await pause(POLL_MS);
   }
+}
+
+/** An id needs no daemon, and may be that of a deleted HSM. */
+async function findHsm(options: LogsOptions): Promise<{ hsm: string } | undefined> {
+  const { hsm: zone } = options;
+  if (zone === undefined || !/^(?:[a-z-]+-\d)?[a-z]$/.test(zone)) return undefined;
+  const hsm = await resolveHsm(options, zone);
+  if (hsm !== zone) return { hsm };
+  throw new KeyspanError('KeyspanUsage', `No HSM is running in zone ${zone}. Give an HSM's id.`);
 }
 
 interface Line {

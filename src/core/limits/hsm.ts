@@ -45,7 +45,7 @@ export const HSM_LIMITS = {
   mfa_tokens_used_max: 4_096,
   /** the largest M in M-of-N, and the most signatures in one approval */
   quorum_approvals_max: 8,
-  /** session keys per session; each exists on one HSM */
+  /** session keys per HSM; each exists on only one */
   session_keys_max: 1_024,
   /** key references that a daemon reserves at a time */
   key_references_block: 64,

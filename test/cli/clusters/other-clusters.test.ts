@@ -65,6 +65,9 @@ test('hsm add, list and the verbs reach it, and name HSMs by zone (needs earlier
   expect(await failure('hsm kill b')).toMatch(RegExp(`unknown HSM b\\..* --cluster ${id}`));
   const own = (await daemon.hsms())[0]?.id;
   expect(await failure(`hsm kill ${own} --cluster ${id}`)).toContain(`no HSM ${own} in ${id}`);
+  const lines = (await text('logs --hsm a --json')).split('\n');
+  expect(lines.filter((line) => !line.includes(own))).toEqual([]);
+  expect(await failure('logs --hsm f')).toContain('No HSM is running in zone f.');
 });
 
 test('a zone with two HSMs names neither (needs earlier tests)', async () => {
