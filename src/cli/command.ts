@@ -1,4 +1,4 @@
-import { Command as BaseCommand, type Option } from 'commander';
+import { Command as BaseCommand, Option } from 'commander';
 import { expandTilde } from '../core/system/home.js';
 
 /**
@@ -8,6 +8,9 @@ import { expandTilde } from '../core/system/home.js';
 type Handler = (options: never, command: Command) => number | Promise<number>;
 
 const TAKES_PATH = /<(?:file|path|dir|directory|folder|socket)>$/;
+
+/** Commands were released with either name, so each accepts both. */
+const OTHER_NAMES: Readonly<Record<string, string>> = { out: 'output', output: 'out' };
 
 /** A command or a group of commands of `keyspan`. */
 export class Command extends BaseCommand {
@@ -27,7 +30,13 @@ export class Command extends BaseCommand {
   override addOption(option: Option): this {
     if (!TAKES_PATH.test(option.flags)) return super.addOption(option);
     const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
-    return super.addOption(option.argParser((path, earlier) => parse(expandTilde(path), earlier)));
+    const expand = (path: string, earlier?: unknown): unknown => parse(expandTilde(path), earlier);
+    const other = OTHER_NAMES[option.name()];
+    if (other !== undefined) {
+      super.addOption(new Option(`--${other} <path>`).hideHelp());
+      this.on(`option:${other}`, (path) => this.setOptionValue(option.name(), expand(path)));
+    }
+    return super.addOption(option.argParser(expand));
   }
 
   /** Adds a subcommand that accepts `--home` and `--json`. */

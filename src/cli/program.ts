@@ -22,6 +22,9 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   exitOnOutputError(() => program.outcome.code);
   let current: AnyCommand = program;
   Object.assign(errorStyle, { json: wantsJson(args), command: program.name() });
+  if (args[0] === 'help' && !args.some((arg) => arg.startsWith('-'))) {
+    return (await import('./help/usage-error.js')).printHelp(program, args.slice(1));
+  }
   followSubcommands(program, (command) => {
     current = command;
     errorStyle.command += ` ${command.name()}`;

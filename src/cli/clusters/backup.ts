@@ -25,6 +25,7 @@ export interface FileOptions extends SharedOptions {
 
 export function define(program: Command): void {
   const backup = program.add('backup', 'backups of clusters');
+  backup.addHelpText('after', '\nTo restore one: keyspan cluster create --from-backup ID');
   const file = '--passphrase-file <file>';
   const fromFile = 'file whose first line is the passphrase; prompted for by default';
   backup.add('list', 'list the backups of all clusters').handle(listBackups);

@@ -1,7 +1,7 @@
 import type { Command, CommanderError } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
 import { withHint } from '../terminal/error-text.js';
-import { errorStyle, isErrorForPeople, note, printError } from '../terminal/output.js';
+import { errorStyle, EXIT, isErrorForPeople, note, printError } from '../terminal/output.js';
 import { findCommand, guessCommands, listCommands, listPath } from './guesses.js';
 
 /**
@@ -28,6 +28,27 @@ export async function reportUsageError(
     const group = findCommand(await loadProgram(), listPath(command)) ?? command;
     hint = explainGuess(group, command.args);
   }
+  printUsageError(message, hint);
+}
+
+/**
+ * Prints the help of the command that `words` name. Commander's own `help` reads only one word, and
+ * answers a wrong one with the whole first page.
+ * @returns the exit code
+ */
+export function printHelp(group: Command, words: readonly string[]): number {
+  const [word, ...rest] = words;
+  if (word === undefined || group.commands.length === 0) {
+    group.outputHelp();
+    return EXIT.ok;
+  }
+  const command = word === 'help' ? group : findCommand(group, [word]);
+  if (command) return printHelp(command, rest);
+  printUsageError(`unknown command '${word}'`, explainGuess(group, words));
+  return EXIT.usage;
+}
+
+function printUsageError(message: string, hint: string | undefined): void {
   const lines = hint === undefined ? [message] : [message, `(${hint})`];
   if (isErrorForPeople()) printError(withHint(usage(message), hint));
   else if (errorStyle.json) printError(usage(lines.join(' ').replaceAll('\n', ' ')));

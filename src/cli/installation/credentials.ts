@@ -17,7 +17,7 @@ async function credentials(options: ClusterOptions): Promise<number> {
   const { cluster } = options;
   const document = await callOperator(findHome(options.home), 'Credentials', { cluster });
   if (cluster !== undefined && !document.admin) {
-    note(`The users of ${cluster} chose their own passwords, which Keyspan does not keep.`);
+    note(`Keyspan keeps no passwords of the users of ${cluster}.`);
   }
   if (options.json) {
     printJson(document);

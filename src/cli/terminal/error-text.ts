@@ -33,6 +33,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [/^KeyspanUsage: (?:unknown|there is no) HSM/, '`keyspan hsm list` shows the HSMs.'],
   [/^KeyspanUsage: there is no cluster/, '`keyspan cluster list` shows the clusters.'],
+  [/^HsmMtlsRequired/, 'Use the cloudhsm-cli of `keyspan cloudhsm-client`, with a certificate.'],
   [/no cluster of its own/, 'Name a cluster with --cluster; `keyspan cluster list` shows them.'],
   [/^(?:CloudHsmInvalidRequest|KeyspanRefused: cluster-)/, '`keyspan status` shows its next step.'],
   [/^(?:KeyspanConnection|KeyspanDeadline|Dependency|KeyUnavail)/, 'Check `keyspan status`.'],

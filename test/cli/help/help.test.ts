@@ -34,6 +34,12 @@ describe('the help', () => {
     ]);
   });
 
+  test('is found for a command at any depth, and for a wrong guess', async () => {
+    expect(await piped('help key alias add')).toMatch(/^Usage: keyspan key alias add /);
+    expect(await piped('help backup restore')).toBe(await piped('backup restore'));
+    expect(await piped('help init')).toBe(await piped('init'));
+  });
+
   test('of run, and its completion, leave out the options for several machines', async () => {
     expect(await piped('up --help')).toMatch(/^Several machines:\n {2}--store /m);
     expect(await piped('run --help')).not.toMatch(/Several machines|--store|--join|--zone/);
@@ -67,6 +73,9 @@ describe('a wrong guess', () => {
     ['generate-datakey', 'call GenerateDataKey'],
     ['kms list-keys', 'aws kms'],
     ['stauts', 'status'],
+    ['stat', 'status'],
+    ['cluster restore', 'cluster create --from-backup ID'],
+    ['key-store update', 'key-store connect', 'aws kms update-custom-key-store'],
     ['snapshot create', 'snapshot take'],
     ['key describe app', 'key show'],
     ['key rm app', 'key delete'],

@@ -61,7 +61,7 @@ const PSS = ['-sigopt', 'rsa_padding_mode:pss', '-sigopt', 'rsa_pss_saltlen:dige
 
 test('verify takes a signature in base64, and ECDSA as r and s', async () => {
   const [path, by] = [fresh('formats.sig'), ['--key', 'alias/p256']];
-  await run(['sign', short, '-o', path, ...by]);
+  await run(['sign', short, '--output', path, ...by]);
   const der = readFileSync(path);
   for (const signature of [openssl.run('base64', '-in', path), ecdsaFromDer(der, 32) ?? '']) {
     const verified = await run(['verify', short, '--signature', openssl.file(signature), ...by]);
