@@ -76,16 +76,30 @@ export async function readVariables(
   return { status, variables: { ...variables, ...(await clusterVariables(home, cluster)) } };
 }
 
-/** The variables that differ between clusters. Clients read a cluster's CA from a file. */
+/**
+ * Clients read a cluster's CA from a file.
+ * @param trustAnchor undefined for the default cluster, whose CA is the installation's
+ * @returns the file's path
+ */
+export function writeClusterCa(
+  home: Home,
+  cluster: string,
+  trustAnchor: string | undefined,
+): string {
+  if (trustAnchor === undefined) return home.customerCa;
+  const path = join(home.public, `${cluster}.crt`);
+  writeFileSync(path, trustAnchor);
+  return path;
+}
+
+/** The variables that differ between clusters. */
 async function clusterVariables(home: Home, cluster: string): Promise<Record<string, string>> {
   const { region, websocket, trustAnchor } = await callOperator(home, 'ClusterEndpoints', {
     cluster,
   });
-  const ca = trustAnchor === undefined ? home.customerCa : join(home.public, `${cluster}.crt`);
-  if (trustAnchor !== undefined) writeFileSync(ca, trustAnchor);
   return {
     KEYSPAN_ENDPOINTS: websocket.join(','),
-    KEYSPAN_CA: ca,
+    KEYSPAN_CA: writeClusterCa(home, cluster, trustAnchor),
     AWS_REGION: region,
     AWS_DEFAULT_REGION: region,
   };

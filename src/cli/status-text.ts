@@ -10,7 +10,8 @@ import { table } from './terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
-export function hsmTable(hsms: readonly HsmStatus[]): string {
+export function hsmTable(hsms: readonly (HsmStatus & { readonly cluster?: string })[]): string {
+  const hasClusters = new Set(hsms.map(({ cluster }) => cluster)).size > 1;
   const hasReasons = hsms.some(({ reason }) => reason !== undefined);
   const hasMachines = hsms.some(({ machine }) => machine !== undefined);
   return table(
@@ -22,6 +23,7 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
       'ENI',
       'PID',
       'KEYS',
+      ...(hasClusters ? ['CLUSTER'] : []),
       ...(hasReasons ? ['REASON'] : []),
     ],
     hsms.map((hsm) => [
@@ -32,6 +34,7 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
       formatEni(hsm),
       String(hsm.pid ?? '-'),
       String(hsm.keys ?? '-'),
+      ...(hasClusters ? [hsm.cluster ?? '-'] : []),
       ...(hasReasons ? [inOneLine(hsm.reason ?? '')] : []),
     ]),
   );

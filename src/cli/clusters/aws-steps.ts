@@ -38,11 +38,22 @@ export class ShownAs {
   }
 }
 
-const HEADING = 'This stands for these commands, which work on AWS without `keyspan` in front:';
+const HEADING =
+  'This stands for these commands. On AWS, omit `keyspan`, use your own ids, and wait for each:';
 const pollMs = backoff({
   firstMs: LIMITS.cli_state_poll_first_ms,
   maxMs: LIMITS.cli_state_poll_max_ms,
 });
+
+/** Until it is disposed, Ctrl-C prints what is left behind, and then ends the process. */
+export function explainInterrupt(message: string): Disposable {
+  const leave = (): void => {
+    note(`\nInterrupted. ${message}`);
+    process.kill(process.pid, 'SIGINT');
+  };
+  process.once('SIGINT', leave);
+  return { [Symbol.dispose]: () => void process.off('SIGINT', leave) };
+}
 
 /** The AWS requests of one command, made by an account's root and shown as they are made. */
 export class AwsSteps implements ClusterSteps {
@@ -130,13 +141,19 @@ export class AwsSteps implements ClusterSteps {
     const { account, region } = this.#place;
     const caller = account === this.#status.account ? '' : ` --as ${rootArn(account)}`;
     const options = Object.entries({ ...params, region }).flatMap(([name, value]) =>
-      value === undefined ? [] : [`--${hyphenate(name)} ${formatValue(value)}`],
+      value === undefined ? [] : [formatOption(name, value)],
     );
     return [`keyspan aws${caller}`, service, hyphenate(action), ...options].join(' ');
   }
 }
 
 const hyphenate = (name: string): string => name.replace(/(?<=.)[A-Z]/g, '-$&').toLowerCase();
+
+/** Version 1 of the AWS CLI would download a URL that is the value of an option. */
+const formatOption = (name: string, value: unknown): string =>
+  typeof value === 'string' && /^https?:\/\//.test(value)
+    ? `--cli-input-json ${shellWord(JSON.stringify({ [name]: value }))}`
+    : `--${hyphenate(name)} ${formatValue(value)}`;
 
 const formatValue = (value: unknown): string =>
   value instanceof ShownAs ? value.words : [value].flat().map(String).map(shellWord).join(' ');

@@ -10,7 +10,7 @@ import { callLongRunning, callOperator } from '../operator-client.js';
 import { withHint } from '../terminal/error-text.js';
 import { note } from '../terminal/output.js';
 import { readNewPasswordFile } from '../terminal/passwords.js';
-import { AwsSteps } from './aws-steps.js';
+import { AwsSteps, explainInterrupt } from './aws-steps.js';
 import { noteNextSteps } from './cluster-list.js';
 import { findCluster } from './selection.js';
 
@@ -39,7 +39,9 @@ export async function createCluster(options: CreateOptions): Promise<number> {
     mode: options.mode && MODES[options.mode],
     subnets: options.subnet,
   });
+  const hint = `\`keyspan status\` shows its state; \`keyspan cluster delete ${id}\` removes it.`;
   try {
+    using _ = explainInterrupt(`${id} is unfinished. ${hint}`);
     await waitForState(steps, id, backup ? 'ACTIVE' : 'UNINITIALIZED');
     for (let at = 0; at < hsms; at++) {
       await createHsm(steps, id, zones[at % zones.length]);
@@ -47,7 +49,6 @@ export async function createCluster(options: CreateOptions): Promise<number> {
     }
   } catch (error) {
     if (error instanceof Error) error.message = `${id} was created, but then: ${error.message}`;
-    const hint = `\`keyspan status\` shows its state; \`keyspan cluster delete ${id}\` removes it.`;
     throw withHint(error, hint);
   }
   return await report(steps, options, await fetchCluster(home, id));

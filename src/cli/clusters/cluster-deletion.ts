@@ -7,7 +7,7 @@ import { callOperator } from '../operator-client.js';
 import { withHint } from '../terminal/error-text.js';
 import { EXIT, note } from '../terminal/output.js';
 import { confirm } from '../terminal/prompt.js';
-import { AwsSteps } from './aws-steps.js';
+import { AwsSteps, explainInterrupt } from './aws-steps.js';
 import { findCluster, isForKms } from './selection.js';
 
 export async function deleteCluster(
@@ -30,9 +30,15 @@ export async function deleteCluster(
     return EXIT.failed;
   }
   const steps = new AwsSteps(options, status, cluster);
+  using _ = explainInterrupt(`To finish the deletion, run: keyspan cluster delete ${id}`);
   await deleteWithHsms(steps, id);
   const { backups } = await callOperator(home, 'BackupList');
   const backup = backups.findLast((one) => one.cluster === id && !one.state.includes('DELET'))?.id;
   const undo = backup ? `\nTo restore it, run: keyspan cluster create --from-backup ${backup}` : '';
-  return steps.finish({ id, backup }, `Deleted ${id}.${undo}`);
+  const code = steps.finish({ id, backup }, `Deleted ${id}.${undo}`);
+  if (store && !options.json) {
+    const move = `keyspan key-store connect ${store.id} --cluster RESTORED_CLUSTER`;
+    note(line`The keys of the key store ${store.name} are unusable until you run: ${move}`);
+  }
+  return code;
 }

@@ -60,7 +60,8 @@ async function listHsms(options: ClusterOptions): Promise<number> {
   const { cluster: id } = options;
   const all = id === undefined ? listClusters(status) : [findCluster(status, id)];
   const hsms = all.flatMap((cluster) => cluster.hsms);
-  return printResult(options, hsms, hsmTable(hsms));
+  const rows = all.flatMap((one) => one.hsms.map((hsm) => ({ ...hsm, cluster: one.id })));
+  return printResult(options, hsms, hsmTable(rows));
 }
 
 async function changeHsm(

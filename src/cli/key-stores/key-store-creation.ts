@@ -2,7 +2,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { AwsSteps, ShownAs } from '../clusters/aws-steps.js';
+import { writeClusterCa } from '../client-variables.js';
+import { AwsSteps, explainInterrupt, ShownAs } from '../clusters/aws-steps.js';
 import { findCluster, isForKms } from '../clusters/selection.js';
 import { callOperator } from '../operator-client.js';
 import { shellWord } from '../own-command.js';
@@ -88,6 +89,7 @@ async function createOnCluster(
   const { trustAnchor } = await callOperator(steps.home, 'ClusterEndpoints', {
     cluster: cluster.id,
   });
+  const caFile = writeClusterCa(steps.home, cluster.id, trustAnchor);
   const hasUser = (await fetchUsers(onCluster)).some((one) => one.username === KMS_USER.username);
   const namesAdmin = (options.admin ?? options.adminPasswordFile) !== undefined;
   const isUserReady = hasUser && options.passwordFile !== undefined && !namesAdmin;
@@ -97,11 +99,13 @@ async function createOnCluster(
   const created = await steps.kms('CreateCustomKeyStore', {
     CustomKeyStoreName: options.name,
     CloudHsmClusterId: cluster.id,
-    TrustAnchorCertificate: new ShownAs(`file://${cluster.id}-ca.crt`, trustAnchor),
+    TrustAnchorCertificate: new ShownAs(shellWord(`file://${caFile}`), trustAnchor),
     KeyStorePassword: hidePassword(password),
   });
   const id = created['CustomKeyStoreId'] as string;
   try {
+    const finish = `keyspan key-store connect ${id} --reset-password`;
+    using _ = explainInterrupt(`${id} was created. To finish it, run: ${finish}`);
     if (admin) await setUpKmsUser(steps, admin, password);
   } catch (error) {
     // a store that cannot connect would keep the name and the cluster from a second attempt
@@ -134,8 +138,11 @@ function chooseCluster(
     const choices = [first, ...others].map((one) => `--cluster ${one.id}`).join(' or ');
     throw mistake(`Several clusters could back the key store. Add ${choices}.`);
   }
-  if (keyStores.some((store) => store.name === name)) {
-    throw mistake(`A key store named ${name} already exists.`);
+  const existing = keyStores.find((store) => store.name === name);
+  if (existing) {
+    const next = ` To connect it, run: keyspan key-store connect ${existing.id}`;
+    const advice = existing.state === 'CONNECTED' ? '' : next;
+    throw mistake(`A key store named ${name} already exists.${advice}`);
   }
   const unfinished = unused.find(({ nextStep }) => nextStep);
   const remedy = unfinished ? `For ${unfinished.id}, keyspan status shows the next step.` : create;

@@ -1,5 +1,6 @@
 import { line } from '../../core/text/printable-text.js';
 import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import { findRevival } from '../../protocol/keyspan/next-step.js';
 import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
 import { table } from '../terminal/output.js';
 
@@ -27,14 +28,34 @@ export function describeTrouble(
   const { name, state, error = '' } = store;
   const repair = findRepair(store);
   if (repair) {
-    const commands = repair.commands.map((command) => line`  ${command}`);
-    return ['', line`The key store ${name} is ${state} with ${error}.`, repair.text, ...commands];
+    const heading = line`The key store ${name} is ${state} with ${error}.`;
+    return ['', heading, repair.text, ...indent(repair.commands)];
   }
+  // as on AWS, a store stays CONNECTED whatever happens to its cluster
+  if (state !== 'CONNECTED' || store.cluster === undefined) return [];
   const cluster = clusters.find(({ id }) => id === store.cluster);
-  if (state !== 'CONNECTED' || !cluster?.mtlsEnforced) return [];
+  const [cause, ...advice] = findObstacle(store, cluster);
+  if (cause === undefined) return [];
+  const reason = `${store.cluster} ${cause}`;
+  return ['', line`The keys of the key store ${name} cannot be used: ${reason}.`, ...advice];
+}
+
+const indent = (commands: readonly string[]): string[] => commands.map((one) => line`  ${one}`);
+
+/** @returns what is wrong with the cluster and the lines of its repair, or nothing */
+function findObstacle(store: KeyStoreSummary, cluster: ClusterStatus | undefined): string[] {
+  if (!cluster || cluster.state === 'DELETED') {
+    const { commands = [] } = findRepair({ ...store, error: 'CLUSTER_NOT_FOUND' }) ?? {};
+    return ['was deleted', ...indent(commands)];
+  }
+  const { id, hsms, mtlsEnforced } = cluster;
+  if (!hsms.some(({ state }) => state === 'ACTIVE' || state === 'DEGRADED')) {
+    const otherwise = `keyspan hsm ${hsms.length === 0 ? 'add' : 'list'} --cluster ${id}`;
+    return ['has no active HSM', ...indent([findRevival(hsms) ?? otherwise])];
+  }
+  if (!mtlsEnforced) return [];
   return [
-    '',
-    line`The keys of the key store ${name} cannot be used: ${cluster.id} enforces mutual TLS.`,
+    'enforces mutual TLS',
     'KMS has no client certificate. As the admin, turn the enforcement off:',
     '  cloudhsm-cli cluster mtls set-enforcement --level none',
   ];

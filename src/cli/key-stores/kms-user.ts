@@ -27,9 +27,11 @@ export async function setUpKmsUser(
 ): Promise<void> {
   const { users } = await admin.query('UserList');
   const user = users.find(({ username }) => username === KMS_USER.username);
+  const { username: adminName, cluster } = admin.login ?? {};
+  const login = `CLOUDHSM_ROLE=admin CLOUDHSM_PIN=${adminName}:"$ADMIN_PASSWORD"`;
   const change = async (verb: string, action: 'UserCreate' | 'UserChangePassword') => {
     const options = `--username kmsuser --role crypto-user --password ${VARIABLE}`;
-    steps.show(`keyspan cloudhsm-cli user ${verb} ${options} --cluster-id ${admin.login?.cluster}`);
+    steps.show(`${login} keyspan cloudhsm-cli user ${verb} ${options} --cluster-id ${cluster}`);
     await admin.act(action, { ...KMS_USER, password });
   };
   try {

@@ -1,5 +1,6 @@
 // Sequences of CloudHSM calls that the command line shares with the console's pages.
 import type { CloudHsmCluster, CloudHsmHsm } from '../aws/cloudhsm.js';
+import { findRevival } from './next-step.js';
 import type { HsmStatus } from './operator.js';
 
 /** How to reach the CloudHSM API, as the root of a cluster's account and in its region. */
@@ -66,6 +67,11 @@ export async function createHsm(
 export async function deleteWithHsms(steps: ClusterSteps, id: string): Promise<void> {
   const { Hsms = [], State } = (await steps.describeCluster(id)) ?? {};
   // the last HSM makes the final backup, so it must be one that is in service
+  const needsBackup = Hsms.length > 0 && !State?.includes('INITIALIZE');
+  const revival = needsBackup && findRevival(await steps.listHsms(id));
+  if (revival) {
+    throw steps.refusal(`${id} needs an active HSM for its final backup. First run: ${revival}`);
+  }
   const rank = (hsm: CloudHsmHsm): number => Number(hsm.State === 'ACTIVE');
   for (const hsm of Hsms.toSorted((a, b) => rank(a) - rank(b))) await deleteHsm(steps, id, hsm);
   if (State !== 'DELETE_IN_PROGRESS') await steps.cloudHsm('DeleteCluster', { ClusterId: id });

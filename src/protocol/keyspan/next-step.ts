@@ -31,6 +31,13 @@ const REVIVALS: Readonly<Record<string, string>> = {
   PAUSED: 'resume',
 };
 
+/** @returns the command that brings one of the HSMs back, if the operator took them all down */
+export function findRevival(hsms: ClusterProgress['hsms']): string | undefined {
+  const [first] = hsms;
+  const areAllDown = hsms.every(({ state }) => state in REVIVALS);
+  return first && areAllDown ? `keyspan hsm ${REVIVALS[first.state]} ${first.id}` : undefined;
+}
+
 const wait = (until: string): NextStep => ({ step: 'wait', text: `Wait ${until}.`, commands: [] });
 
 /** @returns undefined for a cluster that is active, being changed or being deleted */
@@ -42,10 +49,10 @@ export function findNextStep(cluster: ClusterProgress): NextStep | undefined {
   if (cluster.isActivated) return wait('until the activation is complete');
   const [first] = hsms;
   if (!first) return createHsm(cluster);
-  const verb = REVIVALS[first.state];
-  if (verb) {
-    const text = `Its only HSM is ${first.state}, so ${verb} it.`;
-    return { step: 'start-hsm', text, commands: [`keyspan hsm ${verb} ${first.id}`] };
+  const revival = findRevival(hsms);
+  if (revival) {
+    const text = `Its only HSM is ${first.state}, so ${REVIVALS[first.state]} it.`;
+    return { step: 'start-hsm', text, commands: [revival] };
   }
   if (first.state !== 'ACTIVE') return wait(`until ${first.id} is ACTIVE`);
   if (state === 'INITIALIZED') return activate(cluster);

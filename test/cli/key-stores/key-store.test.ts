@@ -1,9 +1,14 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { inShell } from '../../support/daemon/shell.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 
 /** The tests take one cluster and its key store through their lives, so their order matters. */
@@ -20,9 +25,22 @@ const piped = (line: string, input: string) =>
 
 /** The service and action of each command that was shown. */
 const listSteps = (commands: readonly string[]): string[] =>
-  commands.map((one) => /(?:keyspan (?:aws|cloudhsm-cli) )?(\S+ \S+)/.exec(one)?.[1] ?? '');
+  commands.map((one) => /(?:.*keyspan (?:aws|cloudhsm-cli) )?(\S+ \S+)/.exec(one)?.[1] ?? '');
 const listShownSteps = (stderr: string): string[] =>
   listSteps(stderr.split('\n').filter((line) => line.startsWith('  ')));
+
+/** Presses Ctrl-C when a command shows a step, and returns what it has written by its end. */
+async function interrupt(line: string, step: string): Promise<string> {
+  const args = [packageFile('dist/cli/keyspan.cjs'), '--home', home, ...line.split(' ')];
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  let stderr = '';
+  child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+    stderr += chunk;
+    if (!child.killed && stderr.includes(step)) child.kill('SIGINT');
+  });
+  expect(await once(child, 'close'), stderr).toEqual([null, 'SIGINT']);
+  return stderr;
+}
 
 const logIn = async (role: string, pin: string): Promise<number> => {
   const env = { CLOUDHSM_ROLE: role, CLOUDHSM_PIN: pin };
@@ -80,13 +98,30 @@ describe('a newcomer', () => {
     await text(`user delete kmsuser --cluster ${cluster}`);
   });
 
+  test('can paste the commands that a key store stands for', async () => {
+    const undo = async (): Promise<void> => {
+      await text('key-store delete pasted');
+      await text(`user delete kmsuser --cluster ${cluster}`);
+    };
+    const { commands } = await json('key-store create pasted --no-connect');
+    expect(await failure('key-store create pasted')).toContain('keyspan key-store connect cks-');
+    await undo();
+    const { admin } = await json(`credentials --cluster ${cluster}`);
+    const passwords = { ADMIN_PASSWORD: admin.password, KMSUSER_PASSWORD: 'pasted-password' };
+    const env = { KEYSPAN_HOME: home, ...passwords };
+    const { stdout, stderr } = await inShell(`${commands.join(' &&\n')} && echo done`, { env });
+    expect(stdout, stderr).toMatch(/done\n$/);
+    await undo();
+  });
+
   test('gets a connected key store at a terminal, without a question', async () => {
     const [code, screen] = await onScreen(home, ['key-store', 'create', 'our letters']);
     expect(code, screen).toBe(0);
     store = (await json('key-store list'))[0].id;
     expect(screen).toContain(
       "  keyspan aws kms create-custom-key-store --custom-key-store-name 'our letters' " +
-        `--cloud-hsm-cluster-id ${cluster} --trust-anchor-certificate file://${cluster}-ca.crt ` +
+        `--cloud-hsm-cluster-id ${cluster} ` +
+        `--trust-anchor-certificate file://${home}/public/${cluster}.crt ` +
         '--key-store-password "$KMSUSER_PASSWORD" --region us-east-1\n',
     );
     expect(screen).toContain(`Created the key store our letters (${store}). It is CONNECTED.`);
@@ -184,17 +219,30 @@ describe('a failed key store', () => {
     expect([state, commands.length]).toEqual(['CONNECTED', 2]);
   });
 
+  test('is told from one that works when its HSMs are down, which also keeps them', async () => {
+    const hsms: { id: string }[] = await json(`hsm list --cluster ${cluster}`);
+    for (const { id } of hsms) await text(`hsm pause ${id}`);
+    const repair = `keyspan hsm resume ${hsms[0]?.id}`;
+    expect(await text('status')).toContain(`${cluster} has no active HSM.\n  ${repair}`);
+    expect(await failure(`cluster delete ${cluster}`)).toContain(repair);
+    expect(await text('hsm list')).toMatch(new RegExp(` CLUSTER\\b[^]* PAUSED .* ${cluster}`));
+    for (const { id } of hsms) await text(`hsm resume ${id}`);
+    await eventually(async () => !/CATCH|PAUSED/.test(await text('hsm list')) || undefined, 'HSMs');
+  });
+
   test("moves to a cluster from a backup, whose admin's password is still known", async () => {
     const backup = await text(`backup create --cluster ${cluster}`);
     expect(await text('backup list')).toMatch(new RegExp(`${backup} +READY .* ${cluster}`));
-    await text(`key-store disconnect ${store}`);
-    const deleted = await json(`cluster delete ${cluster}`);
-    expect(listSteps(deleted.commands)).toEqual([
+    const deleted = await run(`cluster delete ${cluster}`);
+    expect(deleted.stderr).toContain(`keyspan key-store connect ${store} --cluster`);
+    expect(listShownSteps(deleted.stderr)).toEqual([
       'cloudhsmv2 delete-hsm',
       'cloudhsmv2 delete-hsm',
       'cloudhsmv2 delete-cluster',
     ]);
-    expect(deleted.backup).not.toBe(backup);
+    expect(/--from-backup (\S+)/.exec(deleted.stdout)?.[1] ?? backup).not.toBe(backup);
+    expect(await text('status')).toMatch(/CONNECTED[^]* was deleted\.[^]*--from-backup/);
+    await text(`key-store disconnect ${store}`);
     expect(await failure(`key-store connect ${store}`)).toMatch(/CLUSTER_NOT_FOUND.*--from-backup/);
     cluster = await text(`cluster create --from-backup ${backup}`);
     await text(`key-store connect ${store} --cluster ${cluster} --reset-password`);
@@ -214,6 +262,8 @@ test('an external key store is created, connected and deleted in its region', as
   const proxy = `--xks ${(await daemon.status()).endpoints.xks} --credential ${credential}`;
   const created = await run(`key-store create orders ${proxy} --region eu-west-1 --no-connect`);
   expect(created.stderr).toContain('RawSecretAccessKey="$XKS_SECRET" --region eu-west-1');
+  // version 1 of the AWS CLI would download a URL that is the value of an option
+  expect(created.stderr).toContain(`--cli-input-json '{"XksProxyUriEndpoint":"https://`);
   expect(await json('key-store show orders')).toMatchObject({ state: 'DISCONNECTED', keys: [] });
   expect(await failure('key-store connect orders --reset-password')).toContain('no kmsuser');
   expect(await text('key-store connect orders')).toBe('The key store orders is CONNECTED.');
@@ -228,4 +278,10 @@ test('a cluster that is not initialized shows its next step, and has no backup',
   expect(await failure(`backup create --cluster ${stdout.trim()}`)).toContain('it is not active');
   expect(await failure('key-store create more')).toContain('status shows the next step');
   expect(await text(`cluster delete ${stdout.trim()}`)).toBe(`Deleted ${stdout.trim()}.`);
+});
+
+test('Ctrl-C says which cluster it leaves behind', async () => {
+  const stderr = await interrupt('cluster create --initialize', 'create-hsm');
+  const { id } = (await json('cluster list')).find((one: { nextStep?: object }) => one.nextStep);
+  expect(stderr).toMatch(new RegExp(`Interrupted. ${id} is unfinished.* cluster delete ${id}`));
 });
