@@ -29,7 +29,12 @@ export const importPublicKey = (spki: Uint8Array): KeyObject =>
 
 /** Parses a public key. Returns undefined for anything else. */
 export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
-  return tryOr(() => importPublicKey(spki), undefined);
+  return tryOr(() => {
+    const key = importPublicKey(spki);
+    // this throws for the point at infinity, on which asymmetricKeyDetails aborts the process
+    if (key.asymmetricKeyType === 'ec') key.export({ format: 'der', type: 'spki' });
+    return key;
+  }, undefined);
 }
 
 /** Modulus and public exponent of an RSA key, big-endian. */

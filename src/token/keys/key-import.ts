@@ -1,8 +1,9 @@
-import { createPrivateKey, type KeyObject } from 'node:crypto';
+import { createECDH, createPrivateKey, type KeyObject } from 'node:crypto';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { CURVES, ecCurveNamed } from '../../core/cryptography/curves.js';
+import { splitElements, valueStart } from '../../core/cryptography/der.js';
 import {
   isMlDsa,
   pkcs8OfKeys,
@@ -23,9 +24,27 @@ export type PrivateKeyKind =
 
 const RSA_BITS = { min: 2_048, max: 4_096, step: 256 };
 
+/**
+ * OpenSSL reads any number, but with 0 a token fails as if it were broken.
+ * @throws unless it is positive and less than the curve's order
+ */
+function checkPrivateNumber(key: KeyObject): void {
+  // this throws for a number that is too long, on which asymmetricKeyDetails aborts the process
+  const sec1 = key.export({ format: 'der', type: 'sec1' });
+  try {
+    const [, number = sec1] = splitElements(sec1);
+    const { namedCurve } = key.asymmetricKeyDetails ?? {};
+    if (namedCurve) createECDH(namedCurve).setPrivateKey(number.subarray(valueStart(number, 0)));
+  } finally {
+    wipe(sec1);
+  }
+}
+
 function parse(pkcs8: Uint8Array): KeyObject {
   try {
-    return createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
+    const key = createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
+    if (key.asymmetricKeyType === 'ec') checkPrivateNumber(key);
+    return key;
   } catch {
     // the cause is omitted, because it might reveal key material
     throw new KeyspanError('HsmDataInvalid', 'the data is not a private key');

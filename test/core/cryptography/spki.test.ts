@@ -1,7 +1,11 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { octetString } from '../../../src/core/cryptography/der.js';
-import { extractPublicKeyBits, extractRsaParts } from '../../../src/core/cryptography/spki.js';
+import {
+  extractPublicKeyBits,
+  extractRsaParts,
+  parsePublicKey,
+} from '../../../src/core/cryptography/spki.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const spki = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
@@ -30,4 +34,9 @@ test('an RSA key has a modulus and an exponent', () => {
   const { n, e } = extractRsaParts(spki(publicKey));
   expect(n).toHaveLength(256);
   expect(e.toString('hex')).toBe('010001');
+});
+
+test('the point at infinity is not a public key', () => {
+  const infinity = Buffer.from('3019301306072a8648ce3d020106082a8648ce3d03010703020000', 'hex');
+  expect(parsePublicKey(infinity) === undefined).toBe(true);
 });

@@ -2,6 +2,7 @@ import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } f
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { CURVE_NAMES } from '../../../src/core/cryptography/curves.js';
+import { octetString, sequence } from '../../../src/core/cryptography/der.js';
 import { deriveSpki } from '../../../src/core/cryptography/spki.js';
 import { importSecret, privateKeyKind } from '../../../src/token/keys/key-import.js';
 import type { KeyKind } from '../../../src/token/key-kind.js';
@@ -128,6 +129,18 @@ test('a key of another kind is refused', () => {
   }
   const ed = generateKeyPairSync('ed25519').privateKey.export({ format: 'der', type: 'pkcs8' });
   expect(privateKeyKind(ed)).toMatchObject({ curve: 'ed25519', seed: ed.subarray(-32) });
+});
+
+const P256_ORDER = 'ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551';
+
+test.each([
+  ['zero', '00'.repeat(32)],
+  ["the curve's order", P256_ORDER],
+  ['too long', '11'.repeat(40)],
+])('an EC key whose private number is %s is refused', (_, number) => {
+  const header = Buffer.from('020100301306072a8648ce3d020106082a8648ce3d030107', 'hex');
+  const key = sequence(Buffer.from('020101', 'hex'), octetString(Buffer.from(number, 'hex')));
+  expect(() => privateKeyKind(sequence(header, octetString(key)))).toThrow(invalid);
 });
 
 test('a secret of any length can be a session object', () => {
