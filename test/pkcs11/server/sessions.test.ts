@@ -207,6 +207,8 @@ describe('a login', () => {
     expect(await login('password without a name')).toBe(CKR.PIN_INCORRECT);
     expect(await login(fixture.pin.split(':')[1] ?? '')).toBe(CKR.OK);
     expect(await login(':no name')).toBe(CKR.PIN_INCORRECT);
+    expect(await login('nobody:')).toBe(CKR.PIN_INCORRECT);
+    expect(await login('no bödy:password1')).toBe(CKR.PIN_INCORRECT);
     expect(await login('')).toBe(CKR.PIN_LEN_RANGE);
     expect(await login('x'.repeat(200))).toBe(CKR.PIN_LEN_RANGE);
     expect(await login(fixture.pin, 7)).toBe(CKR.USER_TYPE_INVALID);
@@ -271,6 +273,7 @@ describe('a login', () => {
     const change = async (before: string, after: string): Promise<number> =>
       await client.code('C_SetPIN', [session, Buffer.from(before), Buffer.from(after)]);
     expect(await change('changer:wrong-one', 'changer:password2')).toBe(CKR.PIN_INCORRECT);
+    expect(await change('changer:', 'changer:password2')).toBe(CKR.PIN_INCORRECT);
     expect(await change('changer:password1', 'other:password2')).toBe(CKR.PIN_INCORRECT);
     expect(await change('changer:password1', 'changer:short')).toBe(CKR.PIN_LEN_RANGE);
     expect(await change('changer:password1', 'password2')).toBe(CKR.OK);

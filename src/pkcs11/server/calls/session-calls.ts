@@ -40,6 +40,12 @@ function defaultUser(application: Application, handle: number): string | undefin
   return application.options.defaultUser(application.session(handle).view.cluster);
 }
 
+/** A name or password that no user can have is refused before it reaches an HSM's users. */
+const IMPOSSIBLE_PIN = {
+  HsmBadFrame: 'PIN_INCORRECT',
+  ValidationException: 'PIN_INCORRECT',
+} as const;
+
 const ROLES = { user: 'crypto-user', so: 'admin' } as const;
 
 async function login(
@@ -58,7 +64,10 @@ async function login(
   };
   try {
     pin = read();
-    const opened = await cluster.login(pin.username, pin.password);
+    const opened = await withReturnValues(
+      IMPOSSIBLE_PIN,
+      cluster.login(pin.username, pin.password),
+    );
     if (opened.role !== ROLES[user]) {
       cluster.logout(opened);
       throw fail(
@@ -144,7 +153,8 @@ export const SESSION_CALLS: Handlers = {
     if (old.username !== username || next.username !== username)
       throw fail('PIN_INCORRECT', 'both PINs must belong to the user who is logged in');
     // verify the old PIN with a separate login
-    view.cluster.logout(await view.cluster.login(username, old.password));
+    const proof = view.cluster.login(username, old.password);
+    view.cluster.logout(await withReturnValues(IMPOSSIBLE_PIN, proof));
     const fields = { username, role: ROLES[view.user], password: next.password };
     await withReturnValues(
       { HsmBadFrame: 'PIN_LEN_RANGE', ValidationException: 'PIN_LEN_RANGE' },
