@@ -4,8 +4,12 @@
 #include <openssl/err.h>
 #include <stdbool.h>
 
+/*
+ * These are above libssl's reasons. nginx looks at the reason without its library, and does not log
+ * a failure that it takes for a client's mistake.
+ */
 enum reason {
-  CANNOT_CONNECT = 100,
+  CANNOT_CONNECT = 10000,
   PIN_MISSING,
   LOGIN_FAILED,
   KEY_NOT_FOUND,

@@ -27,7 +27,7 @@ static CK_RV search(CK_SESSION_HANDLE session, struct known_key *key) {
 static bool succeeds(CK_RV rv) {
   if (rv == CKR_OK || rv == REPORTED) return rv == CKR_OK;
   if (rv == CKR_DEVICE_ERROR || rv == CKR_DEVICE_REMOVED || rv == CKR_TOKEN_NOT_PRESENT) {
-    return FAIL(CANNOT_CONNECT, "no HSM answered");
+    return FAIL(CANNOT_CONNECT, "no HSM answered; the component's log has the cause");
   }
   return FAIL(OPERATION_FAILED, "PKCS #11 error 0x%lx; keyspan pkcs11 trace shows why", rv);
 }

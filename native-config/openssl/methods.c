@@ -65,8 +65,9 @@ static int rsa_decrypt(int length, const unsigned char *in, unsigned char *out, 
 }
 
 /* The result is what a reference file holds: the primes and what follows from them are 0. */
-static int rsa_generate(RSA *key, int bits, BIGNUM *exponent, BN_GENCB *progress) {
+static int rsa_generate(RSA *key, int bits, int primes, BIGNUM *exponent, BN_GENCB *progress) {
   (void)progress;
+  if (primes != 2) return FAIL(NOT_SUPPORTED, "the engine generates RSA keys with two primes");
   struct reference reference;
   BIGNUM *modulus = key_generate_rsa(bits, exponent, &reference);
   return modulus != NULL &&
@@ -121,7 +122,7 @@ void methods_redirect(RSA_METHOD *rsa, EC_KEY_METHOD *ec, const struct abilities
   software_rsa_decrypt = RSA_meth_get_priv_dec(rsa);
   RSA_meth_set_priv_enc(rsa, rsa_sign);
   RSA_meth_set_priv_dec(rsa, rsa_decrypt);
-  if (abilities->generates_rsa_keys) RSA_meth_set_keygen(rsa, rsa_generate);
+  if (abilities->generates_rsa_keys) RSA_meth_set_multi_prime_keygen(rsa, rsa_generate);
 
   int (*encode)(int, const unsigned char *, int, unsigned char *, unsigned *, const BIGNUM *,
                 const BIGNUM *, EC_KEY *);

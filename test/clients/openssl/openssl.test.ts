@@ -200,6 +200,7 @@ test('the engine generates RSA keys in the cluster', () => {
   const filter = `key-reference=${referenceIn(read('generated.key'))}`;
   expect(succeed(`cloudhsm-cli key list --filter ${filter}`)).toContain('"total_key_count": 1');
   expectFailure(`openssl genrsa ${ENGINE} 1024`, '2048, 3072 or 4096 bits');
+  expectFailure(`openssl genrsa ${ENGINE} -primes 3 2048`, 'two primes');
 });
 
 /** Resolves if the server proves that it has the key of this certificate. */
@@ -239,11 +240,12 @@ async function serve(command: readonly string[], port: number, variables = {}): 
 const forEachKind = (lines: string): string =>
   KINDS.map((kind) => lines.replaceAll('web', kind)).join('\n');
 
-async function startNginx(firstLine: string, variables = {}): Promise<number> {
+async function startNginx(firstLine: string, variables = {}, rsaKey = 'rsa.key'): Promise<number> {
   const port = await freePort();
   const settings = nginxSettings(PAGE, port)
     .replace('ssl_engine cloudhsm;', firstLine)
-    .replace(/ssl_certificate web.*\n.*/, forEachKind);
+    .replace(/ssl_certificate web.*\n.*/, forEachKind)
+    .replace('rsa.key', rsaKey);
   writeFileSync(path('nginx.conf'), `daemon off;\n${settings}`);
   await serve([NGINX, '-p', path('.'), '-e', 'stderr', '-c', 'nginx.conf'], port, variables);
   return port;
@@ -278,6 +280,14 @@ test('Apache does too, through the engine', async () => {
   writeFileSync(path('apache.conf'), [...modules, ...user, ...own, settings].join('\n'));
   await serve(['/usr/sbin/apache2', '-d', path('.'), '-f', 'apache.conf', '-DFOREGROUND'], port);
   await expect(shakeHandsInEveryWay(port)).resolves.toHaveLength(4);
+});
+
+test("nginx logs a missing key, instead of taking it for a client's mistake", async () => {
+  const key = { reference: '0x00000000007fffff', kind: 'rsa', publicPem: publicPem('rsa.key') };
+  writeFileSync(path('deleted.key'), referencePem(key, 'reference-pem') ?? '');
+  const port = await startNginx('ssl_engine cloudhsm;', {}, 'deleted.key');
+  await expect(shakeHands(port, 'rsa', 'TLSv1.3')).rejects.toThrow('internal error');
+  await expect.poll(() => read('nginx.log'), { timeout: 5_000 }).toContain('key not found');
 });
 
 test('a server that becomes a daemon releases the pipes of whoever started it', async () => {
