@@ -2,11 +2,11 @@
 import { execFile, spawn } from 'node:child_process';
 import { createPublicKey, verify } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture, signal } from '../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
@@ -75,7 +75,7 @@ afterAll(() => daemon?.[Symbol.asyncDispose]());
 
 test("it refuses what AWS's provider refuses", async () => {
   const args = ['-cp', classPath, 'Refusals', client.user, client.password];
-  expectChecks(await run('java', args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 5);
+  expectChecks(await run('java', args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 6);
 });
 
 describe('with clear key extraction and plain ECDH', () => {
@@ -152,6 +152,15 @@ test('the jar works from another class loader, under another name, and merged in
   );
 });
 
+test('a client whose Node.js has moved says to install it again', async () => {
+  const folder = join(daemon.home.root, 'moved/libexec');
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'keyspan-bridge.args'), `${join(folder, 'node')}\n`);
+  await expect(
+    run('java', ['-cp', classPath, 'Signer'], { KEYSPAN_CLOUDHSM_PREFIX: 'moved' }),
+  ).rejects.toThrow(/ProviderInitializationException: .*node no longer exists.*install" again/);
+});
+
 test('the example passes', async () => {
   const example = packageFile('examples/java/OrderSignerTest.java');
   expect(await run('java', ['-ea', '-cp', jar, example], compilerEnv())).toContain('passed');
@@ -171,8 +180,8 @@ describe('a running application', () => {
   let signer: ReturnType<typeof start>;
   let publicKey = '';
 
-  function start() {
-    const options = { env: environment(), cwd: daemon.home.root };
+  function start(env: object = {}) {
+    const options = { env: environment(env), cwd: daemon.home.root };
     const child = spawn('java', ['-cp', classPath, 'Signer'], options);
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
     const read = async (): Promise<string> => String((await lines.next()).value);
@@ -266,11 +275,31 @@ describe('a running application', () => {
     expect(await signer.ask('stop')).toBe('no failure');
   });
 
-  test('logs in again after the daemon restarts, and leaves no process behind', async () => {
+  async function startWithOldPassword(): Promise<typeof signer> {
+    const setPassword = (verb: string, password: string): Promise<string> => {
+      writeFileSync(join(daemon.home.root, 'password'), password);
+      return keyspan(`user ${verb} rotated --password-file password`);
+    };
+    await setPassword('create', 'first-password');
+    const started = start({ HSM_USER: 'rotated', HSM_PASSWORD: 'first-password' });
+    onTestFinished(() => void started.child.kill());
+    await started.read();
+    await setPassword('change-password', 'second-password');
+    return started;
+  }
+
+  test('logs in again after a restart unless its password has changed', async () => {
+    const outdated = await startWithOldPassword();
     await daemon.down();
     await daemon.up({ hsms: 2, port: 0 });
     await daemon.allActive();
     expectSignature(await signer.ask('sign'));
+    const refusal = /AuthenticationException: .*could not log in again.*Incorrect credentials/;
+    expect(await outdated.ask('sign')).toMatch(refusal);
+    expect(await outdated.ask('sign')).toMatch(refusal);
+  });
+
+  test('leaves no process behind', async () => {
     const bridge = await signer.ask('children');
     expect(bridge).toMatch(/^\d+$/);
     signer.child.kill('SIGKILL');

@@ -81,6 +81,7 @@ final class Ciphers {
     parts.write(encryptor.update(data, 5, 20_000));
     parts.write(encryptor.doFinal(data, 20_005, data.length - 20_005));
     Check.equal(expected, parts.toByteArray());
+    shortBuffers(encryptor, data, expected);
     Cipher decryptor = Check.cipher(name, Check.HSM, Cipher.DECRYPT_MODE, key, iv);
     Check.fails(
         ShortBufferException.class,
@@ -100,12 +101,27 @@ final class Ciphers {
     }
   }
 
+  /** A call whose output does not fit has no effect, whichever call comes next. */
+  private static void shortBuffers(Cipher cipher, byte[] data, byte[] expected) throws Exception {
+    ByteArrayOutputStream parts = new ByteArrayOutputStream();
+    parts.write(cipher.update(data, 0, 21));
+    int size = cipher.getOutputSize(30);
+    Check.fails(ShortBufferException.class, "", () -> cipher.update(data, 21, 30, new byte[1]));
+    Check.equal(size, cipher.getOutputSize(30));
+    parts.write(cipher.update(data, 21, 30));
+    int rest = data.length - 51;
+    Check.fails(ShortBufferException.class, "", () -> cipher.doFinal(data, 51, rest, new byte[1]));
+    parts.write(cipher.doFinal(data, 51, rest));
+    Check.equal(expected, parts.toByteArray());
+  }
+
   private static void gcm(SecretKey key) throws Exception {
     String name = "AES/GCM/NoPadding";
     byte[] ignored = Check.random(12);
     Cipher encryptor =
         Check.cipher(name, Check.HSM, Cipher.ENCRYPT_MODE, key, new GCMParameterSpec(96, ignored));
     encryptor.updateAAD(VALUE);
+    Check.fails(ShortBufferException.class, "", () -> encryptor.doFinal(VALUE, 0, 9, new byte[9]));
     byte[] sealed = encryptor.doFinal(Check.MESSAGE);
     Check.equal(false, Arrays.equals(ignored, encryptor.getIV()));
     var spec = new GCMParameterSpec(96, encryptor.getIV());

@@ -15,15 +15,19 @@ import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyType;
 import com.amazonaws.cloudhsm.jce.provider.authentication.AuthenticationStrategyCallback;
 import java.io.ByteArrayOutputStream;
+import java.security.InvalidAlgorithmParameterException;
 import java.security.InvalidKeyException;
 import java.security.Key;
 import java.security.KeyFactory;
 import java.security.KeyPair;
+import java.security.KeyPairGenerator;
 import java.security.KeyStoreException;
 import java.security.NoSuchAlgorithmException;
 import java.security.Signature;
 import java.security.UnrecoverableKeyException;
 import java.security.spec.InvalidKeySpecException;
+import java.security.spec.MGF1ParameterSpec;
+import java.security.spec.PSSParameterSpec;
 import java.security.spec.X509EncodedKeySpec;
 import javax.crypto.Cipher;
 import javax.crypto.KeyAgreement;
@@ -42,6 +46,7 @@ public final class Refusals {
     CloudHsmProvider provider = Check.addProvider();
     Check.check("login", () -> login(provider, args[0], args[1]));
     Check.check("algorithms", Refusals::algorithms);
+    Check.check("late parameters", Refusals::lateParameters);
     Check.check("keys", Refusals::keys);
     Check.check("key store", Refusals::keyStore);
     Check.check("implicit login", () -> implicitLogin(provider, args[0], args[1]));
@@ -111,6 +116,19 @@ public final class Refusals {
     Mac mac = Mac.getInstance("HmacSHA256", Check.HSM);
     mac.init(aes);
     Check.fails(InternalException.class, "16288", () -> mac.doFinal(new byte[16_289]));
+  }
+
+  private static void lateParameters() throws Exception {
+    Signature signer = Signature.getInstance("SHA256withRSA/PSS", Check.HSM);
+    signer.initSign(KeyPairGenerator.getInstance("RSA", Check.HSM).generateKeyPair().getPrivate());
+    var parameters = new PSSParameterSpec("SHA-256", "MGF1", MGF1ParameterSpec.SHA256, 20, 1);
+    signer.update(Check.MESSAGE);
+    Check.fails(
+        InvalidAlgorithmParameterException.class,
+        "before the input",
+        () -> signer.setParameter(parameters));
+    signer.sign();
+    signer.setParameter(parameters);
   }
 
   private static void keys() throws Exception {

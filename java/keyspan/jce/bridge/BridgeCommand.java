@@ -32,6 +32,7 @@ public final class BridgeCommand {
     File file = new File(findPrefix(), "libexec/keyspan-bridge.args");
     try {
       List<String> command = new ArrayList<>(Files.readAllLines(file.toPath()));
+      requireInstalled(command, file);
       command.add("jce-bridge");
       Collections.addAll(command, options);
       return command;
@@ -42,6 +43,22 @@ public final class BridgeCommand {
                   + " \"keyspan cloudhsm-client install\" and set %s to its prefix.",
               file, PREFIX_VARIABLE),
           e);
+    }
+  }
+
+  /** The command names Node.js and Keyspan by their paths, which an upgrade may have changed. */
+  private static void requireInstalled(List<String> command, File source)
+      throws ProviderInitializationException {
+    String advice = "Run \"keyspan cloudhsm-client install\" again.";
+    if (command.isEmpty()) {
+      throw new ProviderInitializationException(source + " is empty. " + advice);
+    }
+    for (String word : command) {
+      File file = new File(word);
+      if (file.isAbsolute() && !file.exists()) {
+        throw new ProviderInitializationException(
+            file + " no longer exists, or this user cannot reach it. " + advice);
+      }
     }
   }
 

@@ -122,10 +122,20 @@ public final class CallFailure extends RuntimeException {
   }
 
   static RuntimeException unauthenticated(Exception cause) {
+    return unauthenticated(
+        "The provider is not logged in. Call login, or set HSM_USER and HSM_PASSWORD.", cause);
+  }
+
+  static RuntimeException loginEnded(LoginException cause) {
+    return unauthenticated(
+        "The provider could not log in again. Call logout, and log in with the current password. "
+            + cause.getMessage(),
+        cause);
+  }
+
+  private static RuntimeException unauthenticated(String message, Exception cause) {
     RuntimeException exception =
-        new AuthenticationException(
-            AuthenticationExceptionCause.UNAUTHENTICATED,
-            "The provider is not logged in. Call login, or set HSM_USER and HSM_PASSWORD.");
+        new AuthenticationException(AuthenticationExceptionCause.UNAUTHENTICATED, message);
     exception.initCause(cause);
     return exception;
   }

@@ -34,6 +34,9 @@ public final class Token {
   private byte[] pin;
   private boolean isImplicit;
 
+  /** Why it could not log in again, until the next login or logout. */
+  private LoginException refusal;
+
   private Token(String name, List<String> command) {
     this.name = name;
     this.command = command;
@@ -143,13 +146,14 @@ public final class Token {
       if (pin != null) {
         authenticate(pin);
       } else if (!logInImplicitly()) {
-        throw CallFailure.unauthenticated(null);
+        throw refusal == null ? CallFailure.unauthenticated(null) : CallFailure.loginEnded(refusal);
       }
       return connection;
     } catch (LoginException e) {
       // repeating a password that has changed would lock the user out
       pin = null;
-      throw CallFailure.unauthenticated(e);
+      refusal = e;
+      throw CallFailure.loginEnded(e);
     }
   }
 
@@ -192,6 +196,7 @@ public final class Token {
       }
     }
     pin = given;
+    refusal = null;
     ready = connection;
   }
 
@@ -223,6 +228,7 @@ public final class Token {
     pin = null;
     ready = null;
     isImplicit = false;
+    refusal = null;
     connection.close();
     OPEN.remove(name, this);
   }

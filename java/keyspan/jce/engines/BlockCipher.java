@@ -70,6 +70,16 @@ public final class BlockCipher extends HsmCipher {
   }
 
   @Override
+  Runnable checkpoint() {
+    Runnable restoreInput = super.checkpoint();
+    byte[] savedIv = nextIv;
+    return () -> {
+      restoreInput.run();
+      nextIv = savedIv;
+    };
+  }
+
+  @Override
   protected byte[] engineUpdate(byte[] data, int offset, int length) {
     byte[] all =
         Der.concat(

@@ -54,6 +54,16 @@ public final class GcmCipher extends HsmCipher {
   }
 
   @Override
+  Runnable checkpoint() {
+    Runnable restoreInput = super.checkpoint();
+    Runnable restoreAad = aad.checkpoint();
+    return () -> {
+      restoreInput.run();
+      restoreAad.run();
+    };
+  }
+
+  @Override
   void setGeneratedIv(byte[] generated) {
     iv = generated;
   }

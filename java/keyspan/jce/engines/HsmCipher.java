@@ -45,9 +45,6 @@ abstract class HsmCipher extends CipherSpi {
   private int mode;
   private KeyAttributesMap unwrappedAttributes;
 
-  /** Output that did not fit, kept for the repetition of the call with a larger buffer. */
-  private byte[] undelivered;
-
   HsmCipher(Token token, Family family) {
     this.token = token;
     this.family = family;
@@ -64,6 +61,11 @@ abstract class HsmCipher extends CipherSpi {
 
   /** Returns the mechanism for the next operation. */
   abstract Mechanism takeMechanism();
+
+  /** Returns an action that brings the operation back to its present state. */
+  Runnable checkpoint() {
+    return input.checkpoint();
+  }
 
   /** Is told the IV if the HSM has generated one. */
   void setGeneratedIv(byte[] iv) {}
@@ -132,7 +134,6 @@ abstract class HsmCipher extends CipherSpi {
         family.isSecret() ? SecretKey.class : isEncrypting() ? PublicKey.class : PrivateKey.class;
     this.key = HsmKey.require(token, key, family, kind);
     input.take();
-    undelivered = null;
     AlgorithmParameterSpec parameters = takeAttributes(spec);
     if (parameters != null
         && (parameterType() == null || !parameterType().isInstance(parameters))) {
@@ -166,10 +167,8 @@ abstract class HsmCipher extends CipherSpi {
   protected final int engineUpdate(
       byte[] data, int offset, int length, byte[] output, int outputOffset)
       throws ShortBufferException {
-    return deliver(
-        undelivered != null ? undelivered : engineUpdate(data, offset, length),
-        output,
-        outputOffset);
+    Runnable undo = checkpoint();
+    return deliver(engineUpdate(data, offset, length), output, outputOffset, undo);
   }
 
   @Override
@@ -194,10 +193,8 @@ abstract class HsmCipher extends CipherSpi {
   protected final int engineDoFinal(
       byte[] data, int offset, int length, byte[] output, int outputOffset)
       throws ShortBufferException, IllegalBlockSizeException, BadPaddingException {
-    return deliver(
-        undelivered != null ? undelivered : engineDoFinal(data, offset, length),
-        output,
-        outputOffset);
+    Runnable undo = checkpoint();
+    return deliver(engineDoFinal(data, offset, length), output, outputOffset, undo);
   }
 
   @Override
@@ -260,11 +257,11 @@ abstract class HsmCipher extends CipherSpi {
     return ciphertext.data;
   }
 
-  private int deliver(byte[] result, byte[] output, int offset) throws ShortBufferException {
-    boolean fits =
-        result.length == 0 || (output != null && result.length <= output.length - offset);
-    undelivered = fits ? null : result;
-    if (!fits) {
+  /** A call whose output does not fit is undone, so that the application can repeat it. */
+  private static int deliver(byte[] result, byte[] output, int offset, Runnable undo)
+      throws ShortBufferException {
+    if (result.length > (output == null ? 0 : Math.max(0, output.length - offset))) {
+      undo.run();
       throw new ShortBufferException("The output needs " + result.length + " bytes");
     }
     if (result.length > 0) {

@@ -27,6 +27,7 @@ public class HsmSignature extends SignatureSpi {
   private Mechanism mechanism;
   private MessageDigest digest;
   private HsmKey key;
+  private boolean hasInput;
 
   /** The hash is null for an algorithm that passes the message to the HSM. */
   public HsmSignature(Token token, Family family, Mechanism mechanism, Hash hash) {
@@ -38,6 +39,11 @@ public class HsmSignature extends SignatureSpi {
   final void configure(Mechanism mechanism, Hash hash) {
     this.mechanism = mechanism;
     digest = hash == null ? null : Software.digest(hash);
+  }
+
+  /** Whether an operation is under way, whose digest {@link #configure} would discard. */
+  final boolean hasInput() {
+    return hasInput;
   }
 
   void checkKey(HsmKey candidate) throws InvalidKeyException {}
@@ -72,6 +78,7 @@ public class HsmSignature extends SignatureSpi {
 
   @Override
   protected void engineUpdate(byte[] data, int offset, int length) {
+    hasInput |= length > 0;
     if (digest == null) {
       input.add(data, offset, length);
     } else {
@@ -128,6 +135,7 @@ public class HsmSignature extends SignatureSpi {
   private void init(HsmKey candidate) throws InvalidKeyException {
     checkKey(candidate);
     key = candidate;
+    hasInput = false;
     input.take();
     if (digest != null) {
       digest.reset();
@@ -135,6 +143,7 @@ public class HsmSignature extends SignatureSpi {
   }
 
   private byte[] takeInput() throws SignatureException {
+    hasInput = false;
     byte[] data = digest == null ? input.take() : digest.digest();
     if (mechanism == null) {
       throw new SignatureException("This algorithm needs parameters");

@@ -25,6 +25,16 @@ final class Input {
     return bytes.size();
   }
 
+  /** Returns an action that restores the present input. Nothing is copied unless it runs. */
+  Runnable checkpoint() {
+    ByteArrayOutputStream saved = bytes;
+    int size = saved.size();
+    return () -> {
+      bytes = new ByteArrayOutputStream();
+      bytes.write(saved.toByteArray(), 0, size);
+    };
+  }
+
   /** Returns the input, and starts again. */
   byte[] take() {
     byte[] all = bytes.toByteArray();

@@ -42,6 +42,9 @@ public final class PssSignature extends HsmSignature {
       throw new InvalidAlgorithmParameterException(
           "The parameters must be a PSSParameterSpec with the trailer field 1");
     }
+    if (hasInput()) {
+      throw new InvalidAlgorithmParameterException("The parameters must come before the input");
+    }
     PSSParameterSpec pss = (PSSParameterSpec) spec;
     Hash hash = Hashes.named(pss.getDigestAlgorithm(), namedHash);
     Hash mgf = Hashes.ofMgf(pss.getMGFAlgorithm(), pss.getMGFParameters());
