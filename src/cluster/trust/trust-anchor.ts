@@ -5,6 +5,7 @@ import type {
   X509Certificate as ParsedCertificate,
 } from '@peculiar/x509';
 import { assert } from '../../core/assert.js';
+import { checkPoint } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
@@ -157,7 +158,7 @@ function readCertificate(name: string, der: Buffer, parse: Parse): Certificate {
     }
   };
   const x509 = read(() => new X509Certificate(der));
-  const key = read(() => x509.publicKey);
+  const key = read(() => checkPoint(x509.publicKey));
   // check before parsing, because the parser does not support all curves
   if (!isAllowedKey(key)) refuseKey(name);
   return read(() => {

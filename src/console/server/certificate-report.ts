@@ -2,6 +2,7 @@ import { createHash, createPublicKey, verify, X509Certificate, type KeyObject } 
 import type { Attestation } from '../../cluster/trust/ceremony-certificates.js';
 import { checkClaim } from '../../cluster/trust/trust-anchor.js';
 import { contentOfPem, splitElements, valueStart } from '../../core/cryptography/der.js';
+import { checkPoint } from '../../core/cryptography/spki.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { describeKey, readCertificates } from '../../core/text/input-keys.js';
@@ -92,7 +93,7 @@ export const formatName = (name: string | undefined): string =>
   (name ?? '').replaceAll('\\,', ',').replaceAll('\n', ', ');
 
 const describePublicKey = (key: KeyObject): { publicKey: string; keyDigest: string } => ({
-  publicKey: describeKey(key).replace(/^an? /, ''),
+  publicKey: describeKey(checkPoint(key)).replace(/^an? /, ''),
   keyDigest: createHash('sha256').update(key.export(SPKI)).digest('hex'),
 });
 

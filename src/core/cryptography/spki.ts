@@ -27,14 +27,19 @@ export const computeKeyIdentifier = (spki: Uint8Array): Buffer =>
 export const importPublicKey = (spki: Uint8Array): KeyObject =>
   createPublicKey({ key: asBuffer(spki), format: 'der', type: 'spki' });
 
+/**
+ * Call this before reading the details of a user's public key: for the point at infinity,
+ * `asymmetricKeyDetails` aborts the process.
+ * @throws OpenSSL's error for that point
+ */
+export function checkPoint(key: KeyObject): KeyObject {
+  if (key.asymmetricKeyType === 'ec') key.export({ format: 'der', type: 'spki' });
+  return key;
+}
+
 /** Parses a public key. Returns undefined for anything else. */
 export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
-  return tryOr(() => {
-    const key = importPublicKey(spki);
-    // this throws for the point at infinity, on which asymmetricKeyDetails aborts the process
-    if (key.asymmetricKeyType === 'ec') key.export({ format: 'der', type: 'spki' });
-    return key;
-  }, undefined);
+  return tryOr(() => checkPoint(importPublicKey(spki)), undefined);
 }
 
 /** Modulus and public exponent of an RSA key, big-endian. */

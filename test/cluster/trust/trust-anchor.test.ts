@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkClaim } from '../../../src/cluster/trust/trust-anchor.js';
+import { encodePem, sequence, splitElements } from '../../../src/core/cryptography/der.js';
 import { isKeyspanError } from '../../../src/core/errors.js';
 import {
   CA,
@@ -368,4 +369,14 @@ describe('an input', () => {
       { numRuns: 1_000 },
     );
   });
+});
+
+test('a certificate whose key is the point at infinity is refused, and aborts nothing', async () => {
+  const infinity = Buffer.from('3019301306072a8648ce3d020106082a8648ce3d03010703020000', 'hex');
+  const { raw, publicKey: key } = new X509Certificate(root);
+  const spki = key.export({ format: 'der', type: 'spki' });
+  const [body, ...signature] = splitElements(raw);
+  const fields = splitElements(body).map((field) => (field.equals(spki) ? infinity : field));
+  const trustAnchor = encodePem('CERTIFICATE', sequence(sequence(...fields), ...signature));
+  expect(await refusal({ trustAnchor })).toContain('not a valid X.509 certificate');
 });

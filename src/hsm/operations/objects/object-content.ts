@@ -11,7 +11,7 @@ import {
   type MlDsaKeys,
   type ParameterSet,
 } from '../../../core/cryptography/post-quantum.js';
-import { importPublicKey, deriveSpki } from '../../../core/cryptography/spki.js';
+import { checkPoint, importPublicKey, deriveSpki } from '../../../core/cryptography/spki.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import {
   AES_LENGTHS,
@@ -260,7 +260,7 @@ export function readPublic(der: Uint8Array): {
 
 function parsePublic(der: Uint8Array): CryptoKey {
   try {
-    return importPublicKey(der);
+    return checkPoint(importPublicKey(der));
   } catch (cause) {
     throw new KeyspanError('HsmDataInvalid', 'the public key cannot be read', { cause });
   }
