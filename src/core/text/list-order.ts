@@ -1,4 +1,5 @@
 // How the console's lists are sorted and filtered, whether the browser or the daemon does it.
+import { printableName } from './printable-text.js';
 
 export type Sortable = string | number | undefined;
 
@@ -41,11 +42,18 @@ export function sortRows<Row>(
     .map(({ row }) => row);
 }
 
+/** Lets a filter with a backslash find the escapes that a list shows for hidden characters. */
+export const toSearchable = (text: string, filter: string): string =>
+  (filter.includes('\\')
+    ? [text, ...text.split('\n').map(printableName)].join('\n')
+    : text
+  ).toLowerCase();
+
 /** Returns a test of whether a text contains all words of the filter, in any case. */
 export function matchWords(filter: string): (text: string) => boolean {
   const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
   return (text) => {
-    const lower = text.toLowerCase();
+    const lower = toSearchable(text, filter);
     return words.every((word) => lower.includes(word));
   };
 }

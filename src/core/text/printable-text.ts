@@ -42,6 +42,13 @@ export function printable(text: string): string {
   return text.replaceAll(UNPRINTABLE, (one) => SHORT[one] ?? escaped(one));
 }
 
+/** Spaces that look like an ordinary one, and ordinary ones that a browser does not show. */
+const HIDDEN_SPACE = /[^\S ]|^ | $|(?<= ) /g;
+
+/** Like `printable`, but names that differ only in white space look different too. */
+export const printableName = (name: string): string =>
+  printable(name).replaceAll(HIDDEN_SPACE, escaped);
+
 /**
  * A template tag for a line of output: line`${id} is ${state}` passes each value through
  * `printable`.

@@ -45,7 +45,8 @@ describe('hostile text stays text', () => {
     await call('PutKeyPolicy', {
       Policy: policy.replace('Enable IAM User Permissions', `${TAG}\u00ad`),
     });
-    await tab.field('Search').fill('onerror');
+    await tab.field('Search').fill(String.raw`\u202e\u001b`);
+    await tab.sees(/^1 (of|key|match)/, tab.panel('KMS keys'));
     await expectShownAsText(tab.panel('KMS keys'));
     await tab.sees(String.raw`\u202e\u001b[2J`, tab.panel('KMS keys'));
     await link('alias/hostile').click();

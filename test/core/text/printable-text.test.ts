@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { line, printable, printableLines } from '../../../src/core/text/printable-text.js';
+import {
+  line,
+  printable,
+  printableLines,
+  printableName,
+} from '../../../src/core/text/printable-text.js';
 
 test.each([
   ['a\nb\r\tc', String.raw`a\nb\r\tc`],
@@ -31,4 +36,13 @@ test('preserves line breaks, and the meaning of JSON', () => {
   const json = printableLines(JSON.stringify(value, null, 2));
   expect(JSON.parse(json)).toEqual(value);
   expect(json).toMatch(/^[\x20-\x7e\nö]*$/);
+});
+
+test.each([
+  ['a b', 'a b'],
+  [' a b ', String.raw`\u0020a b\u0020`],
+  ['a  b', String.raw`a \u0020b`],
+  ['a\u00a0b\u2003c\n', String.raw`a\u00a0b\u2003c\n`],
+])('a name shows the white space that a browser would hide: %j', (name, shown) => {
+  expect(printableName(name)).toBe(shown);
 });

@@ -1,7 +1,7 @@
 import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
 import { isKmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import { sortRows } from '../../../core/text/list-order.js';
+import { sortRows, toSearchable } from '../../../core/text/list-order.js';
 import { parsePrincipal } from '../../../auth/principal.js';
 import type {
   KEY_ACTIONS,
@@ -78,7 +78,7 @@ export class KeyInventory {
   #matches(key: StoredKey, wanted: string): boolean {
     const aliases = this.#records.findAliases(key).map(({ arn }) => arn);
     return [key.arn, key.description, ...aliases].some((text) =>
-      text.toLowerCase().includes(wanted),
+      toSearchable(text, wanted).includes(wanted),
     );
   }
 

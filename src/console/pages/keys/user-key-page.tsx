@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { printableName } from '../../../core/text/printable-text.js';
 import type { SignMechanism } from '../../../protocol/hsm/mechanisms.js';
 import type { DescribedKey, KeyUser } from '../../../protocol/hsm/session-results.js';
 import { ActionButton } from '../components/action-button.js';
@@ -43,7 +44,7 @@ export function UserKeyPage({ login, reference }: { login: Login; reference: str
   };
   return (
     <Page
-      title={String(key?.attributes['label'] || reference)}
+      title={printableName(String(key?.attributes['label'] || reference))}
       summary={<a href={link('keys', { view: 'users' })}>All keys of {user.username}</a>}
     >
       <ErrorNotice error={error} />

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { printableName } from '../../../core/text/printable-text.js';
 import type { DescribedKey } from '../../../protocol/hsm/session-results.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command } from '../components/command.js';
@@ -29,7 +30,7 @@ const COLUMNS: readonly Column<DescribedKey>[] = [
     value: ({ attributes }) => String(attributes['label'] ?? ''),
     cell: (key) => (
       <a href={link('keys', { view: 'users', key: key['key-reference'] })}>
-        {key.attributes['label'] || '(no label)'}
+        {printableName(String(key.attributes['label'] ?? '')) || '(no label)'}
       </a>
     ),
   },

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { printableName } from '../../../core/text/printable-text.js';
 import type { ObjectDetails } from '../../../protocol/keyspan/object-views.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { Status } from '../components/status.js';
@@ -11,7 +12,10 @@ import { link } from '../state/route.js';
 export function KeyChain({ bucket, name }: { bucket: string; name: string }) {
   const { data, error } = useQuery('ObjectShow', { bucket, key: name });
   return (
-    <Page title={name} summary={<a href={link('objects', { bucket })}>All objects of {bucket}</a>}>
+    <Page
+      title={printableName(name)}
+      summary={<a href={link('objects', { bucket })}>All objects of {bucket}</a>}
+    >
       <ErrorNotice error={error} />
       {data && (
         <ol class="key-chain" aria-label="Chain of keys">

@@ -1,3 +1,4 @@
+import { printableName } from '../../../core/text/printable-text.js';
 import type { ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
 import type { ObjectSummary } from '../../../protocol/keyspan/object-views.js';
 import { Choice, TextField } from '../components/fields.js';
@@ -27,7 +28,7 @@ function Buckets() {
       {data && bucket === undefined && (
         <Panel title="Objects" flush>
           <Empty title="No buckets yet">
-            Create one with <code>aws s3 mb s3://letters</code>, and it appears here.
+            Create one with <code>keyspan aws s3 mb s3://letters</code>, and it appears here.
           </Empty>
         </Panel>
       )}
@@ -62,7 +63,7 @@ const listColumns = (bucket: string): readonly (Column<ObjectSummary> & { field:
     title: 'Object',
     field: 'name',
     class: 'fill',
-    cell: ({ key }) => <a href={link('objects', { bucket, object: key })}>{key}</a>,
+    cell: ({ key }) => <a href={link('objects', { bucket, object: key })}>{printableName(key)}</a>,
   },
   { title: 'Encryption', field: 'encryption', cell: ({ encryption }) => encryption },
   {

@@ -1,3 +1,4 @@
+import { printableName } from '../../../core/text/printable-text.js';
 import type {
   ConnectedApplication,
   TokenUse,
@@ -11,7 +12,7 @@ import { nameApplication } from './application-name.js';
 import { OtherMachines } from './other-machines.js';
 
 const formatUse = ({ label, sessions, login }: TokenUse): string =>
-  `${label}: ${plural(sessions, 'session')}, ` +
+  `${printableName(label)}: ${plural(sessions, 'session')}, ` +
   (login === undefined ? 'not logged in' : `logged in as ${login}`);
 
 const Uses = ({ tokens, directory }: ConnectedApplication) => (

@@ -1,3 +1,4 @@
+import { printableName } from '../../../core/text/printable-text.js';
 import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command } from '../components/command.js';
@@ -12,7 +13,7 @@ import { pkcs11Tool } from './pkcs11-tool.js';
 import { TokenObjects } from './token-objects.js';
 
 /** An application may initialize a token without a label. */
-export const nameToken = ({ label, serial }: TokenStatus): string => label || serial;
+export const nameToken = ({ label, serial }: TokenStatus): string => printableName(label) || serial;
 
 /** Returns the label if it can stand for this token, and no other, in a command. */
 function findUsableLabel({ label }: TokenStatus, all: readonly TokenStatus[]): string | undefined {
