@@ -36,7 +36,7 @@ export async function collectStatus(
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
-  const keyStores = kms ? summarizeKeyStores(kms, nowMs) : [];
+  const keyStores = kms ? summarizeKeyStores(kms, hsms, nowMs) : [];
   const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,
@@ -83,13 +83,20 @@ async function clusterStatus(
   return { ...status, ...(nextStep && { nextStep }) };
 }
 
-export const summarizeKeyStores = (kms: KeyStoreSource, nowMs: number): KeyStoreSummary[] =>
-  kms.listKeyStores().map((store) => {
+export function summarizeKeyStores(
+  kms: KeyStoreSource,
+  hsms: Pick<ServedClusters, 'control'>,
+  nowMs: number,
+): KeyStoreSummary[] {
+  const present = new Set<string>(hsms.control.present().map(({ record }) => record.id));
+  return kms.listKeyStores().map((store) => {
     const { id, name, account, region, failure: error, place } = store;
     const summary = { id, name, account, region, state: connectionState(store, nowMs), error };
-    if (place.type === 'AWS_CLOUDHSM') return { ...summary, cluster: place.cluster };
-    return { ...summary, proxy: place.endpoint + place.path };
+    if (place.type !== 'AWS_CLOUDHSM') return { ...summary, proxy: place.endpoint + place.path };
+    const { cluster } = place;
+    return { ...summary, cluster, ...(!present.has(cluster) && { clusterDeleted: true }) };
   });
+}
 
 const describeHealth = (
   own: ServedCluster,

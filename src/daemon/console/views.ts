@@ -26,7 +26,9 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
   ...userViews(parts.hsms.control),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),
-  KeyStoreList: async () => ({ stores: summarizeKeyStores(parts.kms, parts.simulated()) }),
+  KeyStoreList: async () => ({
+    stores: summarizeKeyStores(parts.kms, parts.hsms, parts.simulated()),
+  }),
   PrincipalList: async ({ account }) => {
     const { directory } = parts.callers;
     const arns = [...directory.users(account), ...directory.roles(account)].map(({ arn }) => arn);

@@ -11,6 +11,7 @@ export interface KeyStoreSummary {
   /** one of the two is present */
   readonly cluster?: string | undefined;
   readonly proxy?: string | undefined;
+  readonly clusterDeleted?: true;
 }
 
 /** What to do about a key store that failed to connect. */
@@ -84,8 +85,13 @@ export const findKmsUserChange = (error: string): 'create' | 'change-password' |
 export const needsNewCluster = (error: string): boolean =>
   error === 'CLUSTER_NOT_FOUND' || error === 'SUBNET_NOT_FOUND';
 
+/** The error to repair now. The cluster may have been deleted since the store failed. */
+export const findCause = ({ error, clusterDeleted }: KeyStoreSummary): string | undefined =>
+  error !== undefined && clusterDeleted ? 'CLUSTER_NOT_FOUND' : error;
+
 /** @returns undefined unless the store has failed */
-export function findRepair({ id, error, proxy }: KeyStoreSummary): KeyStoreRepair | undefined {
+export function findRepair(store: KeyStoreSummary): KeyStoreRepair | undefined {
+  const [{ id, proxy }, error] = [store, findCause(store)];
   if (error === undefined) return undefined;
   const [text, connect] = [adviseOn(error), `keyspan key-store connect ${id}`];
   if (proxy !== undefined && error === 'INVALID_CREDENTIALS') {

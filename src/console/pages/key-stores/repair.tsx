@@ -1,4 +1,5 @@
 import {
+  findCause,
   findKmsUserChange,
   findRepair,
   needsNewCluster,
@@ -33,7 +34,7 @@ export const Repair = ({ store, error }: { store: KeyStoreSummary; error: string
     <Notice tone="bad">
       <strong>{error}</strong> {findRepair(store)?.text}
     </Notice>
-    <RepairForm store={store} error={error} />
+    <RepairForm store={store} error={findCause(store) ?? error} />
   </Panel>
 );
 
