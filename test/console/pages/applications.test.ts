@@ -114,7 +114,7 @@ test('a SoftHSM2 user creates a token, sees why a call fails, and finds the obje
   await tab.field('Label').fill('payroll');
   await tab.field('User PIN').fill('123');
   await tab.button('Create the token').click();
-  await tab.sees('must have 4 to 255 bytes', tab.panel('New token'));
+  await tab.sees('The user PIN must have 4 to 255 bytes', tab.panel('New token'));
   await tab.sees("bob's token: 1 session, logged in as user", tab.panel('Connected applications'));
   await tab.expectAccessible();
   await tab.field('User PIN').fill(PIN);
@@ -168,6 +168,17 @@ test('a SoftHSM2 user creates a token, sees why a call fails, and finds the obje
   expect((await fixture.operate('TokenList')).tokens).toMatchObject([{ label: "bob's token" }]);
 });
 
+test('a label may begin with a dash, and labels that differ in spaces look different', async () => {
+  await tab.go('tokens');
+  await tab.button('New token').click();
+  await tab.field('Label').fill('-a\u00a0b');
+  await (await openShell()).run(`${KEYSPAN}\n${await tab.commandOf('Create the token')}`, { PIN });
+  await tab.comeBack();
+  await tab.field('Filter Tokens').fill(String.raw`a\u00a0b`);
+  await tab.sees('1 of 2 tokens');
+  await link(String.raw`-a\u00a0b`).waitFor();
+});
+
 test('the trace skips what it cannot show, and ends when its page is left', async () => {
   const user: OpenedSession = await fixture.openNew();
   const key = await createAes(user, 1);
@@ -190,6 +201,16 @@ test('the trace skips what it cannot show, and ends when its page is left', asyn
 
   await tab.go('tokens');
   await eventually(askForDirectUse, 'applications may call the HSM directly again');
+});
+
+test("a token's objects appear once an HSM is back", async () => {
+  const [{ id } = { id: '' }] = await fixture.daemon.hsms();
+  await fixture.operate('HsmStop', { id });
+  await tab.go('tokens');
+  await link("bob's token").click();
+  await tab.sees('no HSM can serve the token');
+  await fixture.operate('HsmStart', { id });
+  await tab.panel('Objects').waitFor();
 });
 
 test('clearing the findings does not clear those of `keyspan run --check`', async () => {

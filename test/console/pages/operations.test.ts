@@ -98,9 +98,28 @@ describe('someone who prototypes a key store', () => {
     await tab.expectAccessible();
     await fill({ 'Password of the admin': ADMIN_PASSWORD });
     await tab.button('Create the key store').click();
+    await confirm('Delete <b>ours</b>');
+    await tab.sees('No custom key stores');
+    await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
+
+    await tab.button('New key store').click();
+    await fill({
+      Name: 'x'.repeat(257),
+      'Password of the admin': ADMIN_PASSWORD,
+      'Password of kmsuser': PASSWORDS.KMSUSER_PASSWORD,
+    });
+    await tab.button('Create the key store').click();
+    await tab.sees('customKeyStoreName', tab.page.getByRole('alert'));
+    const { users } = await scene.operate('UserList', { cluster: scene.cluster });
+    expect(users.map(({ username }) => username)).not.toContain('kmsuser');
+    await fill({ Name: '<b>ours</b>' });
+    await runCommandOf('Create the key store');
+    await tab.comeBack();
+    await follow('<b>ours</b>');
     await tab.press('Connect <b>ours</b>');
     await createKey('letters');
     ciphertext = await scene.encrypt('alias/letters');
+    expect(await whyBlocked('Rotate now')).toContain('key store');
     await tab.page.goBack();
     await tab.sees('1 key', tab.panel('Keys'));
     await tab.sees('Enabled', row('alias/letters'));
@@ -207,6 +226,12 @@ describe('an operator', () => {
     await tab.sees('3 users');
   });
 
+  test('is warned that a key store depends on kmsuser, and finds users by their state', async () => {
+    await tab.field('Filter Users').fill('unlocked kms');
+    await follow('kmsuser');
+    await tab.sees('The key store <b>ours</b> logs in as this user');
+  });
+
   test('takes a backup, deletes it, and undoes that', async () => {
     await tab.go('backups');
     await tab.button('New backup').click();
@@ -217,6 +242,8 @@ describe('an operator', () => {
     await tab.sees(scene.cluster, row(id));
     await tab.expectAccessible();
     await follow(id);
+    // an AWS CLI that ignores AWS_ENDPOINT_URL would send a bare `aws` command to AWS
+    expect(await tab.commandOf('Delete')).toMatch(/^keyspan aws /);
     await confirm('Delete');
     await tab.sees('PENDING_DELETION', heading());
     await tab.press('Undo the deletion');
@@ -226,6 +253,16 @@ describe('an operator', () => {
 
   test("removes an HSM and its cluster, and restores the key store's keys", async () => {
     const [first = ''] = await listHsms();
+    await tab.go('key-stores');
+    await tab.press('Disconnect <b>ours</b>');
+    // it fails for another reason first, whose repair the deletion makes impossible
+    const { keyStores = [] } = await scene.operate('Status');
+    const CustomKeyStoreId = keyStores.find(({ cluster }) => cluster)?.id;
+    const params = { CustomKeyStoreId, KeyStorePassword: PASSWORDS.KMSUSER_PASSWORD };
+    await scene.operate('KmsCall', { action: 'UpdateCustomKeyStore', params });
+    await tab.press('Connect <b>ours</b>');
+    await tab.sees('FAILED with INVALID_CREDENTIALS');
+    await scene.resetPassword(PASSWORDS.KMSUSER_PASSWORD);
     await tab.go(`cluster?id=${scene.cluster}`);
     await confirm(`Remove ${first}`);
     await tab.page.getByRole('article', { name: first }).waitFor({ state: 'detached' });
@@ -235,9 +272,14 @@ describe('an operator', () => {
     expect(await whyBlocked(`Remove ${own?.id}`)).toContain('last HSM');
     expect(await tab.button('Delete cluster').count()).toBe(0);
 
+    // the default cluster must not take its place, or the forms would act on that one
+    for (const route of ['cluster?id', 'users?user=admin&cluster']) {
+      await tab.go(`${route}=${scene.cluster}`);
+      await tab.sees('Cluster not found', heading());
+    }
+
     await tab.go('key-stores');
-    await tab.press('Disconnect <b>ours</b>');
-    await tab.press('Connect <b>ours</b>');
+    await tab.sees('The cluster was deleted');
     await follow('Repair <b>ours</b>');
     const repair = tab.page.url();
     await follow(`Restore a backup of ${scene.cluster}`);
@@ -297,6 +339,10 @@ describe('an operator', () => {
     await tab.sees('CN=clients', tab.panel('Mutual TLS'));
     expect(await tab.page.getByText('deputy').count()).toBe(0);
     await tab.expectAccessible();
+    await tab.go('key-stores');
+    await tab.sees('Shut out by mutual TLS', row('<b>ours</b>'));
+    await tab.go(`keys?view=users&cluster=${scene.cluster}`);
+    expect(await tab.field('Cluster').inputValue()).toBe(scene.cluster);
   });
 });
 

@@ -30,6 +30,7 @@ interface CallRecord {
   readonly userIdentity: { readonly arn?: string; readonly invokedBy?: string };
   readonly resources?: readonly { readonly ARN: string }[];
   readonly requestParameters?: {
+    readonly customKeyStoreId?: string;
     readonly encryptionContext?: Readonly<Record<string, string>>;
   } | null;
   readonly errorCode?: string;
@@ -77,7 +78,7 @@ function describeCall(record: AuditRecord, name: NameResource): AuditRow {
     time: call.eventTime,
     caller: shortenArn(arn ?? invokedBy),
     action: call.eventName,
-    resource: name(call.resources?.at(-1)?.ARN ?? ''),
+    resource: name(call.resources?.at(-1)?.ARN ?? call.requestParameters?.customKeyStoreId ?? ''),
     error: call.errorCode,
     reason: denial?.reason ?? reason ?? call.errorMessage,
     hsm,

@@ -5,22 +5,22 @@ import {
   waitForState,
 } from '../../../protocol/keyspan/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
-import { callCloudHsm, stepsAt } from '../state/cloudhsm.js';
+import { callCloudHsm, cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
 import { sh } from '../state/shell-words.js';
 
 export const createBackup = (cluster: string): Action =>
   defineAction(sh`keyspan backup create --cluster ${cluster}`, 'BackupCreate', { cluster });
 
-export const deleteBackup = (backup: BackupStatus): Action =>
-  callCloudHsm(backup, sh`delete-backup --backup-id ${backup.id}`, 'DeleteBackup', {
-    BackupId: backup.id,
-  });
+function changeBackup(backup: BackupStatus, verb: 'Delete' | 'Restore'): Action {
+  const words = sh`${verb.toLowerCase()}-backup --backup-id ${backup.id}`;
+  const params = { BackupId: backup.id };
+  return callCloudHsm(backup, cloudHsmCommand(backup, words), `${verb}Backup`, params);
+}
+
+export const deleteBackup = (backup: BackupStatus): Action => changeBackup(backup, 'Delete');
 
 /** AWS's RestoreBackup only undoes a deletion. */
-export const undeleteBackup = (backup: BackupStatus): Action =>
-  callCloudHsm(backup, sh`restore-backup --backup-id ${backup.id}`, 'RestoreBackup', {
-    BackupId: backup.id,
-  });
+export const undeleteBackup = (backup: BackupStatus): Action => changeBackup(backup, 'Restore');
 
 /** @returns an action whose result is the new cluster's id */
 export const createFromBackup = (backup: BackupStatus, hsms: number): Action<string> => ({

@@ -1,6 +1,6 @@
 import { deleteHsm, deleteWithHsms } from '../../../protocol/keyspan/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
-import { awsCommand, stepsAt } from '../state/cloudhsm.js';
+import { cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
 import type { Cluster } from '../state/live.js';
 import { options, sh } from '../state/shell-words.js';
 
@@ -25,7 +25,7 @@ export function addHsm({ id, isOwn }: Pick<Cluster, 'id' | 'isOwn'>, az?: string
 
 /** Unlike `keyspan hsm remove`, DeleteHsm takes the backup that lets a cluster's last HSM go. */
 export const removeLastHsm = (cluster: Target, HsmId: string): Action => ({
-  command: awsCommand(cluster, sh`delete-hsm --cluster-id ${cluster.id} --hsm-id ${HsmId}`),
+  command: cloudHsmCommand(cluster, sh`delete-hsm --cluster-id ${cluster.id} --hsm-id ${HsmId}`),
   run: () => deleteHsm(stepsAt(cluster), cluster.id, { HsmId }),
 });
 

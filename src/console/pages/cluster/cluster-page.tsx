@@ -1,5 +1,6 @@
 import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-frames.js';
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
+import { ClusterNotFound } from '../components/cluster-not-found.js';
 import { Empty, Notice, Page, Tabs } from '../components/layout.js';
 import { Mark, Status } from '../components/status.js';
 import { FailedStores } from '../components/failed-stores.js';
@@ -15,8 +16,11 @@ import { Zones } from './zones.js';
 
 export function ClusterPage() {
   const { clusters, load, failedKeyStores } = frame.value as LiveFrame;
-  const cluster = clusters.find(({ id }) => id === params.value['id']) ?? clusters[0];
-  if (!cluster) return <NoCluster failed={failedKeyStores} />;
+  const wanted = params.value['id'];
+  const cluster = wanted ? clusters.find(({ id }) => id === wanted) : clusters[0];
+  if (!cluster) {
+    return wanted ? <ClusterNotFound id={wanted} /> : <NoCluster failed={failedKeyStores} />;
+  }
   const latest = narrowTo(cluster, frame.value as LiveFrame);
   const hasOwn = clusters.some(({ isOwn }) => isOwn);
   const actions = (
@@ -34,7 +38,7 @@ export function ClusterPage() {
       >
         Add HSM
       </ActionButton>
-      {!cluster.isForKms && <DeleteCluster cluster={cluster} />}
+      {!cluster.isForKms && <DeleteCluster key={cluster.id} cluster={cluster} />}
     </>
   );
   return (

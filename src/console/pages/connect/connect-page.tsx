@@ -1,10 +1,10 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { ConnectionSecrets } from '../../../protocol/keyspan/application-views.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command, CopyButton } from '../components/command.js';
 import { CodeBlock, Empty, ErrorNotice, Page, Panel, Tabs } from '../components/layout.js';
 import { defineAction } from '../state/actions.js';
-import { installation } from '../state/live.js';
+import { connection, installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { sh } from '../state/shell-words.js';
@@ -15,6 +15,8 @@ export function ConnectPage() {
   const { data, error } = useQuery('ConnectionShow', {});
   // the page forgets them when they are hidden, and when it is left
   const [secrets, setSecrets] = useState<ConnectionSecrets>();
+  // the next daemon may have others
+  useEffect(() => setSecrets(undefined), [connection.value]);
   const { home = '', region = '' } = installation.value ?? {};
   const target = data && { ...data, home, region };
   const reveal = defineAction(sh`keyspan env --home ${home}`, 'ConnectionSecrets', {});

@@ -1,11 +1,18 @@
 import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
 import { defineAction, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
-import { awsCommand, callCloudHsm } from '../state/cloudhsm.js';
+import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';
 import { installation, type Cluster } from '../state/live.js';
 import { sh } from '../state/shell-words.js';
 
 type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
+
+/** The commands are those of the CloudHSM User Guide, unless they need another account. */
+const awsCommand = (place: Place, words: string): string =>
+  cloudHsmCommand(place, words).replace(/^keyspan (?=aws cloudhsmv2)/, '');
+
+const callAws = (place: Place, words: string, action: string, params: object) =>
+  callCloudHsm(place, awsCommand(place, words), action, params);
 
 /** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
 export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
@@ -17,12 +24,12 @@ export function createCluster(
   const ids = subnets.map((id) => sh`${id}`).join(' ');
   const words = `create-cluster --hsm-type hsm2m.medium --subnet-ids ${ids}`;
   const params = { HsmType: 'hsm2m.medium', SubnetIds: subnets };
-  return callCloudHsm(place, words, 'CreateCluster', params) as ReturnType<typeof createCluster>;
+  return callAws(place, words, 'CreateCluster', params) as ReturnType<typeof createCluster>;
 }
 
 export function createHsm(cluster: Target, zone: string): Action {
   const words = sh`create-hsm --cluster-id ${cluster.id} --availability-zone ${zone}`;
-  return callCloudHsm(cluster, words, 'CreateHsm', {
+  return callAws(cluster, words, 'CreateHsm', {
     ClusterId: cluster.id,
     AvailabilityZone: zone,
   });
@@ -69,7 +76,7 @@ export function initializeCluster(cluster: Target, { signedCert, trustAnchor }: 
     `--signed-cert file://${id}_CustomerHsmCertificate.crt ` +
     '--trust-anchor file://customerCA.crt';
   const params = { ClusterId: id, SignedCert: signedCert, TrustAnchor: trustAnchor };
-  return callCloudHsm(
+  return callAws(
     cluster,
     `initialize-cluster --cluster-id ${id} \\\n  ${files}`,
     'InitializeCluster',

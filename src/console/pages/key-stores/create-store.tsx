@@ -3,13 +3,12 @@ import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Empty, Panel } from '../components/layout.js';
-import { after } from '../state/actions.js';
 import { clusters, frame, type Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { AdminHint } from '../users/admin-hint.js';
 import { useProxyFields } from './proxy-fields.js';
-import { changeKmsUser, createCloudHsmStore, createExternalStore } from './store-actions.js';
+import { createCloudHsmStore, createExternalStore } from './store-actions.js';
 
 const KINDS = [
   ['cloudhsm', 'CloudHSM: your own cluster'],
@@ -54,12 +53,11 @@ function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: rea
   const { data } = useQuery('UserList', cluster && { cluster: cluster.id });
   if (!cluster) return <NoFreeCluster />;
   const needsUser = !data?.users.some(({ username }) => username === 'kmsuser');
-  const create = createCloudHsmStore(cluster, name, kmsuser.value);
-  const passwords = { admin: admin.value, kmsuser: kmsuser.value };
+  const passwords = { admin: needsUser ? admin.value : undefined, kmsuser: kmsuser.value };
   return (
     <ActionForm
       submit="Create the key store"
-      action={needsUser ? after(changeKmsUser('create', cluster.id, passwords), create) : create}
+      action={createCloudHsmStore(cluster, name, passwords)}
       blocked={findObstacle(cluster)}
       onDone={onDone}
     >
@@ -77,7 +75,7 @@ function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: rea
   );
 }
 
-/** KMS would refuse these too, but only after kmsuser has been created. */
+/** KMS would refuse these too, but only once the form has been filled in. */
 function findObstacle({ hsms, mtlsEnforced }: Cluster): string | false {
   if (mtlsEnforced) return 'The cluster enforces mutual TLS, which KMS does not support.';
   const zones = new Set(hsms.filter(({ state }) => state === 'ACTIVE').map(({ az }) => az));

@@ -1,11 +1,13 @@
 import { useState } from 'preact/hooks';
+import { printableName } from '../../../core/text/printable-text.js';
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
-import { Status } from '../components/status.js';
+import { Mark, Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { formatRegion } from '../state/callers.js';
+import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { CreateStore } from './create-store.js';
@@ -16,9 +18,9 @@ const COLUMNS: readonly Column<KeyStoreSummary>[] = [
   {
     title: 'Name',
     value: ({ name }) => name,
-    cell: ({ id, name }) => <a href={link('key-stores', { id })}>{name}</a>,
+    cell: ({ id, name }) => <a href={link('key-stores', { id })}>{printableName(name)}</a>,
   },
-  { title: 'State', value: ({ state }) => state, cell: ({ state }) => <Status state={state} /> },
+  { title: 'State', value: ({ state }) => state, cell: (store) => <State store={store} /> },
   { title: 'Kind', class: 'wide', value: describeKind, cell: describeKind },
   {
     title: 'Backed by',
@@ -33,6 +35,17 @@ const COLUMNS: readonly Column<KeyStoreSummary>[] = [
     cell: (store) => <Connection store={store} class="quiet" />,
   },
 ];
+
+/** KMS goes on reporting CONNECTED when mutual TLS is enforced under a store. */
+function State({ store: { state, cluster } }: { store: KeyStoreSummary }) {
+  const isShutOut = clusters.value.some(({ id, mtlsEnforced }) => id === cluster && mtlsEnforced);
+  return (
+    <span class="row">
+      <Status state={state} />
+      {isShutOut && <Mark tone="warn">Shut out by mutual TLS</Mark>}
+    </span>
+  );
+}
 
 export function KeyStoresPage() {
   const [isCreating, setCreating] = useState(false);

@@ -1,10 +1,12 @@
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { waitFor, type Action } from '../state/actions.js';
 import { call } from '../state/api.js';
-import { callerAt, type Place } from '../state/callers.js';
+import { callerAt, withLogin, type Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
-import { options, sh } from '../state/shell-words.js';
+import { options, sh, withOperand } from '../state/shell-words.js';
 import { changeUser } from '../users/user-actions.js';
+
+const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;
 
 export interface Proxy {
   readonly endpoint: string;
@@ -98,32 +100,49 @@ export const changeKmsUser = (
   changeUser(
     verb,
     { cluster, username: 'admin', password: passwords.admin },
-    { username: 'kmsuser', role: 'crypto-user', password: passwords.kmsuser },
+    { ...KMS_USER, password: passwords.kmsuser },
   );
 
-/** @returns an action whose result is the store's id */
+/**
+ * @param passwords.admin if given, `kmsuser` is created too
+ * @returns an action whose result is the store's id
+ */
 export function createCloudHsmStore(
   cluster: Cluster,
   name: string,
-  secret: string,
+  passwords: { admin: string | undefined; kmsuser: string },
 ): Action<string> {
-  const create = (TrustAnchorCertificate: string) =>
-    storeAction(
-      cluster,
-      'Create',
-      plain({ CustomKeyStoreName: name, CloudHsmClusterId: cluster.id }),
-      {
-        flags: ' --trust-anchor-certificate file://customerCA.crt',
-        params: { TrustAnchorCertificate },
-      },
-      password(secret),
-    );
-  const run = async (): Promise<string> => {
+  const { admin, kmsuser } = passwords;
+  const create = async (): Promise<string> => {
     const { certificates } = await call('InspectClaim', { cluster: cluster.id });
     const anchors = certificates.slice(1).map(({ pem }) => pem);
-    return (await create(anchors.join('')).run())['CustomKeyStoreId'] as string;
+    const settings = plain({
+      CustomKeyStoreName: name,
+      CloudHsmClusterId: cluster.id,
+      TrustAnchorCertificate: anchors.join(''),
+    });
+    const created = await storeAction(cluster, 'Create', settings, password(kmsuser)).run();
+    return created['CustomKeyStoreId'] as string;
   };
-  return { command: create('').command, run };
+  // as in the command, a failure leaves neither the store nor the user behind
+  const createWithUser = async (session: string): Promise<string> => {
+    const CustomKeyStoreId = await create();
+    try {
+      await call('UserCreate', { session, ...KMS_USER, password: kmsuser });
+    } catch (error) {
+      await storeAction(cluster, 'Delete', plain({ CustomKeyStoreId })).run();
+      throw error;
+    }
+    return CustomKeyStoreId;
+  };
+  const flags =
+    sh`--cluster ${cluster.id} --no-connect --password-file <(echo "$KMSUSER_PASSWORD")` +
+    (admin === undefined ? '' : ' --admin-password-file <(echo "$ADMIN_PASSWORD")');
+  const login = { cluster: cluster.id, username: 'admin', role: 'admin' } as const;
+  return {
+    command: `keyspan key-store create ${withOperand(name || 'NAME', flags)}`,
+    run: admin === undefined ? create : () => withLogin(login, admin, createWithUser),
+  };
 }
 
 /** @returns an action whose result is the store's id */

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { printableName } from '../../../core/text/printable-text.js';
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionButton } from '../components/action-button.js';
 import { Details, Empty, Page, Panel } from '../components/layout.js';
@@ -50,7 +51,7 @@ export function StorePage({ store }: { store: KeyStoreSummary }) {
   );
   return (
     <Page
-      title={name}
+      title={printableName(name)}
       badge={
         <span role="status">
           <Status state={state} />

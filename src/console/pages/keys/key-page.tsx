@@ -72,7 +72,9 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
       </ActionButton>
       <ActionButton
         action={change('RotateKeyOnDemand', 'rotate')}
-        blocked={unusable || notSymmetric}
+        blocked={
+          key.keyStore ? 'KMS cannot rotate a key in a custom key store.' : unusable || notSymmetric
+        }
       >
         Rotate now
       </ActionButton>
@@ -114,7 +116,7 @@ function Overview({ details: key }: { details: KeyDetails }) {
           ['Spec', <code>{key.spec}</code>],
           ['Usage', <code>{key.usage}</code>],
           ['Origin', <code>{key.origin}</code>],
-          ['Key store', keyStore && <a href={link('key-stores')}>{keyStore}</a>],
+          ['Key store', keyStore && <a href={link('key-stores', { id: keyStore })}>{keyStore}</a>],
           ['Managed by', key.manager === 'AWS' && 'AWS'],
           ['Multi-Region', key.multiRegion && 'Yes'],
           ['Created', `${formatDateTime(key.created)} UTC`],

@@ -6,7 +6,7 @@ import { defineAction } from '../state/actions.js';
 import { cloudhsmCli, type HsmUser } from '../state/callers.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
-import { link } from '../state/route.js';
+import { link, params } from '../state/route.js';
 
 export interface Login {
   readonly user: HsmUser;
@@ -18,7 +18,11 @@ export const login = signal<Login>();
 
 export function UserLogin() {
   const active = clusters.value.filter(({ state }) => state === 'ACTIVE').map(({ id }) => id);
-  const [clusterField, name, password] = [useField(), useField(), useField()];
+  const [clusterField, name, password] = [
+    useField(params.value['cluster']),
+    useField(),
+    useField(),
+  ];
   const cluster = active.find((id) => id === clusterField.value) ?? active[0];
   const { data } = useQuery('UserList', cluster === undefined ? undefined : { cluster });
   if (cluster === undefined) return <NoActiveCluster />;

@@ -31,11 +31,17 @@ export const inOrder = (...actions: readonly Action[]): Action<void> => ({
   },
 });
 
-/** Runs `last` once `first` has succeeded, and returns its result. */
-export const after = <T>(first: Action, last: Action<T>): Action<T> => ({
-  command: inOrder(first, last).command,
-  run: () => first.run().then(last.run),
-});
+/**
+ * Makes a validation error name a form's field, and not the request's parameter.
+ * @param fields by the parameter's path
+ */
+export const nameFields =
+  (fields: Readonly<Record<string, string>>) =>
+  (error: ApiError): never => {
+    const [start = '', path = ''] = /^\w+: (\S+)/.exec(error.message) ?? [];
+    const field = error.code === 'ValidationException' && fields[path];
+    throw field ? new ApiError(error.code, field + error.message.slice(start.length)) : error;
+  };
 
 /** Long enough for AWS's slowest step, under `--time-scale 1`. */
 const PATIENCE_MS = 1_800_000;

@@ -2,19 +2,16 @@ import type { CloudHsmCluster } from '../../../protocol/aws/cloudhsm.js';
 import type { ClusterSteps } from '../../../protocol/keyspan/cluster-steps.js';
 import { defineAction, waitFor } from './actions.js';
 import { ApiError, call } from './api.js';
-import type { Place } from './callers.js';
-import { frame, installation } from './live.js';
-import { sh } from './shell-words.js';
+import { callerAt, type Place } from './callers.js';
+import { frame } from './live.js';
+import { options } from './shell-words.js';
 
-/** The commands are those of the CloudHSM User Guide. */
-export function awsCommand({ account, region }: Place, words: string): string {
-  const isOwn = account === installation.value?.account;
-  const program = isOwn ? 'aws' : sh`keyspan aws --as ${`arn:aws:iam::${account}:root`}`;
-  return `${program} cloudhsmv2 ${words} --region ${region}`;
-}
+/** `keyspan aws` reaches this installation even if the AWS CLI ignores AWS_ENDPOINT_URL. */
+export const cloudHsmCommand = (place: Place, words: string): string =>
+  `keyspan aws${options({ as: callerAt(place).as })} cloudhsmv2 ${words} --region ${place.region}`;
 
-export const callCloudHsm = (place: Place, words: string, action: string, params: object) =>
-  defineAction(awsCommand(place, words), 'CloudHsmCall', {
+export const callCloudHsm = (place: Place, command: string, action: string, params: object) =>
+  defineAction(command, 'CloudHsmCall', {
     action,
     params,
     account: place.account,

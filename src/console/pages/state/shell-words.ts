@@ -26,3 +26,7 @@ export const options = (values: Readonly<Record<string, string | undefined>>): s
   Object.entries(values)
     .map(([name, value]) => (value ? ` --${name} ${quote(value)}` : ''))
     .join('');
+
+/** Joins a value and options. A value that looks like an option goes last, after `--`. */
+export const withOperand = (value: string, flags: string): string =>
+  value.startsWith('-') ? `${flags} -- ${quote(value)}` : `${quote(value)} ${flags}`;

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { printableName } from '../../../core/text/printable-text.js';
 import type {
   TokenContents,
   TokenObject,
@@ -12,6 +13,7 @@ import type { Column } from '../components/table.js';
 import { defineAction, type Action } from '../state/actions.js';
 import type { ApiError } from '../state/api.js';
 import { formatCount, plural } from '../state/format.js';
+import { clusters } from '../state/live.js';
 import { sh } from '../state/shell-words.js';
 
 const OBJECTS_MAX = 1_000;
@@ -30,7 +32,7 @@ const COLUMNS: readonly Column<TokenObject>[] = [
     title: 'Label',
     class: 'fill',
     value: ({ label }) => label,
-    cell: ({ label }) => label || <span class="muted">No label</span>,
+    cell: ({ label }) => printableName(label) || <span class="muted">No label</span>,
   },
   { title: 'Class', value: nameClass, cell: nameClass },
   { title: 'Type', value: nameType, cell: nameType },
@@ -44,7 +46,7 @@ const COLUMNS: readonly Column<TokenObject>[] = [
 
 /**
  * Reading objects needs a session on the token, so they are not polled. They are read again when
- * their number changes.
+ * their number or an HSM's state changes.
  * @param props.name the token's name in a command
  */
 export function TokenObjects({ token, name }: { token: TokenStatus; name: string }) {
@@ -69,7 +71,7 @@ export function TokenObjects({ token, name }: { token: TokenStatus; name: string
       );
     void read.then((result) => isCurrent && setRead(result));
     return () => void (isCurrent = false);
-  }, [token.objects, pin]);
+  }, [token.objects, pin, clusters.value]);
   if (!contents) return <ErrorNotice error={error} />;
   const hidden = pin === undefined ? contents.token.objects - contents.total : 0;
   const refresh = (

@@ -110,7 +110,7 @@ const SLOT_COLUMNS: readonly Column<ApplicationList['slots'][number]>[] = [
   { title: 'Slot', class: 'mono', cell: ({ slot }) => slot },
   {
     title: 'Objects',
-    cell: () => <a href={link('keys', { view: 'users' })}>HSM users' keys</a>,
+    cell: ({ cluster }) => <a href={link('keys', { view: 'users', cluster })}>HSM users' keys</a>,
   },
 ];
 

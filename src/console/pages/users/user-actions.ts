@@ -1,5 +1,5 @@
 import type { CliUser } from '../../../protocol/hsm/session-results.js';
-import type { Action } from '../state/actions.js';
+import { nameFields, type Action } from '../state/actions.js';
 import { call } from '../state/api.js';
 import { cloudhsmCli, withLogin } from '../state/callers.js';
 import { options } from '../state/shell-words.js';
@@ -28,7 +28,9 @@ export function changeUser(
   const variable = user.username === 'kmsuser' ? 'KMSUSER_PASSWORD' : 'PASSWORD';
   const action = verb === 'create' ? 'UserCreate' : 'UserChangePassword';
   return asAdmin(admin, `user ${verb}${options(user)} --password "$${variable}"`, (session) =>
-    call(action, { session, ...user, password }),
+    call(action, { session, ...user, password }).catch(
+      nameFields({ username: 'The name', password: 'The password' }),
+    ),
   );
 }
 

@@ -1,5 +1,6 @@
 import type { ReportedUser } from '../../../protocol/keyspan/user-views.js';
 import { Details, Notice, Page, Panel } from '../components/layout.js';
+import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { ChangePassword, CreateUser, DeleteUser, type FormProps } from './user-forms.js';
 import { Copies, describeRole, isDisputed, KeyState, LockState } from './user-state.js';
@@ -21,6 +22,7 @@ export function UserPage(props: FormProps & { user: ReportedUser }) {
       summary={<a href={list}>All users of {cluster.id}</a>}
     >
       {advice && <Notice tone="warn">{advice}</Notice>}
+      {username === 'kmsuser' && <DependentStore cluster={cluster.id} />}
       <div class="columns">
         <Panel title="Overview">
           <Details
@@ -50,6 +52,17 @@ export function UserPage(props: FormProps & { user: ReportedUser }) {
       )}
     </Page>
   );
+}
+
+function DependentStore({ cluster }: { cluster: string }) {
+  const store = useQuery('KeyStoreList', {}).data?.stores.find((one) => one.cluster === cluster);
+  return store ? (
+    <Notice tone="warn">
+      The key store <a href={link('key-stores', { id: store.id })}>{store.name}</a> logs in as this
+      user. If you set a password here or delete the user, KMS cannot log in again until you repair
+      the store.
+    </Notice>
+  ) : null;
 }
 
 /** The repairs of docs/cloudhsm-cli.md, "Users that differ". */

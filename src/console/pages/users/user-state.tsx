@@ -11,16 +11,27 @@ export const describeRole = (role: string): string =>
 export const isDisputed = (user: ReportedUser): boolean =>
   user.copies.length > 1 || Boolean(user['missed-by']?.length);
 
-export function LockState({ user: { locked } }: { user: ReportedUser }) {
-  if (locked === 'inconsistent') return <Mark tone="warn">Partly locked</Mark>;
-  return locked === 'true' ? <Mark tone="bad">Locked</Mark> : <Mark tone="ok">Unlocked</Mark>;
+export function describeLock({ locked }: ReportedUser) {
+  if (locked === 'inconsistent') return 'Partly locked';
+  return locked === 'true' ? 'Locked' : 'Unlocked';
 }
 
+const LOCK_TONES = { 'Partly locked': 'warn', Locked: 'bad', Unlocked: 'ok' } as const;
+
+export const LockState = ({ user }: { user: ReportedUser }) => (
+  <Mark tone={LOCK_TONES[describeLock(user)]}>{describeLock(user)}</Mark>
+);
+
 /** Whether a user has registered a key, as a second factor or for approvals. */
-export function KeyState({ strategies: [strategy] }: { strategies: readonly UserStrategy[] }) {
-  if (strategy?.status === 'inconsistent') return <Mark tone="warn">Inconsistent</Mark>;
-  if (strategy?.status === 'enabled') return <Mark tone="yes">Registered</Mark>;
-  return <span class="muted">None</span>;
+export function describeKey([strategy]: readonly UserStrategy[]) {
+  if (strategy?.status === 'inconsistent') return 'Inconsistent';
+  return strategy?.status === 'enabled' ? 'Registered' : 'None';
+}
+
+export function KeyState({ strategies }: { strategies: readonly UserStrategy[] }) {
+  const text = describeKey(strategies);
+  if (text === 'None') return <span class="muted">{text}</span>;
+  return <Mark tone={text === 'Registered' ? 'yes' : 'warn'}>{text}</Mark>;
 }
 
 /** What each group of HSMs answered. */

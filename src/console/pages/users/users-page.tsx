@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { ReportedUser, UserReport } from '../../../protocol/keyspan/user-views.js';
+import { ClusterNotFound } from '../components/cluster-not-found.js';
 import { Empty, ErrorNotice, Page, Tabs } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
@@ -11,12 +12,22 @@ import { link, params } from '../state/route.js';
 import { MutualTls, Quorums } from './policies.js';
 import { CreateUser } from './user-forms.js';
 import { UserPage } from './user-page.js';
-import { Copies, describeRole, isDisputed, KeyState, LockState } from './user-state.js';
+import {
+  Copies,
+  describeKey,
+  describeLock,
+  describeRole,
+  isDisputed,
+  KeyState,
+  LockState,
+} from './user-state.js';
 
 export function UsersPage() {
   const active = clusters.value.filter(({ state }) => state === 'ACTIVE');
-  const cluster = active.find(({ id }) => id === params.value['cluster']) ?? active[0];
-  if (!cluster) return <NoActiveCluster />;
+  const wanted = params.value['cluster'];
+  const cluster = wanted ? clusters.value.find(({ id }) => id === wanted) : active[0];
+  if (wanted && !cluster) return <ClusterNotFound id={wanted} />;
+  if (cluster?.state !== 'ACTIVE') return <NoActiveCluster id={wanted} />;
   // the key discards the previous cluster's report, which a query would go on showing
   return <ClusterUsers key={cluster.id} cluster={cluster} all={active} />;
 }
@@ -73,12 +84,23 @@ const listColumns = (cluster: string): Column<ReportedUser>[] => [
     value: ({ role }) => describeRole(role),
     cell: ({ role }) => describeRole(role),
   },
-  { title: 'Login', value: ({ locked }) => locked, cell: (user) => <LockState user={user} /> },
-  { title: 'Second factor', class: 'wide', cell: ({ mfa }) => <KeyState strategies={mfa} /> },
-  { title: 'Quorum key', class: 'wide', cell: ({ quorum }) => <KeyState strategies={quorum} /> },
+  { title: 'Login', value: describeLock, cell: (user) => <LockState user={user} /> },
+  {
+    title: 'Second factor',
+    class: 'wide',
+    value: ({ mfa }) => describeKey(mfa),
+    cell: ({ mfa }) => <KeyState strategies={mfa} />,
+  },
+  {
+    title: 'Quorum key',
+    class: 'wide',
+    value: ({ quorum }) => describeKey(quorum),
+    cell: ({ quorum }) => <KeyState strategies={quorum} />,
+  },
   {
     title: 'HSMs',
     class: 'wide',
+    value: (user) => (isDisputed(user) ? 'Disagree' : 'Agree'),
     cell: (user) =>
       isDisputed(user) ? <Mark tone="warn">Disagree</Mark> : <Mark tone="yes">Agree</Mark>,
   },
@@ -118,12 +140,12 @@ function Users({ cluster, report: { users, mtls } }: { cluster: Cluster; report:
   );
 }
 
-const NoActiveCluster = () => (
+const NoActiveCluster = ({ id }: { id: string | undefined }) => (
   <Page title="HSM users">
     <div class="panel">
       <Empty
-        title="No cluster is active"
-        action={<a href={link('initialization')}>Initialize a cluster</a>}
+        title={id ? `${id} is not active` : 'No cluster is active'}
+        action={<a href={link('initialization', { cluster: id })}>Initialize a cluster</a>}
       >
         HSM users exist only in an active cluster.
       </Empty>
