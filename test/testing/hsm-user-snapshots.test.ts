@@ -115,7 +115,7 @@ describe('a restore', () => {
   test('undoes changes to users, and keeps unchanged users logged in', async () => {
     await admin.createUser({ ...crypto, username: 'carol', password: PASSWORD });
     await admin.changePassword({ ...crypto, username: 'bob', password: 'another-password' });
-    await admin.deleteUser({ ...crypto, username: 'alice' }).catch(() => undefined);
+    await admin.deleteUser({ ...crypto, username: 'crypto_user' });
     const carol = await logIn('carol');
     await carol.generateKey({
       spec: { type: 'aes', length: 32 },

@@ -19,13 +19,18 @@ import type { Session } from '../authority/authority.js';
 import { DataObjectStore } from './data-object-store.js';
 import { DirectUses, type HostedPartitions } from './direct-uses.js';
 import { HotSecrets } from './hot-secrets.js';
-import { SealedKeys } from './sealed-keys.js';
+import { isKey, SealedKeys } from './sealed-keys.js';
 import { Keyring } from './keyring.js';
 import type { Manifest } from './manifest.js';
 import { verifyMasking, type MaskingContext } from './masking.js';
 import { Passwords } from '../authority/passwords.js';
 import { QuorumTokens } from '../authority/quorum-tokens.js';
-import { decodeUserRecord, encodeUserRecord, type UserRecord } from '../authority/records.js';
+import {
+  decodeUserRecord,
+  encodeUserRecord,
+  type KeyRecord,
+  type UserRecord,
+} from '../authority/records.js';
 import { SessionKeys } from './session-keys.js';
 import { Streams } from './streams.js';
 
@@ -385,6 +390,17 @@ export class Machine {
 
   hasKey(id: HsmKeyId): boolean {
     return this.member.keyring.get(id) !== undefined || this.member.secrets.get(id) !== undefined;
+  }
+
+  /** Counts a user's token keys. Reads every record. */
+  countKeysOf(username: string): number {
+    let count = 0;
+    const visit = (record: KeyRecord): void => {
+      if (record.owner === username && isKey(record)) count += 1;
+    };
+    this.member.keyring.records(visit);
+    for (const { record } of this.member.secrets.keys()) visit(record);
+    return count;
   }
 
   get keyCount(): number {

@@ -30,7 +30,7 @@ export function isSealed({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): 
   return isOpen || isSeed || type === 'generic-secret' || type === 'des3';
 }
 
-const isKey = ({ record: { kind, object } }: SealedKey): boolean =>
+export const isKey = ({ kind, object }: KeyRecord): boolean =>
   object ? isKeyClass(object.class) : kind !== 'partition-file';
 
 /** An HSM's keys, certificates and data that are stored as data objects on its token. */
@@ -50,7 +50,7 @@ export class SealedKeys {
 
   /** the number of keys, without certificates and data */
   get keyCount(): number {
-    this.#keyCount ??= [...this.keys()].filter(isKey).length;
+    this.#keyCount ??= [...this.keys()].filter(({ record }) => isKey(record)).length;
     return this.#keyCount;
   }
 

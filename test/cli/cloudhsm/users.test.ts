@@ -91,6 +91,20 @@ describe('an admin (needs earlier tests)', () => {
     expect(await listed('bob')).toBeUndefined();
   });
 
+  test.each([
+    ['generate-symmetric aes --key-length-bytes 32'],
+    ['generate-symmetric generic-secret --key-length-bytes 32'],
+  ])('deletes a user only once it owns no keys: %s', async (generate) => {
+    const owner = pin('owner', PASSWORD, 'crypto-user');
+    await run(`user create ${named('owner')} --password ${PASSWORD}`);
+    expect(await run(`key ${generate} --label owned`, owner)).toMatchObject({ error_code: 0 });
+    expect(await run(`user delete ${named('owner')}`)).toEqual(
+      failed('owner owns 1 key, and cannot be deleted until it owns none'),
+    );
+    await run('key delete --filter attr.label=owned', owner);
+    expect(await run(`user delete ${named('owner')}`)).toMatchObject({ error_code: 0 });
+  });
+
   test('cannot delete kmsuser', async () => {
     const message = failed('kmsuser is reserved for KMS in this cluster');
     expect(await run(`user delete ${named('kmsuser')}`)).toEqual(message);

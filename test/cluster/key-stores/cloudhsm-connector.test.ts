@@ -62,6 +62,20 @@ describe('a key store is created (needs earlier tests)', () => {
   });
 });
 
+// kmsuser can be deleted only before it owns keys
+test('USER_NOT_FOUND: an HSM lacks the user; the next test connects once it has it', async () => {
+  const user = { username: 'kmsuser', role: 'crypto-user' };
+  const [first] = await scene.account.active(scene.cluster, 2);
+  await scene.asAdmin('UserDelete', user);
+  await scene.operate('HsmStop', { id: first?.HsmId });
+  await scene.asAdmin('UserCreate', { ...user, password: KMS_PASSWORD });
+  await scene.operate('HsmStart', { id: first?.HsmId });
+  await scene.account.active(scene.cluster, 2);
+  expect(await scene.connect(store)).toBe('FAILED USER_NOT_FOUND');
+  await scene.disconnect(store);
+  await scene.asAdmin('UserCreate', { ...user, password: KMS_PASSWORD });
+});
+
 test('KMS takes over kmsuser, and its keys are on the HSMs (needs earlier tests)', async () => {
   expect(await scene.connect(store)).toBe('CONNECTED');
   await expect(scene.loginAsKmsUser()).rejects.toThrow(/wrong user name or password/);
@@ -72,6 +86,8 @@ test('KMS takes over kmsuser, and its keys are on the HSMs (needs earlier tests)
     CustomKeyStoreId: store,
     CloudHsmClusterId: scene.cluster,
   });
+  const deletion = scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
+  await expect(deletion).rejects.toThrow('kmsuser owns 1 key');
   ciphertext = await scene.encrypt(key.KeyId);
   expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   const random = { CustomKeyStoreId: store, NumberOfBytes: 32 };
@@ -145,22 +161,6 @@ describe('a connection fails (needs earlier tests)', () => {
     await scene.disconnect(store);
     await scene.resetPassword();
     expect(await reconnect()).toBe('CONNECTED');
-    await scene.disconnect(store);
-  });
-
-  test('USER_NOT_FOUND: an HSM lacks the user, until it is created again', async () => {
-    const user = { username: 'kmsuser', role: 'crypto-user' };
-    const [first] = await scene.account.active(scene.cluster, 2);
-    await scene.asAdmin('UserDelete', user);
-    await scene.operate('HsmStop', { id: first?.HsmId });
-    await scene.asAdmin('UserCreate', { ...user, password: KMS_PASSWORD });
-    await scene.operate('HsmStart', { id: first?.HsmId });
-    await scene.account.active(scene.cluster, 2);
-    expect(await reconnect()).toBe('FAILED USER_NOT_FOUND');
-    await scene.disconnect(store);
-    await scene.asAdmin('UserCreate', { ...user, password: KMS_PASSWORD });
-    expect(await scene.connect(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
     await scene.disconnect(store);
   });
 

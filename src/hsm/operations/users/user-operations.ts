@@ -5,6 +5,7 @@ import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import {
   beginLogin,
   endLogin,
+  checkOwnsNoKeys,
   checkPasswordChange,
   checkUserCreation,
   checkUserDeletion,
@@ -182,8 +183,12 @@ export function deleteUser(
 ): Record<string, never> {
   const user = machine.user(fields.username);
   enforce(checkUserDeletion(session, user, fields.role));
-  requireApproval(machine, session, { service: 'user' }, fields.approval);
   if (!user) return {};
+  // if the HSMs disagree about a user's role, the keys belong to the crypto-user
+  if (user.role === 'crypto-user') {
+    enforce(checkOwnsNoKeys(user, machine.countKeysOf(user.username)));
+  }
+  requireApproval(machine, session, { service: 'user' }, fields.approval);
   noteDeletion(machine, user.username);
   machine.deleteUser(user.username);
   return {};
