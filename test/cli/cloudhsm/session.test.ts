@@ -48,6 +48,8 @@ test('an expired login is reported once, and later commands run without it', asy
   expect(installation.calls).toEqual([
     { action: 'UserLogin', params: { ...alice, password } },
     { action: 'UserList', params: { session: 'token' } },
+    // after a failure, it looks for other clusters that may have been meant
+    { action: 'Status', params: {} },
     { action: 'UserList', params: {} },
     { action: 'UserLogin', params: { ...alice, password } },
     { action: 'UserLogout', params: { session: 'token' } },
@@ -66,6 +68,7 @@ test('a login from the environment is logged out after its command, even after a
   expect(installation.calls.map(({ action }) => action)).toEqual([
     'UserLogin',
     'UserList',
+    'Status',
     'UserLogout',
   ]);
 });

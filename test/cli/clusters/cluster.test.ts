@@ -22,7 +22,10 @@ describe('membership', () => {
     const outcome = await run('hsm', 'add', ...options);
     expect(outcome.code).toBe(0);
     expect(outcome.stdout.toString()).toBe(`${ID} is ACTIVE at 127.0.0.9\n`);
-    expect(installation.calls).toEqual([{ action: 'HsmAdd', params }]);
+    expect(installation.calls).toEqual([
+      { action: 'HsmAdd', params },
+      { action: 'Status', params: {} },
+    ]);
     expect(json(await run('hsm', 'add', '--json'))).toEqual(hsm);
   });
 

@@ -17,7 +17,8 @@ const programs = new ModulePrograms();
 /** relative to the folder in which the applications run */
 const CONFIGURATION = 'pkcs11.conf';
 const configuration = join(programs.folder, CONFIGURATION);
-const CALL_TIMEOUT_MS = 5_000;
+/** long enough for a request to wait until an HSM has restarted on a busy machine */
+const CALL_TIMEOUT_MS = 15_000;
 const VALGRIND = ['valgrind', '-q', '--error-exitcode=9'];
 const GOOD: Ended = { code: 0, output: '' };
 
