@@ -226,7 +226,7 @@ const ALL = { ...BENCHMARKS, ...LONG };
 
 const words = process.argv.slice(2);
 const json = words.includes('--json');
-const names = words.filter((word) => !word.startsWith('--'));
+const names = words.filter((word) => word !== '--json');
 const unknown = names.filter((name) => !(name in ALL));
 if (unknown.length > 0) {
   process.stderr.write(
