@@ -78,9 +78,9 @@ function ThemeChoice() {
       value={theme.value}
       onChange={(event) => (theme.value = event.currentTarget.value)}
     >
-      <option value="system">System</option>
-      <option value="light">Light</option>
-      <option value="dark">Dark</option>
+      <option value="system">System theme</option>
+      <option value="light">Light theme</option>
+      <option value="dark">Dark theme</option>
     </select>
   );
 }
