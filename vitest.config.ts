@@ -121,8 +121,8 @@ export default defineConfig({
     execArgv: WORKER_FLAGS,
     testTimeout: 180_000,
     hookTimeout: 180_000,
-    // what a test waits for may take long on a busy machine
-    expect: { poll: { timeout: 40_000 } },
+    // what a test waits for may take long on a busy machine, and each poll adds to its load
+    expect: { poll: { timeout: 40_000, interval: 120 } },
     sequence: { sequencer: LongFirst },
     projects: [
       { extends: true, test: group('mocking') },

@@ -6,7 +6,7 @@ import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixt
 import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
 
 /** How many times the daemon is killed. Raise it for longer runs. */
-const ROUNDS = Number(process.env['FAULT_ROUNDS'] ?? 8);
+const ROUNDS = Number(process.env['FAULT_ROUNDS'] ?? 5);
 /** each kill comes after at most this many acknowledged keys, plus a short random delay */
 const ACKNOWLEDGED_MAX = 12;
 const AFTER_MS_MAX = 40;

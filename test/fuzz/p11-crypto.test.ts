@@ -7,7 +7,7 @@ import { CryptoFixture } from '../support/hsm/crypto-fixture.js';
 import { Dice, fuzzFrames, fuzzSeed } from '../support/faults/mutation.js';
 import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
-const ROUNDS = fuzzFrames() / 2;
+const ROUNDS = fuzzFrames();
 /** boundary lengths that PKCS #11 modules treat specially */
 const LENGTHS = [0, 1, 8, 15, 16, 17, 20, 28, 31, 32, 33, 48, 64, 100, 128, 190, 214];
 const RSA_LENGTHS = [222, 234, 244, 245, 246, 255, 256, 257, 300, 511, 512, 513];

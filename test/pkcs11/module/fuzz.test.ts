@@ -6,7 +6,7 @@ import { MODULE_SOURCES, ModulePrograms, RunningProgram } from '../../support/pk
 const programs = new ModulePrograms();
 afterAll(() => programs[Symbol.dispose]());
 
-const CALLS = fuzzFrames();
+const CALLS = 2 * fuzzFrames();
 
 test('no call or reply makes the module access memory out of bounds', async () => {
   const module = await programs.sanitizedModule(['-DDIRECT_AFTER=1']);

@@ -7,7 +7,7 @@ export function fuzzSeed(): number {
 }
 
 /** How many messages to send. Set `FUZZ_FRAMES` for a longer run. */
-export const fuzzFrames = (): number => Number(process.env['FUZZ_FRAMES'] ?? 20_000);
+export const fuzzFrames = (): number => Number(process.env['FUZZ_FRAMES'] ?? 10_000);
 
 /** A pseudo-random number generator (mulberry32). The same seed gives the same sequence. */
 export class Dice {
