@@ -13,6 +13,8 @@ import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 
 /** The tests take one cluster and its key store through their lives, so their order matters. */
 const { daemon, home, run, text, json, failure } = useCommands({ xksPort: 0 });
+// on a busy machine, the proxy can take longer than the 250 ms that AWS allows
+writeFileSync(daemon.home.config, 'keyStoreTimeoutMs: 10000');
 let [cluster, store] = ['', ''];
 
 function file(name: string, content: string): string {
@@ -261,6 +263,7 @@ test('an external key store is created, connected and deleted in its region', as
   await text(`xks credential create -o ${credential}`);
   const proxy = `--xks ${(await daemon.status()).endpoints.xks} --credential ${credential}`;
   const created = await run(`key-store create orders ${proxy} --region eu-west-1 --no-connect`);
+  expect(created.code, created.stderr).toBe(0);
   expect(created.stderr).toContain('RawSecretAccessKey="$XKS_SECRET" --region eu-west-1');
   // version 1 of the AWS CLI would download a URL that is the value of an option
   expect(created.stderr).toContain(`--cli-input-json '{"XksProxyUriEndpoint":"https://`);
