@@ -89,7 +89,7 @@ export function listCaveats(given: ConfigureOptions): string[] {
   return caveats.flatMap((caveat) => caveat || []);
 }
 
-/** A file may be missing for now, or be readable only by the service that will use it. */
+/** A file may be created later, or be readable only by the service that will use it. */
 function findFileProblem(
   path: string | undefined,
   read: (bytes: Buffer) => unknown,

@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { backoff } from '../../core/tasks/backoff.js';
 import { line } from '../../core/text/printable-text.js';
+import { toCliName } from '../../protocol/aws/cli-names.js';
 import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
@@ -143,17 +144,15 @@ export class AwsSteps implements ClusterSteps {
     const options = Object.entries({ ...params, region }).flatMap(([name, value]) =>
       value === undefined ? [] : [formatOption(name, value)],
     );
-    return [`keyspan aws${caller}`, service, hyphenate(action), ...options].join(' ');
+    return [`keyspan aws${caller}`, service, toCliName(action), ...options].join(' ');
   }
 }
-
-const hyphenate = (name: string): string => name.replace(/(?<=.)[A-Z]/g, '-$&').toLowerCase();
 
 /** Version 1 of the AWS CLI would download a URL that is the value of an option. */
 const formatOption = (name: string, value: unknown): string =>
   typeof value === 'string' && /^https?:\/\//.test(value)
     ? `--cli-input-json ${shellWord(JSON.stringify({ [name]: value }))}`
-    : `--${hyphenate(name)} ${formatValue(value)}`;
+    : `--${toCliName(name)} ${formatValue(value)}`;
 
 const formatValue = (value: unknown): string =>
   value instanceof ShownAs ? value.words : [value].flat().map(String).map(shellWord).join(' ');

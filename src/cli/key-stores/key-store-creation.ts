@@ -1,6 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
+import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { writeClusterCa } from '../client-variables.js';
 import { AwsSteps, explainInterrupt, ShownAs } from '../clusters/aws-steps.js';
@@ -13,13 +14,7 @@ import { logInAdmin } from '../users/admin-login.js';
 import { fetchUsers } from '../users/user-verbs.js';
 import { readProxyAccess } from '../xks/proxy-access.js';
 import { connect, fetchKeyStore } from './connection.js';
-import {
-  choosePassword,
-  hidePassword,
-  KMS_USER,
-  setUpKmsUser,
-  type KmsUserOptions,
-} from './kms-user.js';
+import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
 
 interface CreateOptions extends KmsUserOptions {
   readonly name: string;

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { ServiceError } from '../../client/service-error.js';
+import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { Session } from '../cloudhsm/session.js';
 import { ShownAs, type AwsSteps } from '../clusters/aws-steps.js';
 import { withHint } from '../terminal/error-text.js';
@@ -10,7 +11,6 @@ export interface KmsUserOptions extends AdminOptions {
   readonly passwordFile?: string;
 }
 
-export const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;
 const VARIABLE = '"$KMSUSER_PASSWORD"';
 
 /** Nobody needs to know a generated password, because KMS replaces it when the store connects. */

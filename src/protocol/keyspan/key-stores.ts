@@ -102,3 +102,6 @@ export function findRepair(store: KeyStoreSummary): KeyStoreRepair | undefined {
   const restore = ['keyspan backup list', 'keyspan cluster create --from-backup BACKUP'];
   return { text, commands: [...restore, `${connect} --cluster CLUSTER`] };
 }
+
+/** The HSM user that KMS logs in as. */
+export const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;

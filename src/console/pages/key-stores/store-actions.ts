@@ -1,12 +1,11 @@
-import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
+import { toCliName } from '../../../protocol/aws/cli-names.js';
+import { KMS_USER, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { waitFor, type Action } from '../state/actions.js';
 import { call } from '../state/api.js';
 import { callerAt, withLogin, type Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
 import { options, sh, withOperand } from '../state/shell-words.js';
 import { changeUser } from '../users/user-actions.js';
-
-const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;
 
 export interface Proxy {
   readonly endpoint: string;
@@ -34,8 +33,7 @@ function storeAction(place: Place, verb: string, ...settings: readonly Settings[
 
 /** The AWS CLI's options are named after the parameters: `--custom-key-store-id`. */
 function plain(params: Readonly<Record<string, string | undefined>>): Settings {
-  const toOption = (name: string): string => name.replaceAll(/(?<=.)[A-Z]/g, '-$&').toLowerCase();
-  const named = Object.entries(params).map(([name, value]) => [toOption(name), value]);
+  const named = Object.entries(params).map(([name, value]) => [toCliName(name), value]);
   return { flags: options(Object.fromEntries(named)), params };
 }
 
