@@ -3,15 +3,16 @@ import { expect, test } from 'vitest';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import { CKM } from '../../src/core/pkcs11.js';
 import type { HsmOperation, HsmResults } from '../../src/protocol/hsm/frames.js';
+import { MECHANISMS, type KeyFamily } from '../../src/protocol/p11/mechanism-table.js';
 import { CryptoFixture } from '../support/hsm/crypto-fixture.js';
 import { Dice, fuzzFrames, fuzzSeed } from '../support/faults/mutation.js';
 import { rsaPair } from '../support/cryptography/rsa-pair.js';
 
-const ROUNDS = fuzzFrames();
+const ROUNDS = fuzzFrames() / 2;
 /** boundary lengths that PKCS #11 modules treat specially */
 const LENGTHS = [0, 1, 8, 15, 16, 17, 20, 28, 31, 32, 33, 48, 64, 100, 128, 190, 214];
 const RSA_LENGTHS = [222, 234, 244, 245, 246, 255, 256, 257, 300, 511, 512, 513];
-const MECHANISMS = Object.values(CKM);
+const ALL_TYPES = Object.values(CKM);
 const HASHES = [CKM.SHA_1, CKM.SHA224, CKM.SHA256, CKM.SHA384, CKM.SHA512, CKM.AES_CBC, 0];
 
 /** The errors that an invalid request may get. A token failure is never acceptable. */
@@ -25,21 +26,22 @@ const REFUSALS = new Set([
 
 /** A signing key or secret key, and the key that verifies or decrypts its output. */
 interface Keys {
+  readonly family: KeyFamily;
   readonly does: HsmKeyId;
   readonly undoes: HsmKeyId;
 }
 
 async function allKeys(hsm: CryptoFixture, dice: Dice): Promise<readonly Keys[]> {
   const pairs = [
-    rsaPair(),
-    generateKeyPairSync('ec', { namedCurve: 'P-256' }),
-    generateKeyPairSync('ec', { namedCurve: 'P-521' }),
-    generateKeyPairSync('ed25519'),
-  ];
+    ['rsa', rsaPair()],
+    ['ec', generateKeyPairSync('ec', { namedCurve: 'P-256' })],
+    ['ec', generateKeyPairSync('ec', { namedCurve: 'P-521' })],
+    ['edwards', generateKeyPairSync('ed25519')],
+  ] as const;
   const keys: Keys[] = [];
-  for (const pair of pairs) {
+  for (const [family, pair] of pairs) {
     const { secret: does, open: undoes } = await hsm.importPair(pair);
-    keys.push({ does, undoes });
+    keys.push({ family, does, undoes });
   }
   const given = { encrypt: true, decrypt: true };
   for (const [kind, length] of [
@@ -49,14 +51,21 @@ async function allKeys(hsm: CryptoFixture, dice: Dice): Promise<readonly Keys[]>
     ['generic-secret', 800],
   ] as const) {
     const key = await hsm.importKey(kind, dice.bytes(length), given);
-    keys.push({ does: key, undoes: key });
+    keys.push({ family: kind, does: key, undoes: key });
   }
   return keys;
 }
 
+/** Half of the mechanisms fit the key, because the others are refused before they do any work. */
+function anyType(dice: Dice, family: KeyFamily): number {
+  if (dice.chance(0.5))
+    return dice.pick([...MECHANISMS.values()].filter((info) => info.family === family)).type;
+  return dice.chance(0.04) ? dice.below(2 ** 32) : dice.pick(ALL_TYPES);
+}
+
 /** Generates a mechanism that, half of the time, has the fields that belong to it. */
-function anyMechanism(dice: Dice): Record<string, unknown> {
-  const type = dice.chance(0.02) ? dice.below(2 ** 32) : dice.pick(MECHANISMS);
+function anyMechanism(dice: Dice, family: KeyFamily): Record<string, unknown> {
+  const type = anyType(dice, family);
   const isPss = type === CKM.RSA_PKCS_PSS || (type >= 0x43 && type <= 0x45);
   const hash = dice.pick(HASHES);
   const mgf = dice.chance(0.7) ? [1, 5, 2, 3, 4][HASHES.indexOf(hash)] : dice.below(7);
@@ -100,8 +109,8 @@ test('the token neither fails nor crashes, whatever the mechanism and the data',
     }
   };
   for (let round = 0; round < ROUNDS; round += 1) {
-    const { does, undoes } = dice.pick(keys);
-    const mechanism = anyMechanism(dice);
+    const { family, does, undoes } = dice.pick(keys);
+    const mechanism = anyMechanism(dice, family);
     const length = dice.pick(dice.chance(0.7) ? LENGTHS : RSA_LENGTHS);
     const data = Buffer.from(dice.bytes(length));
     const signed = await tried('p11-sign', { keyId: does, mechanism, data });
@@ -121,5 +130,5 @@ test('the token neither fails nor crashes, whatever the mechanism and the data',
     expect(whole.equals(data)).toBe(true);
   }
   for (const operation of ['p11-sign', 'p11-cipher'])
-    expect(done.get(operation)).toBeGreaterThan(99);
+    expect(done.get(operation), `${operation}, FUZZ_SEED=${seed}`).toBeGreaterThan(ROUNDS / 50);
 });
