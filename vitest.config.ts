@@ -111,6 +111,7 @@ export default defineConfig({
       'test/support/runner/byte-equality.ts',
       'test/support/runner/coverage.ts',
       'test/support/runner/in-memory.ts',
+      'test/support/runner/seed.ts',
     ],
     // for HSM processes; tests in which the time of a hash matters set the default again
     env: { KEYSPAN_PASSWORD_COST: '4' },

@@ -8,7 +8,7 @@ import { ACTION_GROUPS, type RacingAction } from '../support/kms/racing-actions.
 
 /** Errors that no request may get on a healthy cluster, whatever runs beside it. */
 const INTERNAL = /Internal|ServiceFailure|Unavailable|^Store|^Vault|Device|DEVICE_|GENERAL_ERROR/;
-/** `RACE_ROUNDS` asks for more, and `FUZZ_SEED` repeats the actions of another run. */
+/** `RACE_ROUNDS` asks for more, and `FUZZ_SEED` for other actions. */
 const ROUNDS = Number(process.env['RACE_ROUNDS'] ?? 15);
 const DELAY_MAX_MS = 30;
 const RESTORE: RacingAction = ['restore a snapshot', (scene) => scene.restore()];

@@ -16,8 +16,7 @@ const HANDLES: P11Handles = {
 
 /** The mutants are parsed as they are generated, so any error but a P11WireError fails the test. */
 test.each(P11_VERSIONS)('mutated requests are parsed or refused in version %d', (version) => {
-  // a few seeds never reach one of the calls that are picked rarely
-  const seed = process.env['FUZZ_SEED'] ? fuzzSeed() : 1;
+  const seed = fuzzSeed();
   const reached = new Map<P11CallName, number>();
   const fates = { answered: 0, pending: 0, dropped: 0, incomplete: 0 };
   let reaching = 0;

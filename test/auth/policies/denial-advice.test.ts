@@ -97,7 +97,7 @@ test('the statements allow the request, none is spare, and only a Deny has none'
     const without = fixes.map((spare) => fixes.filter((one) => one !== spare));
     expect(without.filter((fewer) => isAllowed(scene, fewer))).toEqual([]);
   });
-  fc.assert(property, { seed: 35, numRuns: 600 });
+  fc.assert(property, { numRuns: 600 });
   expect([...counts].sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4]);
 });
 

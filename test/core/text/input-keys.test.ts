@@ -146,5 +146,5 @@ test('damaged DER is read, or refused with an InputError', () => {
       return error instanceof InputError;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  fc.assert(property, { numRuns: 300 });
 });

@@ -1,10 +1,5 @@
-import { randomInt } from 'node:crypto';
-
-/** The seed of this run. Set `FUZZ_SEED` to repeat the messages of an earlier run. */
-export function fuzzSeed(): number {
-  const given = Number.parseInt(process.env['FUZZ_SEED'] ?? '', 10);
-  return Number.isNaN(given) ? randomInt(1, 2 ** 31) : given;
-}
+/** The seed of fuzzers and property tests. Set `FUZZ_SEED` to try other inputs. */
+export const fuzzSeed = (): number => Number(process.env['FUZZ_SEED'] ?? 1);
 
 /** How many messages to send. Set `FUZZ_FRAMES` for a longer run. */
 export const fuzzFrames = (): number => Number(process.env['FUZZ_FRAMES'] ?? 10_000);

@@ -233,6 +233,7 @@ test('an explanation and the request have the same decision for any condition', 
       expect([action, allowed]).toEqual([action, code !== 'AccessDeniedException']);
       outcomes[allowed ? 'allowed' : 'denied'] += 1;
     }),
+    // with some seeds, one of the decisions is too rare for the check below
     { numRuns: 150, seed: 20_261_218 },
   );
   expect(Math.min(outcomes.allowed, outcomes.denied)).toBeGreaterThan(25);

@@ -25,5 +25,5 @@ test.each(CHECKS)('the %s of parts combine into that of the whole', async (name)
     const whole = await computeChecksum(name, Buffer.concat(all));
     expect(combineCrcs(getPolynomial(name) ?? 0n, crcs)).toEqual(whole);
   });
-  await fc.assert(property, { seed: 36, numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });

@@ -138,7 +138,7 @@ test('versions and listings behave like lists in memory', async () => {
       ).toEqual(itemsFirst(expected((all) => all)));
     },
   );
-  await fc.assert(property, { seed: 36, numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });
 
 test('a client that deletes each page of versions misses none', async () => {
