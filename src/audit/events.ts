@@ -91,6 +91,15 @@ export interface OperatorEvent {
   readonly code?: string | undefined;
 }
 
+/** A failed attempt to connect a custom key store, for which CloudTrail has no record. */
+export interface KeyStoreFailureEvent {
+  /** the key store's id */
+  readonly target: string;
+  readonly name: string;
+  /** its ConnectionErrorCode */
+  readonly code: string;
+}
+
 /** A fault that was injected into an application's call. */
 export interface FaultEvent {
   /** `C_Sign` or `kms:Decrypt` */
@@ -235,6 +244,10 @@ export class Events {
     const { action, code } = event;
     const result = code ?? 'ok';
     this.#record('operator.action', event, 'keyspan_operator_actions_total', { action, result });
+  }
+
+  keyStoreFailureEvent(event: KeyStoreFailureEvent): void {
+    this.#write('key-store.failed', event);
   }
 
   faultEvent(event: FaultEvent): void {

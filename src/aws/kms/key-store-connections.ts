@@ -1,3 +1,4 @@
+import type { Events } from '../../audit/events.js';
 import { wipe } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
@@ -45,6 +46,7 @@ export interface ConnectionsOptions {
   readonly clock: Clock;
   readonly sealer: Sealer;
   readonly log: Logger;
+  readonly events: Pick<Events, 'keyStoreFailureEvent'>;
   readonly connectors: KeyStoreConnectors;
   /** scales AWS's durations: 0 for no delay, 1 for the same delay as AWS */
   readonly timeScale: number;
@@ -231,6 +233,8 @@ export class Connections implements AsyncDisposable {
       this.end(store);
       const failure = error instanceof ConnectionFailure ? error.code : 'INTERNAL_ERROR';
       this.#options.log.warn({ err: error, store: id, failure }, 'could not connect a key store');
+      const event = { target: id, name: store.name, code: failure };
+      if (current()) this.#options.events.keyStoreFailureEvent(event);
       await this.#change(current, () => ({ connection: 'FAILED', dueMs: undefined, failure }));
     }
   }

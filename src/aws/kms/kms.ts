@@ -158,7 +158,15 @@ export class Kms implements AsyncDisposable {
     const collect = dependencies.collectUsage;
     const usage = new KeyUsage({ store, records, events, clock, log, isHeld, collect }, since);
     const { keyStores = { connectors: {}, timeScale: 0 }, step } = dependencies;
-    const connections = new Connections({ ...keyStores, records, clock, sealer, log, step });
+    const connections = new Connections({
+      ...keyStores,
+      records,
+      clock,
+      sealer,
+      log,
+      events,
+      step,
+    });
     const checksPrincipals = settings?.checkPrincipals ?? false;
     const parts = {
       records,
