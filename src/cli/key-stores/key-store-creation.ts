@@ -14,7 +14,13 @@ import { logInAdmin } from '../users/admin-login.js';
 import { fetchUsers } from '../users/user-verbs.js';
 import { readProxyAccess } from '../xks/proxy-access.js';
 import { connect, fetchKeyStore } from './connection.js';
-import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
+import {
+  choosePassword,
+  hidePassword,
+  requireFreeCluster,
+  setUpKmsUser,
+  type KmsUserOptions,
+} from './kms-user.js';
 
 interface CreateOptions extends KmsUserOptions {
   readonly name: string;
@@ -79,6 +85,7 @@ async function createOnCluster(
   if (options.region !== undefined) throw mistake("A key store is always in its cluster's region.");
   const password = choosePassword(options);
   const cluster = chooseCluster(options, status);
+  requireFreeCluster(status, cluster.id, options.name);
   const onCluster = { ...options, cluster: cluster.id };
   const steps = new AwsSteps(options, status, cluster);
   const { trustAnchor } = await callOperator(steps.home, 'ClusterEndpoints', {

@@ -13,7 +13,13 @@ import { Passwords } from '../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
 import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
 import { describeTrouble, keyStoreTable } from './key-store-text.js';
-import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
+import {
+  choosePassword,
+  hidePassword,
+  requireFreeCluster,
+  setUpKmsUser,
+  type KmsUserOptions,
+} from './kms-user.js';
 
 interface StoreOptions extends SharedOptions {
   /** a name or an id */
@@ -69,6 +75,8 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   const hasNewPassword = resetPassword === true || passwordFile !== undefined;
   const isRepair = hasNewPassword || CloudHsmClusterId !== undefined;
   checkRepair(options, store, { isRepair });
+  if (CloudHsmClusterId !== undefined)
+    requireFreeCluster(await callOperator(steps.home, 'Status'), CloudHsmClusterId, store.name);
   const password = choosePassword(options);
   // the login comes first, so that a wrong password leaves the store as it is
   using passwords = new Passwords();

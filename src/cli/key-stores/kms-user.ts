@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { ServiceError } from '../../client/service-error.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { Session } from '../cloudhsm/session.js';
 import { ShownAs, type AwsSteps } from '../clusters/aws-steps.js';
 import { withHint } from '../terminal/error-text.js';
@@ -18,6 +19,18 @@ export const choosePassword = ({ passwordFile }: KmsUserOptions): string =>
   passwordFile === undefined ? randomBytes(12).toString('hex') : readNewPasswordFile(passwordFile);
 
 export const hidePassword = (password: string): ShownAs => new ShownAs(VARIABLE, password);
+
+/** Refuses a cluster that backs another store, as KMS would, but before any password prompt. */
+export function requireFreeCluster(
+  { keyStores = [] }: InstallationStatus,
+  cluster: string,
+  storeName: string,
+): void {
+  const other = keyStores.find((store) => store.cluster === cluster && store.name !== storeName);
+  if (!other) return;
+  const message = `The cluster ${cluster} already backs the key store ${other.id}.`;
+  throw new ServiceError('CloudHsmClusterInUseException', message);
+}
 
 /** Gives `kmsuser` a password on every active HSM, and creates the user where it is missing. */
 export async function setUpKmsUser(

@@ -1,6 +1,8 @@
+import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
 import { Session } from '../cloudhsm/session.js';
 import { OperatorTransport } from '../cloudhsm/transport.js';
+import { listClusters } from '../clusters/selection.js';
 import type { ClusterOptions } from '../global-options.js';
 import { callOperator } from '../operator-client.js';
 import type { Passwords } from '../terminal/passwords.js';
@@ -11,12 +13,22 @@ export interface AdminOptions extends ClusterOptions {
   readonly adminPasswordFile?: string;
 }
 
+/** Spares the user a password prompt for a login that cannot succeed. */
+async function requireActive({ home, cluster: id }: ClusterOptions): Promise<void> {
+  const status = await callOperator(findHome(home), 'Status');
+  const cluster = listClusters(status).find((one) => one.id === id);
+  if (!cluster?.nextStep) return;
+  const message = `${id} is ${cluster.state}, not ACTIVE. keyspan status shows the next step.`;
+  throw new ServiceError('CloudHsmClusterNotActiveException', message);
+}
+
 /** An admin's session on the cluster of the options. Disposing it logs out. */
 export async function logInAdmin(
   options: AdminOptions,
   passwords: Passwords,
 ): Promise<Session & AsyncDisposable> {
   const { home, cluster, admin: username = 'admin', adminPasswordFile: file } = options;
+  await requireActive(options);
   const { admin } = await callOperator(findHome(home), 'Credentials', { cluster });
   const isKnown = file === undefined && admin?.username === username.toLowerCase();
   const password = isKnown ? admin.password : await passwords.read(username, file);

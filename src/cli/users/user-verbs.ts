@@ -72,7 +72,7 @@ export async function deleteUser(
   const { name: username } = options;
   const approval = readApprovalParam(options);
   const [role, cluster] = [await findRole(options), await nameCluster(options)];
-  if (!options.yes && !(await confirm(line`Delete the ${role} ${username}?`))) {
+  if (!options.yes && !(await confirm(line`Delete ${describeUser(role, username)}?`))) {
     note('Nothing was changed.');
     return EXIT.failed;
   }
@@ -98,11 +98,15 @@ async function findRole(options: UserOptions): Promise<CliRole> {
   return options.role ?? (user.role === 'admin' ? 'admin' : 'crypto-user');
 }
 
+const describeUser = (role: string, name: string): string =>
+  `the ${role === name ? 'user' : role} ${name}`;
+
 function report(options: ClusterOptions, change: string, user: ChangedUser): number {
   const { username, role, 'missed-by': missedBy } = user;
   if (missedBy && !options.json) {
     note(line`Repeat the command when these HSMs are back in service: ${missedBy.join(', ')}`);
   }
-  const text = line`${change} the ${role} ${username} on ${options.cluster ?? 'the cluster'}.`;
+  const place = options.cluster ?? 'the cluster';
+  const text = line`${change} ${describeUser(role, username)} on ${place}.`;
   return printResult(options, user, text);
 }

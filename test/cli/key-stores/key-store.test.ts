@@ -139,7 +139,9 @@ describe('a newcomer', () => {
 
   test('cannot take kmsuser from a store or from KMS, or delete the default cluster', async () => {
     const own = (await daemon.status()).cluster.id;
-    expect(await failure(`key-store create b --cluster ${cluster}`)).toMatch(/^\w+InUseException/);
+    expect(await failure(`key-store create b --cluster ${cluster} --admin bob`)).toMatch(
+      /^\w+InUseException/,
+    );
     expect(await failure(`key-store create b --cluster ${own}`)).toContain('its own keys');
     expect(await failure(`cluster delete ${own}`)).toContain('KMS keeps its keys');
     await text(`key-store disconnect ${store}`);
@@ -190,7 +192,8 @@ describe('users', () => {
 
   test("keep working with the admin's changed password", async () => {
     const password = file('admin', 'chosen-password');
-    await text(`user change-password admin --cluster ${cluster} --password-file ${password}`);
+    const line = `user change-password admin --cluster ${cluster} --password-file ${password}`;
+    expect(await text(line)).toContain('of the user admin on');
     expect((await json(`credentials --cluster ${cluster}`)).admin.password).toBe('chosen-password');
   });
 });
@@ -200,6 +203,8 @@ describe('a failed key store', () => {
     await text(`key-store disconnect ${store}`);
     await piped(`user change-password kmsuser --cluster ${cluster}`, 'someone-elses\n');
     expect(await failure(`key-store connect ${store}`)).toMatch(/INVALID_CRED.*--reset-password/);
+    const logged = new RegExp(`key-store.failed .*${store}.*INVALID_CREDENTIALS`);
+    await expect.poll(() => text('audit tail --errors')).toMatch(logged);
     const status = await text('status');
     expect(status).toContain('The key store our letters is FAILED with INVALID_CREDENTIALS.');
     const { commands } = await json(/^ {2}keyspan (.*)/m.exec(status)?.[1] ?? '');
@@ -279,6 +284,7 @@ test('a cluster that is not initialized shows its next step, and has no backup',
   const { stdout, stderr } = await run('cluster create --mode non-fips --region eu-west-1');
   expect(stderr).toMatch(/--mode NON_FIPS .*--region eu-west-1\n[^]*Create its first HSM/);
   expect(await failure(`backup create --cluster ${stdout.trim()}`)).toContain('it is not active');
+  expect(await failure(`user create eve --cluster ${stdout.trim()}`)).toContain('not ACTIVE');
   expect(await failure('key-store create more')).toContain('status shows the next step');
   expect(await text(`cluster delete ${stdout.trim()}`)).toBe(`Deleted ${stdout.trim()}.`);
 });
