@@ -58,7 +58,7 @@ export async function openOperatorSocket(
     ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault' | 'TokenShow'
   > = {
     ...dataPlane.operator(),
-    ...hsmHandlers({ ...hsms, signal: context.ending.signal }, events),
+    ...hsmHandlers(hsms, events),
     ...clusterHandlers(clusters, events, status, context.locateEni),
     ...faultHandlers(context.faults, clusters),
     ...drillHandlers(context, clusters),

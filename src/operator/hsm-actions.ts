@@ -5,7 +5,6 @@ import type { Member } from '../cluster/records/member.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import type { HsmId } from '../core/ids.js';
-import { LIMITS } from '../core/limits.js';
 import type { HsmStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
@@ -20,8 +19,6 @@ function unknownHsm(id: string): never {
 interface HsmParts {
   readonly clusters: Clusters;
   readonly control: Pick<ControlPlane, 'createHsm'>;
-  /** aborted when the daemon stops */
-  readonly signal: AbortSignal;
 }
 
 /**
@@ -29,7 +26,7 @@ interface HsmParts {
  * apply: the zone needs a subnet, and there is only one HSM until the activation.
  */
 async function addHsm(
-  { control, signal }: HsmParts,
+  { control }: HsmParts,
   cluster: RunningCluster,
   az: string | undefined,
 ): Promise<Member> {
@@ -39,9 +36,7 @@ async function addHsm(
   const zones = Object.keys(cluster.record.subnets).sort();
   const [emptiest = ''] = zones.sort((a, b) => count(a) - count(b));
   const member = await control.createHsm(cluster, az ?? emptiest);
-  const timeoutMs = LIMITS.join_timeout_ms;
-  await cluster.ready({ timeoutMs, settleMs: timeoutMs, signal });
-  return member;
+  return await cluster.membership.waitUntilActive(member.id);
 }
 
 /** The actions of `keyspan hsm`. */

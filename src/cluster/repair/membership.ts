@@ -76,7 +76,7 @@ export class Membership {
         await this.#change({ join: newHsmRecord });
         return newHsmRecord.id;
       });
-      return await this.#waitUntilActive(id);
+      return await this.#completeJoin(id);
     });
   }
 
@@ -112,7 +112,7 @@ export class Membership {
         await this.#change({ join: hsm.record, part: hsm.part });
         return hsm.record.id;
       });
-      this.#waitUntilActive(id).catch((error: unknown) => {
+      this.#completeJoin(id).catch((error: unknown) => {
         this.#options.log.warn({ err: error, hsm: id }, 'a new HSM is not active yet');
       });
       return id;
@@ -178,7 +178,7 @@ export class Membership {
       const member = this.#find(id);
       const newHsmRecord = replacementFor(member);
       await this.#leave(member, () => this.#change({ join: newHsmRecord, leave: member }));
-      return await this.#waitUntilActive(newHsmRecord.id);
+      return await this.#completeJoin(newHsmRecord.id);
     });
   }
 
@@ -189,7 +189,7 @@ export class Membership {
       this.#requireSource(member);
       const newHsmRecord = replacementFor(member);
       await this.#change({ join: newHsmRecord, leave: member, lost: true });
-      return await this.#waitUntilActive(newHsmRecord.id);
+      return await this.#completeJoin(newHsmRecord.id);
     });
   }
 
@@ -346,11 +346,18 @@ export class Membership {
     await this.#options.clusterRecords.forgetRemoved(id);
   }
 
+  async #completeJoin(id: HsmId): Promise<Member> {
+    const member = await this.waitUntilActive(id);
+    await this.#raiseAvailability();
+    this.#options.membersChanged();
+    return member;
+  }
+
   /**
    * Waits until a new HSM is active. The deadline is extended for as long as it keeps receiving
    * keys.
    */
-  async #waitUntilActive(id: HsmId): Promise<Member> {
+  async waitUntilActive(id: HsmId): Promise<Member> {
     let deadline = deadlineIn(LIMITS.join_timeout_ms);
     const member = this.#find(id);
     for (let copied = 0; !member.channel;) {
@@ -365,8 +372,6 @@ export class Membership {
       }
       await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
     }
-    await this.#raiseAvailability();
-    this.#options.membersChanged();
     return member;
   }
 
