@@ -16,9 +16,12 @@ export type { TestHsm } from './test-hsm.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
- * case. Here `faults` is on by default. The options for several machines are refused.
+ * case. Here `faults` is on by default. There are no options for several machines.
  */
-export interface KeyspanOptions extends Omit<EphemeralOptions, 'seed' | 'ephemeral'> {
+export interface KeyspanOptions extends Omit<
+  EphemeralOptions,
+  'seed' | 'ephemeral' | 'store' | 'join' | 'advertise' | 'shared' | 'zone' | 'machine'
+> {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;
   /** the simulated time at the start: a date, or an offset such as `30d` */
