@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
 import { pause } from '../core/deadline.js';
-import { KeyspanError } from '../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning } from '../core/system/process-identity.js';
@@ -27,6 +27,8 @@ type BareAction = {
 
 /** System error codes that mean no daemon is listening. */
 const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
+const CUT_CODES = new Set(['ECONNRESET', 'EPIPE']);
+const CUT = 'the daemon closed the connection before it responded; it may have stopped or crashed';
 
 /**
  * Calls a home's daemon through its unix socket.
@@ -106,6 +108,10 @@ export async function findStatus(home: Home): Promise<OperatorResults['Status'] 
   }
 }
 
+/** Whether a call failed because the daemon had stopped, or stopped during the call. */
+export const isDaemonGone = (error: unknown): boolean =>
+  isKeyspanError(error) && (error.code === 'KeyspanNotRunning' || error.message === CUT);
+
 /**
  * Fetches the daemon's metrics in Prometheus's text format.
  * @throws the same errors as `callOperator`
@@ -178,9 +184,9 @@ function explain(
     return new KeyspanError('KeyspanDeadlineExceeded', message, { cause });
   }
   const code = (cause as { code?: unknown }).code;
-  // the daemon died before responding; Node.js reports this error without a `syscall` property
-  const isCut = code === 'ECONNRESET';
-  if (typeof code !== 'string' || !(isCut || 'syscall' in (cause as object))) {
+  if (typeof code === 'string' && CUT_CODES.has(code))
+    return new KeyspanError('KeyspanConnection', CUT, { cause });
+  if (typeof code !== 'string' || !('syscall' in (cause as object))) {
     if (!(cause instanceof SyntaxError)) return cause;
     return new KeyspanError('KeyspanConnection', "the daemon's response is not valid JSON", {
       cause,

@@ -3,6 +3,7 @@ import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/system/log.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { describeStart, saveLastStart } from '../settings/last-start.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
@@ -61,6 +62,8 @@ export async function startDaemon(
     const services = store.isShared ? undefined : await startServices(context, seed);
     const { status } =
       services ?? (await (await import('./machines/startup.js')).startMachine(context, parts));
+    if (!config.ephemeral)
+      saveLastStart(config.home, describeStart(await status(), config.startedWith));
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });

@@ -1,18 +1,20 @@
 import { existsSync } from 'node:fs';
 import { parse } from 'node:path';
+import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { listUnrelatedEntries, isHome, removeHome } from '../../core/system/home-contents.js';
 import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator, findStatus, whyUnreachable } from '../operator-client.js';
+import { callOperator, findStatus, isDaemonGone, whyUnreachable } from '../operator-client.js';
 import type { Command } from '../command.js';
 import { waitForExit } from '../daemon-process.js';
 import type { SharedOptions } from '../global-options.js';
 import { integer } from '../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
 import { confirm } from '../terminal/prompt.js';
+import { waitForRestart } from './restart-lock.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -48,7 +50,9 @@ async function down(options: DownOptions): Promise<number> {
       return EXIT.failed;
     }
   }
-  const stopped = await stop(home, options);
+  await waitForRestart(home, deadlineIn(stopTimeoutMs(options)));
+  // a restart may have moved the sockets
+  const stopped = await stop(findHome(options.home), options);
   const left = options.delete ? removeHome(home) : [];
   if (options.json) printJson({ state: 'STOPPED' });
   else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
@@ -56,9 +60,12 @@ async function down(options: DownOptions): Promise<number> {
   return EXIT.ok;
 }
 
+const stopTimeoutMs = ({ timeout }: DownOptions): number =>
+  timeout === undefined ? LIMITS.down_timeout_ms : timeout * 1000;
+
 /** @returns whether a daemon was running */
 export async function stop(home: Home, options: DownOptions): Promise<boolean> {
-  const timeoutMs = options.timeout === undefined ? LIMITS.down_timeout_ms : options.timeout * 1000;
+  const timeoutMs = stopTimeoutMs(options);
   const pid = await requestShutdown(home, timeoutMs);
   if (pid === undefined) return false;
   if (await waitForExit(pid, timeoutMs)) return true;
@@ -67,10 +74,14 @@ export async function stop(home: Home, options: DownOptions): Promise<boolean> {
 
 /** @returns the pid of the process that was told to stop */
 async function requestShutdown(home: Home, timeoutMs: number): Promise<number | undefined> {
-  if (existsSync(home.operatorSocket) && (await findStatus(home))) {
-    return (await callOperator(home, 'Shutdown', {}, timeoutMs)).pid;
+  try {
+    if (existsSync(home.operatorSocket) && (await findStatus(home))) {
+      return (await callOperator(home, 'Shutdown', {}, timeoutMs)).pid;
+    }
+  } catch (error) {
+    if (!isDaemonGone(error)) throw error;
   }
-  // the daemon has not created its socket yet, or the socket was deleted
+  // the daemon is starting or already stopping, or its socket was deleted
   const running = findRunning(home.daemonRecord);
   if (running) {
     process.kill(running.pid, 'SIGTERM');

@@ -3,6 +3,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../../settings/flags.js';
+import { findPorts } from '../../settings/last-start.js';
 import { port } from '../../settings/setting-types.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
 
@@ -10,10 +11,8 @@ type Setting = (typeof ALL_SETTINGS)[number];
 /** The value in use for each setting: null if it is unset, undefined if the daemon is too old. */
 type Running = Readonly<Record<string, unknown>>;
 
-export function findRunningValues(status: InstallationStatus): Running {
-  const { cluster, endpoints, settings, ephemeral, region, account } = status;
-  const toPort = (url: string | undefined): number | null =>
-    url ? Number(new URL(url).port || (url.startsWith('https:') ? 443 : 80)) : null;
+function findRunningValues(status: InstallationStatus): Running {
+  const { cluster, settings, ephemeral, region, account } = status;
   const reported = settings && ALL_SETTINGS.map(({ name }) => [name, settings[name] ?? null]);
   return {
     ...(Object.fromEntries(reported ?? []) as Running),
@@ -22,9 +21,7 @@ export function findRunningValues(status: InstallationStatus): Running {
     account,
     hsms: cluster?.hsms.length ?? 0,
     ownCluster: cluster !== undefined,
-    port: toPort(endpoints.aws),
-    metricsPort: toPort(endpoints.metrics),
-    xksPort: toPort(endpoints.xks),
+    ...findPorts(status),
   };
 }
 

@@ -1,9 +1,11 @@
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
+import { isHome } from '../../core/system/home-contents.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import { describeStart, readLastStart, type LastStart } from '../../settings/last-start.js';
 import type { Command } from '../command.js';
 import { openSeed, startDaemon, startTimeoutMs, startWithin } from '../daemon-process.js';
 import { DaemonFile } from '../files/daemon-file.js';
@@ -14,11 +16,8 @@ import { parseTokens, selectProfile } from '../softhsm/token-option.js';
 import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../terminal/output.js';
 import { stop } from './down.js';
-import { findRunningValues } from './ignored-options.js';
+import { lockRestart } from './restart-lock.js';
 import { up, type UpOptions } from './up.js';
-
-/** These flags create something once, and are not settings of the running daemon. */
-const USED_ONCE: ReadonlySet<string> = new Set(['seed', 'join', 'hsms']);
 
 export function define(program: Command): void {
   const command = program
@@ -28,25 +27,55 @@ export function define(program: Command): void {
   withStartOptions(command, flags).handle(restart);
 }
 
+async function restart(given: UpOptions): Promise<number> {
+  const before = findHome(given.home);
+  using _ = isHome(before) ? await lockRestart(before, startTimeoutMs(given)) : undefined;
+  // another restart may have moved the sockets
+  const home = findHome(given.home);
+  const status = await findStatus(home);
+  return await (status ? replaceDaemon(home, status, given) : startAgain(home, given));
+}
+
+/** Adds the earlier options to those that are given, and the earlier variables to this process. */
+function inherit({ options, variables }: LastStart, given: UpOptions): UpOptions {
+  for (const [name, value] of Object.entries(variables)) process.env[name] ||= value;
+  // without --no-cluster, `cluster` is true rather than unset
+  const cluster = given.cluster !== false && options.cluster !== false;
+  return { ...options, ...given, cluster, detach: true };
+}
+
+/** Starts a daemon that has crashed or was stopped. */
+async function startAgain(home: Home, given: UpOptions): Promise<number> {
+  if (existsSync(home.ephemeralMark)) {
+    const message = 'The installation was ephemeral, so its keys are gone. Use `keyspan up`.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  const last = readLastStart(home);
+  if (!last) {
+    note('Nothing was running, and there are no earlier options to keep.');
+    return await up({ ...given, detach: true });
+  }
+  note('Nothing was running. Starting it with the options of its last start.');
+  if (last.options.pkcs11Profile === 'softhsm' && given.token === undefined) {
+    note('PINs are not saved. For `keyspan env` to print one, add --token LABEL:PIN.');
+  }
+  return await up(inherit(last, given));
+}
+
 /**
  * Checks what it can before it stops the daemon. If the new start fails even so, it brings the
  * daemon back as it was.
  */
-async function restart(given: UpOptions): Promise<number> {
-  const home = findHome(given.home);
-  const status = await findStatus(home);
-  if (!status) {
-    note('Nothing was running, so there are no options to keep.');
-    return await up({ ...given, detach: true });
-  }
+async function replaceDaemon(
+  home: Home,
+  status: InstallationStatus,
+  given: UpOptions,
+): Promise<number> {
   const previous = await callOperator(home, 'StartSettings');
   requireRestartable(status, previous);
-  const kept = keepOptions(status, previous);
-  for (const [name, value] of Object.entries(previous.variables)) process.env[name] ||= value;
+  const last = describeStart(status, previous);
   using seed = openSeed(given);
-  // without --no-cluster, `cluster` is true rather than unset
-  const cluster = given.cluster !== false && kept.cluster !== false;
-  const wanted = { ...kept, ...given, cluster, ...(seed && { seed: seed.path }), detach: true };
+  const wanted = { ...inherit(last, given), ...(seed && { seed: seed.path }) };
   const options = { ...wanted, ...(await selectProfile(parseTokens(given), home, wanted)) };
   await (seed?.during(checkStart(home, options)) ?? checkStart(home, options));
   const tokens = await findKnownTokens(home, status);
@@ -56,7 +85,7 @@ async function restart(given: UpOptions): Promise<number> {
     printError(error);
     return getExitCode(error);
   });
-  if (code !== EXIT.ok) await startAsBefore(home, kept, previous);
+  if (code !== EXIT.ok) await startAsBefore(home, last.options, previous);
   await nameTokenAgain(findHome(given.home), tokens);
   return code;
 }
@@ -77,17 +106,6 @@ function requireRestartable(status: InstallationStatus, { isDetached }: StartSet
   if (status.machine && status.state === 'UNAVAILABLE') {
     throw refuse('This machine is UNAVAILABLE, and may not start again. See `keyspan status`.');
   }
-}
-
-function keepOptions(status: InstallationStatus, { flags, file }: StartSettings): DaemonOptions {
-  const running = findRunningValues(status);
-  const kept = FLAGS.filter(({ name }) => name in flags && !USED_ONCE.has(name)).map(
-    // where any free port would do, clients now rely on the one that it got
-    ({ name, option }) => [option, flags[name] === 0 ? running[name] : flags[name]],
-  );
-  // the tokens of a seed select the profile too
-  const isSeeded = status.tokens && 'seed' in flags && !('pkcs11Profile' in file);
-  return { ...(isSeeded && { pkcs11Profile: 'softhsm' }), ...Object.fromEntries(kept) };
 }
 
 /** Has a second daemon read the settings, the passphrase and the files, and then exit. */

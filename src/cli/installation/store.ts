@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -52,6 +53,8 @@ async function moveStore(options: SharedOptions & { readonly to: string }): Prom
   const result = JSON.parse(stdout) as MoveResult;
   if ('failed' in result) throw new KeyspanError(result.failed.code, result.failed.message);
   const { store, records } = result.moved;
+  // they may name the old store, or be for several machines
+  if (records > 0) rmSync(home.lastStart, { force: true });
   const text =
     records === 0
       ? `The records are already in ${store}.`

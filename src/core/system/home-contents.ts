@@ -38,6 +38,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
 
 const OWN_FILES =
   /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
+const RESTART_FILES = /^(last-start\.json|restart\.lock(\.[0-9a-f]{12})?)$/;
 const MACHINE_FILE = /^machine\.json(\.new)?$/;
 
 /**
@@ -115,7 +116,8 @@ function unlinkShared(home: Home): void {
 }
 
 const isOwnFile = (home: Home, name: string): boolean =>
-  (OWN_FILES.test(name) || MACHINE_FILE.test(name)) && !isFolder(join(home.root, name));
+  [OWN_FILES, RESTART_FILES, MACHINE_FILE].some((names) => names.test(name)) &&
+  !isFolder(join(home.root, name));
 
 function clear(folder: string, names: Names): void {
   for (const name of list(folder).filter(names)) {

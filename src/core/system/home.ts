@@ -42,6 +42,10 @@ export interface Home {
   readonly ephemeralMark: string;
   /** records the daemon's process id and the location of its sockets */
   readonly daemonRecord: string;
+  /** the options of the last successful start, for `keyspan restart` */
+  readonly lastStart: string;
+  /** names the `keyspan restart` that is in progress */
+  readonly restartLock: string;
   /** says which of an installation's machines this is; only with etcd */
   readonly machine: string;
   /**
@@ -158,6 +162,8 @@ function layOut(root: string, runtime: string): Home {
     audit: join(root, 'audit'),
     ephemeralMark: join(root, 'ephemeral'),
     daemonRecord: join(root, 'daemon.json'),
+    lastStart: join(root, 'last-start.json'),
+    restartLock: join(root, 'restart.lock'),
     machine: join(root, 'machine.json'),
     runtime,
     operatorSocket: join(runtime, 'admin.sock'),

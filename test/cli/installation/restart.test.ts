@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { waitForExit } from '../../../src/cli/daemon-process.js';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { keyspan } from '../../support/daemon/command.js';
@@ -63,6 +64,15 @@ describe('restart', () => {
     expect([code, stderr]).toEqual([1, expect.stringContaining('with its previous settings')]);
     expect((await status()).settings).toEqual(settings);
     rmSync(config);
+  });
+
+  test('keeps the options after a crash, also if two restarts run at once', async () => {
+    const { pid, settings } = await status();
+    process.kill(pid, 'SIGKILL');
+    await waitForExit(pid, 30_000);
+    const outcomes = await Promise.all([run('restart'), run('restart')]);
+    expect(outcomes).toMatchObject([{ code: 0 }, { code: 0 }]);
+    expect((await status()).settings).toEqual({ ...settings, grantDelayMs: 0 });
   });
 });
 
