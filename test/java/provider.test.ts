@@ -75,7 +75,7 @@ afterAll(() => daemon?.[Symbol.asyncDispose]());
 
 test("it refuses what AWS's provider refuses", async () => {
   const args = ['-cp', classPath, 'Refusals', client.user, client.password];
-  expectChecks(await run('java', args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 6);
+  expectChecks(await run('java', args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 7);
 });
 
 describe('with clear key extraction and plain ECDH', () => {
@@ -229,6 +229,19 @@ describe('a running application', () => {
     );
     await tool('--read-object --type pubkey --label cli-public -o public.der');
     expectSignature(await signer.ask('label from-cli'), file('public.der'));
+  });
+
+  test('notices that a key has lost or gained a usage since it was found', async () => {
+    const setSign = (value: boolean) =>
+      run(
+        'cloudhsm-cli',
+        `key set-attribute --filter attr.label=from-java --name sign --value ${value}`.split(' '),
+      );
+    await setSign(false);
+    expect(await signer.ask('sign')).toMatch(/KeyUsageException: .*CKA_SIGN is false/);
+    await signer.ask('reload');
+    await setSign(true);
+    expectSignature(await signer.ask('sign'));
   });
 
   test.each(['SESSION_HANDLE_INVALID', 'USER_NOT_LOGGED_IN'])(

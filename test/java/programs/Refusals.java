@@ -2,9 +2,11 @@ import com.amazonaws.cloudhsm.jce.jni.AuthenticationStrategy;
 import com.amazonaws.cloudhsm.jce.jni.UserType;
 import com.amazonaws.cloudhsm.jce.jni.exception.AccountAlreadyLoggedInException;
 import com.amazonaws.cloudhsm.jce.jni.exception.AddAttributeException;
+import com.amazonaws.cloudhsm.jce.jni.exception.AttributeException;
 import com.amazonaws.cloudhsm.jce.jni.exception.AuthenticationException;
 import com.amazonaws.cloudhsm.jce.jni.exception.FailedLoginException;
 import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
+import com.amazonaws.cloudhsm.jce.jni.exception.KeyUsageException;
 import com.amazonaws.cloudhsm.jce.provider.CloudHsmCluster;
 import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
 import com.amazonaws.cloudhsm.jce.provider.CloudHsmProviderConfig;
@@ -48,6 +50,7 @@ public final class Refusals {
     Check.check("algorithms", Refusals::algorithms);
     Check.check("late parameters", Refusals::lateParameters);
     Check.check("keys", Refusals::keys);
+    Check.check("usages", Refusals::usages);
     Check.check("key store", Refusals::keyStore);
     Check.check("implicit login", () -> implicitLogin(provider, args[0], args[1]));
   }
@@ -154,17 +157,15 @@ public final class Refusals {
                 Cipher.ENCRYPT_MODE,
                 new SecretKeySpec(new byte[16], "AES"),
                 null));
-    SecretKey key =
-        Check.importSecret(
-            "AES", new byte[16], KeyAttribute.ENCRYPT, false, KeyAttribute.LABEL, "doomed");
+    Check.fails(
+        AttributeException.class,
+        "Attributes being specified are incomplete",
+        () ->
+            KeyFactory.getInstance("RSA", Check.HSM)
+                .generatePrivate(Check.attributes(KeyAttribute.LABEL, "bare")));
+    SecretKey key = Check.importSecret("AES", new byte[16], KeyAttribute.LABEL, "doomed");
     Check.equal(null, key.getEncoded());
     Check.equal(null, key.getFormat());
-    Check.fails(
-        InternalException.class,
-        "CKA_ENCRYPT is false",
-        () ->
-            Check.cipher("AES/ECB/NoPadding", Check.HSM, Cipher.ENCRYPT_MODE, key, null)
-                .doFinal(new byte[16]));
     Key alias = Check.openStore().getKey("doomed", null);
     key.destroy();
     Check.fails(
@@ -172,6 +173,43 @@ public final class Refusals {
         "a session key was lost",
         () -> Check.mac(Mac.getInstance("AESCMAC", Check.HSM), alias));
     Check.equal(null, Check.openStore().getKey("doomed", null));
+  }
+
+  /** A usage is checked by init, so that an operation without any input is refused too. */
+  private static void usages() throws Exception {
+    SecretKey key =
+        Check.importSecret(
+            "AES",
+            new byte[16],
+            KeyAttribute.ENCRYPT,
+            false,
+            KeyAttribute.UNWRAP,
+            false,
+            KeyAttribute.SIGN,
+            false);
+    forbids(
+        "ENCRYPT",
+        () -> Check.cipher("AES/ECB/NoPadding", Check.HSM, Cipher.ENCRYPT_MODE, key, null));
+    Check.cipher("AES/ECB/NoPadding", Check.HSM, Cipher.DECRYPT_MODE, key, null);
+    forbids(
+        "UNWRAP",
+        () -> Check.cipher("AESWrap/ECB/NoPadding", Check.HSM, Cipher.UNWRAP_MODE, key, null));
+    Check.cipher("AESWrap/ECB/NoPadding", Check.HSM, Cipher.WRAP_MODE, key, null);
+    forbids("SIGN", () -> Mac.getInstance("AESCMAC", Check.HSM).init(key));
+    KeyPair pair =
+        Check.generatePair(
+            "EC",
+            Check.attributes(
+                KeyAttribute.EC_PARAMS, EcParams.EC_CURVE_SECP256, KeyAttribute.VERIFY, false),
+            Check.attributes(KeyAttribute.SIGN, false));
+    Signature signature = Signature.getInstance("SHA256withECDSA", Check.HSM);
+    forbids("SIGN", () -> signature.initSign(pair.getPrivate()));
+    forbids("VERIFY", () -> signature.initVerify(pair.getPublic()));
+    forbids("DERIVE", () -> KeyAgreement.getInstance("ECDH", Check.HSM).init(pair.getPrivate()));
+  }
+
+  private static void forbids(String usage, Check.Step step) {
+    Check.fails(KeyUsageException.class, "CKA_" + usage + " is false", step);
   }
 
   private static void keyStore() throws Exception {

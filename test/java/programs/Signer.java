@@ -26,12 +26,14 @@ public final class Signer {
             Check.attributes(KeyAttribute.EC_PARAMS, EcParams.EC_CURVE_PRIME256),
             Check.attributes(KeyAttribute.TOKEN, true, KeyAttribute.LABEL, "from-java"));
     System.out.println(Base64.getEncoder().encodeToString(pair.getPublic().getEncoded()));
+    PrivateKey key = pair.getPrivate();
     Scanner commands = new Scanner(System.in);
     while (commands.hasNext()) {
       try {
         System.out.println(
             switch (commands.next()) {
-              case "sign" -> sign(pair.getPrivate());
+              case "sign" -> sign(key);
+              case "reload" -> key = (PrivateKey) Check.openStore().getKey("from-java", null);
               case "reference" ->
                   sign(
                       (PrivateKey)
@@ -48,7 +50,7 @@ public final class Signer {
                       .children()
                       .map(child -> "" + child.pid())
                       .collect(Collectors.joining(" "));
-              default -> load(pair.getPrivate(), commands);
+              default -> load(key, commands);
             });
       } catch (Exception e) {
         System.out.println(e);

@@ -1,10 +1,12 @@
 package keyspan.jce.bridge;
 
 import com.amazonaws.cloudhsm.jce.jni.exception.AccountLockedException;
+import com.amazonaws.cloudhsm.jce.jni.exception.AttributeException;
 import com.amazonaws.cloudhsm.jce.jni.exception.AuthenticationException;
 import com.amazonaws.cloudhsm.jce.jni.exception.AuthenticationExceptionCause;
 import com.amazonaws.cloudhsm.jce.jni.exception.FailedLoginException;
 import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
+import com.amazonaws.cloudhsm.jce.jni.exception.KeyUsageException;
 import com.amazonaws.cloudhsm.jce.jni.exception.ProviderException;
 import java.util.Arrays;
 import javax.security.auth.login.LoginException;
@@ -93,6 +95,12 @@ public final class CallFailure extends RuntimeException {
     if (is(CKR.USER_NOT_LOGGED_IN)) {
       return unauthenticated(this);
     }
+    if (is(CKR.KEY_FUNCTION_NOT_PERMITTED)) {
+      return forbiddenUsage(reason);
+    }
+    if (is(CKR.TEMPLATE_INCOMPLETE)) {
+      return new AttributeException("Attributes being specified are incomplete: " + getReason());
+    }
     if (reason.contains(AVAILABILITY)) {
       return internal("Key " + reason.substring(reason.indexOf(AVAILABILITY)));
     }
@@ -112,6 +120,15 @@ public final class CallFailure extends RuntimeException {
               + " credentials.");
     }
     throw toAwsException();
+  }
+
+  /** Returns the exception for a key whose attributes forbid an operation. */
+  public static RuntimeException forbiddenUsage(String reason) {
+    return new KeyUsageException(
+        "An attempt has been made to use a key for a cryptographic purpose that the key's"
+            + " attributes are not set to allow it to do. ("
+            + reason
+            + ")");
   }
 
   static RuntimeException lost(Exception cause) {

@@ -27,6 +27,7 @@ import keyspan.jce.keys.Family;
 import keyspan.jce.keys.HsmKey;
 import keyspan.jce.keys.Keys;
 import keyspan.jce.keys.Templates;
+import keyspan.jce.keys.Usage;
 
 /** ECDH, with the ANSI X9.63 KDF or without a KDF. */
 public final class EcdhAgreement extends KeyAgreementSpi {
@@ -46,7 +47,7 @@ public final class EcdhAgreement extends KeyAgreementSpi {
 
   @Override
   protected void engineInit(Key key, SecureRandom random) throws InvalidKeyException {
-    this.key = HsmKey.require(token, key, Family.EC, PrivateKey.class);
+    this.key = HsmKey.require(token, key, Family.EC, PrivateKey.class).requireUsage(Usage.DERIVE);
     parameters = new EcdhWithX963KdfParamSpec(null, new KeyAttributesMap());
     peerPoint = null;
   }

@@ -13,6 +13,7 @@ import java.security.PublicKey;
 import java.security.SecureRandom;
 import java.security.spec.AlgorithmParameterSpec;
 import java.security.spec.InvalidParameterSpecException;
+import java.util.Locale;
 import javax.crypto.BadPaddingException;
 import javax.crypto.Cipher;
 import javax.crypto.CipherSpi;
@@ -32,10 +33,14 @@ import keyspan.jce.keys.Family;
 import keyspan.jce.keys.HsmKey;
 import keyspan.jce.keys.Keys;
 import keyspan.jce.keys.Templates;
+import keyspan.jce.keys.Usage;
 
 /** What all ciphers share. By default, the input is collected until {@code doFinal}. */
 abstract class HsmCipher extends CipherSpi {
   static final byte[] EMPTY = new byte[0];
+
+  /** The usages of Cipher's four modes, which are numbered from 1. */
+  private static final Usage[] USAGES = {Usage.ENCRYPT, Usage.DECRYPT, Usage.WRAP, Usage.UNWRAP};
 
   final Token token;
   final Input input = new Input();
@@ -124,15 +129,15 @@ abstract class HsmCipher extends CipherSpi {
   protected final void engineInit(
       int mode, Key key, AlgorithmParameterSpec spec, SecureRandom random)
       throws InvalidKeyException, InvalidAlgorithmParameterException {
+    Usage usage = USAGES[mode - 1];
     if (!supports(mode)) {
-      String[] verbs = {"encrypt", "decrypt", "wrap", "unwrap"};
       throw new UnsupportedOperationException(
-          "CloudHSM cannot " + verbs[mode - 1] + " with this transformation");
+          "CloudHSM cannot " + usage.name().toLowerCase(Locale.ROOT) + " with this transformation");
     }
     this.mode = mode;
     Class<? extends Key> kind =
         family.isSecret() ? SecretKey.class : isEncrypting() ? PublicKey.class : PrivateKey.class;
-    this.key = HsmKey.require(token, key, family, kind);
+    this.key = HsmKey.require(token, key, family, kind).requireUsage(usage);
     input.take();
     AlgorithmParameterSpec parameters = takeAttributes(spec);
     if (parameters != null

@@ -10,6 +10,7 @@ import keyspan.jce.bridge.Mechanism;
 import keyspan.jce.bridge.Token;
 import keyspan.jce.keys.Family;
 import keyspan.jce.keys.HsmKey;
+import keyspan.jce.keys.Usage;
 
 /** HMAC and AES-CMAC. */
 public final class HsmMac extends MacSpi {
@@ -40,7 +41,9 @@ public final class HsmMac extends MacSpi {
     }
     // HMAC also takes AES keys
     boolean isAes = HsmKey.require(token, key).family == Family.AES;
-    this.key = HsmKey.require(token, key, isAes ? Family.AES : family, SecretKey.class);
+    this.key =
+        HsmKey.require(token, key, isAes ? Family.AES : family, SecretKey.class)
+            .requireUsage(Usage.SIGN);
     engineReset();
   }
 

@@ -18,6 +18,7 @@ import keyspan.jce.bridge.Token;
 import keyspan.jce.keys.Family;
 import keyspan.jce.keys.HsmKey;
 import keyspan.jce.keys.Software;
+import keyspan.jce.keys.Usage;
 
 /** Signs the message or, if there is a hash, a digest that is computed locally. */
 public class HsmSignature extends SignatureSpi {
@@ -63,12 +64,12 @@ public class HsmSignature extends SignatureSpi {
 
   @Override
   protected void engineInitSign(PrivateKey key) throws InvalidKeyException {
-    init(HsmKey.require(token, key, family, PrivateKey.class));
+    init(HsmKey.require(token, key, family, PrivateKey.class).requireUsage(Usage.SIGN));
   }
 
   @Override
   protected void engineInitVerify(PublicKey key) throws InvalidKeyException {
-    init(HsmKey.require(token, key, family, PublicKey.class));
+    init(HsmKey.require(token, key, family, PublicKey.class).requireUsage(Usage.VERIFY));
   }
 
   @Override

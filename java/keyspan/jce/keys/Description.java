@@ -37,7 +37,14 @@ public final class Description {
                     CKA.VALUE_LEN,
                     CKA.CHECK_VALUE,
                     CKA.PARAMETER_SET,
-                    CKA.PUBLIC_KEY_INFO));
+                    CKA.PUBLIC_KEY_INFO,
+                    CKA.ENCRYPT,
+                    CKA.DECRYPT,
+                    CKA.WRAP,
+                    CKA.UNWRAP,
+                    CKA.SIGN,
+                    CKA.VERIFY,
+                    CKA.DERIVE));
     Object type = attributes.get(CKA.KEY_TYPE);
     family = Family.find(candidate -> Objects.equals(candidate.number, type)).orElse(null);
   }

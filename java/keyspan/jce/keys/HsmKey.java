@@ -75,6 +75,21 @@ public abstract class HsmKey implements Key, Destroyable {
     return key instanceof HsmKey && ((HsmKey) key).token == token;
   }
 
+  /**
+   * Refuses an operation at its start. The cluster is asked only if the key lacked the usage when
+   * it was found, since the operation itself is checked anyway.
+   */
+  public HsmKey requireUsage(Usage usage) {
+    Template current =
+        Boolean.TRUE.equals(attributes.get(usage.attribute))
+            ? attributes
+            : token.use(session -> session.getAttributes(handle(), usage.attribute));
+    if (!Boolean.TRUE.equals(current.get(usage.attribute))) {
+      throw CallFailure.forbiddenUsage("CKA_" + usage + " is false on the " + this);
+    }
+    return this;
+  }
+
   public long handle() {
     return token.currentHandle(handle);
   }
