@@ -56,7 +56,13 @@ export function tokenTable(tokens: readonly TokenStatus[]): string {
   if (tokens.length === 0) return 'There are no tokens yet; slot 0 is free.';
   return table(
     ['TOKEN', 'SLOT', 'SERIAL', 'OBJECTS', 'HSM'],
-    tokens.map((one) => [one.label, `${one.slot}`, one.serial, `${one.objects}`, one.hsm ?? '-']),
+    tokens.map((one) => [
+      one.label,
+      `${one.slot}`,
+      one.serial,
+      `${one.objects}`,
+      one.hsm ?? (one.isUnavailable ? 'none available' : '-'),
+    ]),
   );
 }
 

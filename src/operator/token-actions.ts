@@ -68,6 +68,7 @@ export const describeToken = ({
   info,
   objectCount,
   host,
+  isAvailable,
 }: Partition): TokenStatus => ({
   label: info?.label ?? '',
   serial,
@@ -75,6 +76,7 @@ export const describeToken = ({
   hasPin: ((info?.flags ?? 0) & CKF.USER_PIN_INITIALIZED) !== 0,
   objects: objectCount,
   hsm: host ?? null,
+  ...(!isAvailable && { isUnavailable: true }),
 });
 
 /** Validates a label and removes its trailing spaces, which PKCS #11 treats as padding. */

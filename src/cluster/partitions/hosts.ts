@@ -51,6 +51,20 @@ export class Hosts {
     });
   }
 
+  /** Predicts whether `mount` would succeed now, without asking an HSM. */
+  canMount(files: ReadonlyMap<string, HsmKeyId>): boolean {
+    const { members, needed } = this.#options;
+    const serving = members().filter(({ channel }) => channel);
+    // see `#findLost`
+    const mayLeaveOut = members().length - serving.length < needed();
+    const ids = mayLeaveOut ? [files.get(TOKEN_FILE) ?? []].flat() : [...files.values()];
+    return serving.some((member) => !this.#lacksAny(member, ids));
+  }
+
+  #lacksAny({ id: hsm }: Member, ids: readonly HsmKeyId[]): boolean {
+    return ids.some((id) => this.#options.missingCopies.hsmsWithout(id)?.has(hsm));
+  }
+
   async #mountOnAny(
     partition: Pick<StoredPartition, 'serial' | 'files'>,
     lost: readonly HsmKeyId[],
@@ -98,12 +112,11 @@ export class Hosts {
    * because that information may be out of date.
    */
   #rank(files: ReadonlyMap<string, HsmKeyId>): Member[] {
-    const { members, missingCopies } = this.#options;
+    const { members } = this.#options;
     for (const mount of this.#mounts) if (!mount.isOpen) this.#mounts.delete(mount);
     const ids = [...files.values()];
     const cost = (member: Member): number => {
-      const lacks = ids.some((id) => missingCopies.hsmsWithout(id)?.has(member.id));
-      const isUnfit = lacks || member.isLeaving || member.supervisor.isLate;
+      const isUnfit = this.#lacksAny(member, ids) || member.isLeaving || member.supervisor.isLate;
       const load = [...this.#mounts].filter((mount) => mount.member === member).length;
       const distance = member.supervisor.isFar ? 2 * LIMITS.partitions_max : 0;
       return isUnfit ? Number.MAX_SAFE_INTEGER : distance + load;

@@ -78,6 +78,10 @@ export abstract class Partition<O extends PartitionOptions = PartitionOptions> {
     return this.current.mount?.member.id;
   }
 
+  get isAvailable(): boolean {
+    return this.host !== undefined || this.options.hosts.canMount(this.files);
+  }
+
   protected get files(): ReadonlyMap<string, HsmKeyId> {
     return this.options.catalog.get(this.serial)?.files ?? new Map();
   }

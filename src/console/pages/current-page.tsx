@@ -4,7 +4,6 @@ import { Empty, Notice, Page } from './components/layout.js';
 import type { PageEntry } from './pages.js';
 import { clearCommandBar } from './state/actions.js';
 import { connection } from './state/live.js';
-import { focusNewView } from './state/route.js';
 
 const loaded = new Map<PageEntry, ComponentType>();
 
@@ -23,7 +22,6 @@ export function CurrentPage({ page }: { page: PageEntry }) {
       });
     return clearCommandBar;
   }, [page]);
-  useLayoutEffect(focusNewView, [Content]);
   if (error instanceof Error) return <Empty title="This page failed">{error.message}</Empty>;
   return Content ? <Content /> : null;
 }

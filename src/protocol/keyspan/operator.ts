@@ -68,8 +68,10 @@ export interface TokenStatus {
   /** whether the user's PIN has been set */
   readonly hasPin: boolean;
   readonly objects: number;
-  /** the HSM that serves it; null while it is not in use */
+  /** the HSM that serves it; null while it is not in use, or is unavailable */
   readonly hsm: string | null;
+  /** set while no HSM can serve it */
+  readonly isUnavailable?: true;
 }
 
 export interface TokenObject {

@@ -10,6 +10,7 @@ import { CKA, CKM } from '../../../src/core/pkcs11.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import type { OpenedSession } from '../../support/pkcs11/p11-fixture.js';
 import { createAes, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
 import { OfflineShell } from '../../support/programs/offline-shell.js';
@@ -207,10 +208,15 @@ test("a token's objects appear once an HSM is back", async () => {
   const [{ id } = { id: '' }] = await fixture.daemon.hsms();
   await fixture.operate('HsmStop', { id });
   await tab.go('tokens');
+  await tab.sees('No HSM available', tab.panel('Tokens'));
+  const { stdout } = await quickKeyspan(['token', 'list'], { home: fixture.daemon.home.root });
+  expect(stdout.toString()).toMatch(/^bob's token .* none available$/m);
   await link("bob's token").click();
+  await tab.sees('No HSM available', tab.panel('Token'));
   await tab.sees('no HSM can serve the token');
   await fixture.operate('HsmStart', { id });
   await tab.panel('Objects').waitFor();
+  await tab.sees(id, tab.panel('Token'));
 });
 
 test('clearing the findings does not clear those of `keyspan run --check`', async () => {

@@ -69,6 +69,8 @@ test("a bucket is sorted and filtered as a whole, and shows its keys' aliases", 
   await tab.field('Filter Objects').fill('alias/letters');
   await tab.sees(/^1 object$/);
   await tab.sees('alias/letters', tab.page.locator('tbody'));
+  await tab.go('objects?bucket=absent');
+  await tab.sees('There is no bucket absent');
 });
 
 test('Access explains a denied S3 request, and the KMS call behind one', async () => {

@@ -2,7 +2,7 @@
 // through its life, in order. `scripts/test --follower` runs them on a follower's console.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import type { Browser, Locator } from 'playwright-core';
+import type { Browser, Locator, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { launchChromium } from '../../../scripts/chromium.mjs';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
@@ -98,8 +98,14 @@ describe('someone who prototypes a key store', () => {
     await tab.expectAccessible();
     await fill({ 'Password of the admin': ADMIN_PASSWORD });
     await tab.button('Create the key store').click();
+    await tab.page.locator('h1:focus').getByText('<b>ours</b>').waitFor();
+    const address = tab.page.url();
     await confirm('Delete <b>ours</b>');
     await tab.sees('No custom key stores');
+    await tab.page.goto(address);
+    await tab.sees('Key store not found', heading());
+    await tab.expectAccessible();
+    await follow('All key stores');
     await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
 
     await tab.button('New key store').click();
@@ -222,8 +228,21 @@ describe('an operator', () => {
     });
     expect(await whyBlocked('Delete the user')).toBe('Type carol to confirm.');
     await fill({ 'Name of the user': 'carol', ...asAdmin }, tab.panel('Deletion'));
+
+    // the page learns that the user is gone before the button's action has ended
+    const held = new Promise<Route>(
+      (resolve) => void tab.page.route('**/UserLogout', resolve, { times: 1 }),
+    );
     await tab.button('Delete the user').click();
+    const logout = await held;
+    await tab.comeBack();
+    await tab.panel('Deletion').waitFor({ state: 'detached' });
+    expect(await tab.page.getByText('not found').count()).toBe(0);
+    await logout.continue();
     await tab.sees('3 users');
+    await tab.page.goBack();
+    await tab.sees('There is no HSM user carol');
+    await follow(`All users of ${scene.cluster}`);
   });
 
   test('is warned that a key store depends on kmsuser, and finds users by their state', async () => {
@@ -233,7 +252,9 @@ describe('an operator', () => {
   });
 
   test('takes a backup, deletes it, and undoes that', async () => {
-    await tab.go('backups');
+    await tab.go('backups?id=backup-absent');
+    await tab.sees('Backup not found', heading());
+    await follow('All backups');
     await tab.button('New backup').click();
     await tab.field('Cluster').selectOption(scene.cluster);
     const taken = tab.page.waitForResponse('**/api/BackupCreate');
@@ -273,7 +294,12 @@ describe('an operator', () => {
     expect(await tab.button('Delete cluster').count()).toBe(0);
 
     // the default cluster must not take its place, or the forms would act on that one
-    for (const route of ['cluster?id', 'users?user=admin&cluster']) {
+    const others = [
+      'users?user=admin&cluster',
+      'initialization?cluster',
+      'keys?view=users&cluster',
+    ];
+    for (const route of ['cluster?id', ...others]) {
       await tab.go(`${route}=${scene.cluster}`);
       await tab.sees('Cluster not found', heading());
     }

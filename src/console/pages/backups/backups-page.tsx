@@ -5,6 +5,7 @@ import { Choice, useField } from '../components/fields.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
+import { NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { formatRegion } from '../state/callers.js';
@@ -51,8 +52,14 @@ const COLUMNS: readonly Column<BackupStatus>[] = [
 export function BackupsPage() {
   const [isCreating, setCreating] = useState(false);
   const { data, error } = useQuery('BackupList', {});
-  const chosen = data?.backups.find(({ id }) => id === params.value['id']);
-  if (chosen) return <BackupPage key={chosen.id} backup={chosen} />;
+  const wanted = params.value['id'];
+  if (wanted && data) {
+    const backup = data.backups.find(({ id }) => id === wanted);
+    if (backup) return <BackupPage key={wanted} backup={backup} />;
+    return (
+      <NotFound noun="backup" name={wanted} list={<a href={link('backups')}>All backups</a>} />
+    );
+  }
   const create = (
     <NewButton isOpen={isCreating} setOpen={setCreating}>
       New backup

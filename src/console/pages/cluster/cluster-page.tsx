@@ -1,7 +1,7 @@
 import type { LiveCluster, LiveFrame } from '../../../protocol/keyspan/console-frames.js';
 import { ActionButton, ActionSwitch } from '../components/action-button.js';
-import { ClusterNotFound } from '../components/cluster-not-found.js';
 import { Empty, Notice, Page, Tabs } from '../components/layout.js';
+import { ClusterNotFound } from '../components/not-found.js';
 import { Mark, Status } from '../components/status.js';
 import { FailedStores } from '../components/failed-stores.js';
 import { frame } from '../state/live.js';

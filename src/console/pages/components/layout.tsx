@@ -1,5 +1,7 @@
 import type { ComponentChildren as Children } from 'preact';
+import { useLayoutEffect } from 'preact/hooks';
 import type { ApiError } from '../state/api.js';
+import { focusNewView } from '../state/route.js';
 import { Shape, type Tone } from './status.js';
 
 interface PageProps {
@@ -11,21 +13,25 @@ interface PageProps {
   readonly children?: Children;
 }
 
-export const Page = ({ title, badge, summary, actions, children }: PageProps) => (
-  <>
-    <div class="page-head">
-      <div>
-        <div class="row">
-          <h1 tabIndex={-1}>{title}</h1>
-          {badge}
+export function Page({ title, badge, summary, actions, children }: PageProps) {
+  // a view may appear only after its code or its data has arrived
+  useLayoutEffect(focusNewView, []);
+  return (
+    <>
+      <div class="page-head">
+        <div>
+          <div class="row">
+            <h1 tabIndex={-1}>{title}</h1>
+            {badge}
+          </div>
+          {summary && <p class="muted">{summary}</p>}
         </div>
-        {summary && <p class="muted">{summary}</p>}
+        {actions && <div class="row">{actions}</div>}
       </div>
-      {actions && <div class="row">{actions}</div>}
-    </div>
-    {children}
-  </>
-);
+      {children}
+    </>
+  );
+}
 
 interface PanelProps {
   readonly title: string;

@@ -1,4 +1,5 @@
 import { Page, Tabs } from '../components/layout.js';
+import { ClusterNotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
 import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
@@ -7,6 +8,8 @@ import { Steps } from './steps.js';
 export function InitializationPage() {
   const customers = clusters.value.filter(({ isOwn }) => !isOwn);
   const chosen = params.value['cluster'];
+  if (chosen && !clusters.value.some(({ id }) => id === chosen))
+    return <ClusterNotFound id={chosen} />;
   const cluster = customers.find(({ id }) => id === chosen);
   const tabs = customers.map(
     ({ id }) => [id, link('initialization', { cluster: id }), id === chosen] as const,

@@ -1,8 +1,8 @@
 import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
-import { defineAction, type Action } from '../state/actions.js';
+import { defineAction, waitFor, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
 import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';
-import { installation, type Cluster } from '../state/live.js';
+import { clusters, installation, type Cluster } from '../state/live.js';
 import { sh } from '../state/shell-words.js';
 
 type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
@@ -17,14 +17,19 @@ const callAws = (place: Place, words: string, action: string, params: object) =>
 /** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
 export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
 
-export function createCluster(
-  place: Place,
-  subnets: readonly string[],
-): Action<{ Cluster: { ClusterId: string } }> {
+/** The action ends once a live frame has the new cluster, so that the page can show it. */
+export function createCluster(place: Place, subnets: readonly string[]): Action<Cluster> {
   const ids = subnets.map((id) => sh`${id}`).join(' ');
   const words = `create-cluster --hsm-type hsm2m.medium --subnet-ids ${ids}`;
   const params = { HsmType: 'hsm2m.medium', SubnetIds: subnets };
-  return callAws(place, words, 'CreateCluster', params) as ReturnType<typeof createCluster>;
+  const { command, run } = callAws(place, words, 'CreateCluster', params);
+  return {
+    command,
+    run: async () => {
+      const id = ((await run()) as { Cluster: { ClusterId: string } }).Cluster.ClusterId;
+      return await waitFor(id, async () => clusters.value.find((one) => one.id === id));
+    },
+  };
 }
 
 export function createHsm(cluster: Target, zone: string): Action {

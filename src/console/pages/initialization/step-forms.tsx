@@ -17,9 +17,7 @@ export function CreateClusterForm() {
         installation.value as Place,
         subnets.value.split(/[\s,]+/).filter(Boolean),
       )}
-      onDone={({ Cluster }) =>
-        (location.hash = link('initialization', { cluster: Cluster.ClusterId }))
-      }
+      onDone={({ id }) => (location.hash = link('initialization', { cluster: id }))}
     >
       <TextField label="Subnets, one for each zone" required {...subnets} />
     </ActionForm>

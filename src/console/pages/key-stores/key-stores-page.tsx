@@ -4,6 +4,7 @@ import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
+import { NotFound } from '../components/not-found.js';
 import { Mark, Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { formatRegion } from '../state/callers.js';
@@ -48,14 +49,25 @@ function State({ store: { state, cluster } }: { store: KeyStoreSummary }) {
 }
 
 export function KeyStoresPage() {
+  const { id } = params.value;
+  return id ? <OneStore key={id} id={id} /> : <AllStores />;
+}
+
+/** It has a query of its own, because the list's last result lacks a store that is new. */
+function OneStore({ id }: { id: string }) {
+  const { data, error } = useQuery('KeyStoreList', {});
+  if (!data) return <ErrorNotice error={error} />;
+  const store = data.stores.find((one) => one.id === id);
+  if (store) return <StorePage store={store} />;
+  return (
+    <NotFound noun="key store" name={id} list={<a href={link('key-stores')}>All key stores</a>} />
+  );
+}
+
+function AllStores() {
   const [isCreating, setCreating] = useState(false);
   const { data, error } = useQuery('KeyStoreList', {});
-  const chosen = data?.stores.find(({ id }) => id === params.value['id']);
-  if (chosen) return <StorePage key={chosen.id} store={chosen} />;
-  const show = (id: string): void => {
-    setCreating(false);
-    location.hash = link('key-stores', { id });
-  };
+  const show = (id: string): void => void (location.hash = link('key-stores', { id }));
   const create = (
     <NewButton isOpen={isCreating} setOpen={setCreating}>
       New key store

@@ -7,11 +7,13 @@ import { Command } from '../components/command.js';
 import { TextField } from '../components/fields.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { List } from '../components/list.js';
+import { ClusterNotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { defineAction } from '../state/actions.js';
 import { cloudhsmCli } from '../state/callers.js';
 import { formatCount } from '../state/format.js';
+import { clusters } from '../state/live.js';
 import { useSettled } from '../state/query.js';
 import { link, params, setParams } from '../state/route.js';
 import { useUserKeys } from './user-key-query.js';
@@ -58,7 +60,9 @@ const COLUMNS: readonly Column<DescribedKey>[] = [
 
 export function UserKeys({ tabs }: { tabs: ComponentChildren }) {
   const current = login.value;
-  const { key } = params.value;
+  const { key, cluster } = params.value;
+  if (cluster && !clusters.value.some(({ id }) => id === cluster))
+    return <ClusterNotFound id={cluster} />;
   if (current && key !== undefined)
     return <UserKeyPage key={key} login={current} reference={key} />;
   return (

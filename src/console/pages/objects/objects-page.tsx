@@ -5,6 +5,7 @@ import { Choice, TextField } from '../components/fields.js';
 import { KeyName } from '../components/key-name.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { FilterField } from '../components/list.js';
+import { NotFound } from '../components/not-found.js';
 import { findNext, PAGE_ROWS, Pager, usePaging } from '../components/pager.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDateTime, plural } from '../state/format.js';
@@ -21,7 +22,12 @@ export function ObjectsPage() {
 function Buckets() {
   const { data, error } = useQuery('BucketList', {});
   const { bucket: wanted, prefix = '' } = params.value;
-  const bucket = data?.buckets.find((name) => name === wanted) ?? data?.buckets[0];
+  if (wanted && data && !data.buckets.includes(wanted)) {
+    return (
+      <NotFound noun="bucket" name={wanted} list={<a href={link('objects')}>All buckets</a>} />
+    );
+  }
+  const bucket = wanted || data?.buckets[0];
   return (
     <Page title="S3 objects" summary="Choose an object to see the chain of keys that protects it.">
       <ErrorNotice error={error} />

@@ -3,7 +3,9 @@ import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
 import { ActionButton } from '../components/action-button.js';
 import { Command } from '../components/command.js';
 import { HsmName } from '../components/hsm-name.js';
-import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { Details, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { NotFound } from '../components/not-found.js';
+import { Mark } from '../components/status.js';
 import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
 import { useQuery } from '../state/query.js';
@@ -27,15 +29,7 @@ export function TokenPage({ serial }: { serial: string }) {
   const { data, error } = useQuery('TokenList', {});
   if (!data) return <ErrorNotice error={error} />;
   const token = data.tokens.find((one) => one.serial === serial);
-  if (!token) {
-    return (
-      <Page title="Token not found">
-        <div class="panel">
-          <Empty title={`No token has the serial number ${serial}`} action={<AllTokens />} />
-        </div>
-      </Page>
-    );
-  }
+  if (!token) return <NotFound noun="token" name={serial} list={<AllTokens />} />;
   const label = findUsableLabel(token, data.tokens);
   return (
     <Page
@@ -66,14 +60,20 @@ export function TokenPage({ serial }: { serial: string }) {
   );
 }
 
-const About = ({ slot, serial, hasPin, hsm }: TokenStatus) => (
+export function ServedBy({ hsm, isUnavailable }: Pick<TokenStatus, 'hsm' | 'isUnavailable'>) {
+  if (hsm !== null) return <HsmName id={hsm} />;
+  if (isUnavailable) return <Mark tone="bad">No HSM available</Mark>;
+  return <span class="muted">Not in use</span>;
+}
+
+const About = ({ slot, serial, hasPin, ...service }: TokenStatus) => (
   <Panel title="Token">
     <Details
       items={[
         ['Slot', <code>{slot}</code>],
         ['Serial number', <code>{serial}</code>],
         ['User PIN', hasPin ? 'Set' : 'Not set. The security officer sets it with C_InitPIN.'],
-        ['Served by', hsm === null ? <span class="muted">Not in use</span> : <HsmName id={hsm} />],
+        ['Served by', <ServedBy {...service} />],
       ]}
     />
   </Panel>

@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { ApplicationList } from '../../../protocol/keyspan/application-views.js';
 import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
-import { HsmName } from '../components/hsm-name.js';
 import { Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { Mark } from '../components/status.js';
@@ -11,7 +10,7 @@ import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { Applications } from './applications.js';
 import { CreateToken } from './create-token.js';
-import { nameToken, TokenPage } from './token-page.js';
+import { nameToken, ServedBy, TokenPage } from './token-page.js';
 
 export function TokensPage() {
   const { token } = params.value;
@@ -46,7 +45,8 @@ function Overview() {
       {data && (hasOwnTokens ? <Tokens /> : <ClusterSlots slots={data.slots} />)}
       {data?.servesDirectories && (
         <Notice tone="off">
-          Programs that load SoftHSM2 use their own token directories, which are not listed.{' '}
+          Programs that load SoftHSM2 keep their tokens in their own directories. Those tokens and
+          their objects are not listed, because the cluster does not store them.{' '}
           <code>softhsm2-util --show-slots</code> shows those tokens.
         </Notice>
       )}
@@ -69,12 +69,7 @@ const TOKEN_COLUMNS: readonly Column<TokenStatus>[] = [
     class: 'wide',
     cell: ({ hasPin }) => (hasPin ? 'Set' : <Mark tone="warn">Not set</Mark>),
   },
-  {
-    title: 'Served by',
-    class: 'wide',
-    cell: ({ hsm }) =>
-      hsm === null ? <span class="muted">Not in use</span> : <HsmName id={hsm} />,
-  },
+  { title: 'Served by', class: 'wide', cell: (token) => <ServedBy {...token} /> },
   {
     title: 'Objects',
     class: 'end',

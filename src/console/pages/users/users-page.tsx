@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
 import type { ReportedUser, UserReport } from '../../../protocol/keyspan/user-views.js';
-import { ClusterNotFound } from '../components/cluster-not-found.js';
 import { Empty, ErrorNotice, Page, Tabs } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
+import { ClusterNotFound, NotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { clusters, type Cluster } from '../state/live.js';
@@ -35,9 +35,12 @@ export function UsersPage() {
 function ClusterUsers({ cluster, all }: { cluster: Cluster; all: readonly Cluster[] }) {
   const [isCreating, setCreating] = useState(false);
   const { data: report, error } = useQuery('UserReport', { cluster: cluster.id });
-  const user = report?.users?.find(({ username }) => username === params.value['user']);
-  if (report && user) {
-    return <UserPage key={user.username} cluster={cluster} report={report} user={user} />;
+  const wanted = params.value['user'];
+  if (wanted && report?.users) {
+    const user = report.users.find(({ username }) => username === wanted);
+    if (user) return <UserPage key={wanted} cluster={cluster} report={report} user={user} />;
+    const list = <a href={link('users', { cluster: cluster.id })}>All users of {cluster.id}</a>;
+    return <NotFound noun="HSM user" name={wanted} list={list} />;
   }
   const create = report?.users && (
     <NewButton isOpen={isCreating} setOpen={setCreating}>
