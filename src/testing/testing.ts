@@ -16,12 +16,9 @@ export type { TestHsm } from './test-hsm.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
- * case. Here `faults` is on by default. There are no options for several machines.
+ * case. Here `faults` is on by default. The options for several machines are refused.
  */
-export interface KeyspanOptions extends Omit<
-  EphemeralOptions,
-  'seed' | 'ephemeral' | 'store' | 'join' | 'advertise' | 'shared' | 'zone' | 'machine'
-> {
+export interface KeyspanOptions extends Omit<EphemeralOptions, 'seed' | 'ephemeral'> {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;
   /** the simulated time at the start: a date, or an offset such as `30d` */
