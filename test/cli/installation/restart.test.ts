@@ -1,8 +1,9 @@
 import { once } from 'node:events';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitForExit } from '../../../src/cli/daemon-process.js';
+import { lockRestart } from '../../../src/cli/installation/restart-lock.js';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { keyspan } from '../../support/daemon/command.js';
@@ -74,6 +75,14 @@ describe('restart', () => {
     expect(outcomes).toMatchObject([{ code: 0 }, { code: 0 }]);
     expect((await status()).settings).toEqual({ ...settings, grantDelayMs: 0 });
   });
+
+  test('saves no secret, and keeps `down` waiting', async () => {
+    expect(readFileSync(daemon.home.lastStart, 'utf8')).not.toMatch(/sesame|a:1234|b:5678/);
+    using _ = await lockRestart(daemon.home, 1_000);
+    const { code, stderr } = await run('down --timeout 1');
+    expect([code, stderr]).toEqual([1, expect.stringContaining('is still restarting')]);
+    expect((await status()).state).toBe('READY');
+  });
 });
 
 test('restart starts what is not running, and then keeps --no-cluster', async () => {
@@ -97,4 +106,12 @@ test.each([
   const { code, stderr } = await quickKeyspan(['restart'], { home: daemon.home.root });
   expect([code, stderr]).toEqual([1, expect.stringContaining(message)]);
   expect((await callOperator(findHome(daemon.home.root), 'Status')).pid).toBe(daemon.pid);
+});
+
+test('restart refuses an ephemeral installation that has crashed', async () => {
+  const daemon = DaemonFixture.ofTest();
+  await daemon.launch({ ephemeral: true, cluster: false, port: 0 });
+  await daemon.kill();
+  const { code, stderr } = await quickKeyspan(['restart'], { home: daemon.home.root });
+  expect([code, stderr]).toEqual([1, expect.stringContaining('its keys are gone')]);
 });

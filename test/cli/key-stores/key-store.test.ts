@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
+import { callLogs } from '../../support/aws/logs-client.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
@@ -205,6 +206,10 @@ describe('a failed key store', () => {
     expect(await failure(`key-store connect ${store}`)).toMatch(/INVALID_CRED.*--reset-password/);
     const logged = new RegExp(`key-store.failed .*${store}.*INVALID_CREDENTIALS`);
     await expect.poll(() => text('audit tail --errors')).toMatch(logged);
+    const { endpoints } = await daemon.status();
+    const trail = JSON.stringify(await callLogs(endpoints.aws, 'LookupEvents', {}));
+    expect(trail).toContain('ConnectCustomKeyStore');
+    expect(trail).not.toContain('key-store.failed');
     const status = await text('status');
     expect(status).toContain('The key store our letters is FAILED with INVALID_CREDENTIALS.');
     const { commands } = await json(/^ {2}keyspan (.*)/m.exec(status)?.[1] ?? '');
