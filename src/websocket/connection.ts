@@ -110,6 +110,7 @@ export class Connection {
   #inflight = 0;
   #alive = true;
   #leaving = false;
+  #mtlsAnswered = Promise.resolve();
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -190,7 +191,15 @@ export class Connection {
     if (full) return this.#fail(request.id, new KeyspanError('ThrottlingException', THROTTLED));
     this.#inflight += 1;
     load.inflight += 1;
-    void this.#answer(request);
+    const answered = this.#answer(request);
+    if (request.action.startsWith('Mtls')) {
+      this.#mtlsAnswered = this.#mtlsAnswered.then(() => answered);
+    }
+  }
+
+  /** Resolves when its requests about mutual TLS so far have been answered. */
+  get mtlsAnswered(): Promise<void> {
+    return this.#mtlsAnswered;
   }
 
   async #answer(request: ClientRequest): Promise<void> {

@@ -182,6 +182,11 @@ export class WebSocketEndpoint {
     });
   }
 
+  /** Waits for the requests about mutual TLS that are in flight, each of which has a deadline. */
+  async finishMtlsRequests(): Promise<void> {
+    await Promise.all([...this.#connections].map(({ mtlsAnswered }) => mtlsAnswered));
+  }
+
   /** Closes the connections of one ENI, or of all ENIs, once their in-flight requests finish. */
   async leave(hsm?: HsmId): Promise<void> {
     const connections = [...this.#connections].filter(

@@ -36,7 +36,7 @@ export const HSM_LIMITS = {
   mtls_anchor_max_bytes: 6_980,
   /** certificates of a client's chain that are looked at */
   mtls_chain_certificates_max: 8,
-  /** connections that a change shuts out stay open this long, so that the change is answered */
+  /** connections that a change shuts out stay open this long after its response is written */
   mtls_close_delay_ms: 100,
   /** quorum tokens per HSM; expired ones are removed when the limit is reached */
   quorum_tokens_max: 1_024,

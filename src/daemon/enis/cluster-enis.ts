@@ -75,7 +75,9 @@ export class ClusterEnis implements AsyncDisposable {
     });
     this.#unwatch = cluster.mtls.onChange(() => {
       // requests are refused from now on, but the admin's own connection needs its response
-      setTimeout(() => this.#applyMtls(), LIMITS.mtls_close_delay_ms).unref();
+      void this.#endpoint
+        .finishMtlsRequests()
+        .then(() => setTimeout(() => this.#applyMtls(), LIMITS.mtls_close_delay_ms).unref());
     });
   }
 

@@ -4,7 +4,11 @@ import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { CKR } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
-import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
+import {
+  needsOneMachine,
+  NO_SNAPSHOTS,
+  THROUGH_FOLLOWER,
+} from '../../support/machines/follower.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
@@ -37,7 +41,7 @@ type Identity = typeof byRoot;
 
 let scene: KeyStoreScene;
 beforeAll(async () => {
-  scene = await KeyStoreScene.open();
+  scene = await KeyStoreScene.open({ faults: !THROUGH_FOLLOWER });
   await scene.asAdmin('UserCreate', SECOND);
 });
 afterAll(async () => {
@@ -203,7 +207,15 @@ test('enforcement shuts out every client without a certificate, including KMS (n
 
 test("deregistering an anchor disconnects its clients, but never all of a cluster's (needs earlier tests)", async () => {
   const [dropped, leaving] = [await connect(byIssuing), await logIn(byIssuing)];
-  await leaving('MtlsDeregisterTrustAnchor', { reference: 2 });
+  // a connection that is shut out still gets a slow response
+  const action = { do: 'delay', ms: 600 };
+  const rule = { operation: 'mtls-policy', when: 'after', nth: 1, times: 1, action };
+  if (!THROUGH_FOLLOWER) await scene.operate('FaultAdd', { hsm: (await listHsms())[0], rule });
+  const [enforcement] = await Promise.all([
+    leaving('MtlsGetEnforcement'),
+    leaving('MtlsDeregisterTrustAnchor', { reference: 2 }),
+  ]);
+  expect(enforcement).toEqual({ level: 'cluster' });
   await expect.poll(() => dropped.endpoint).toBeUndefined();
   const admin = await logIn(byRoot);
   await expect(admin('MtlsDeregisterTrustAnchor', { reference: 2 })).rejects.toThrow(
