@@ -16,7 +16,8 @@ import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {
-  fixture = await SoftHsmFixture.start({ faults: true });
+  // a periodic repair could remove the damage that a test is about to look for
+  fixture = await SoftHsmFixture.start({ faults: true }, 'keySyncSeconds: 3600');
 });
 afterAll(() => fixture[Symbol.asyncDispose]());
 

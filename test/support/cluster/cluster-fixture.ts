@@ -72,6 +72,8 @@ export class ClusterFixture implements AsyncDisposable {
         membersChanged: () => undefined,
         openBackup: () => Promise.reject(new Error('there are no backups')),
         faults: false,
+        // a periodic repair could remove the damage that a test is about to look for
+        syncMs: 3_600_000,
         freeEni: (taken) => freeEni(block, taken),
       },
       id,

@@ -27,9 +27,9 @@ export class SoftHsmFixture implements AsyncDisposable {
     this.options = options;
   }
 
-  static async start(options: FixtureOptions = {}): Promise<SoftHsmFixture> {
+  static async start(options: FixtureOptions = {}, settings = ''): Promise<SoftHsmFixture> {
     const daemon = DaemonFixture.prepare();
-    writeFileSync(daemon.home.config, 'pkcs11Profile: softhsm\n');
+    writeFileSync(daemon.home.config, `pkcs11Profile: softhsm\n${settings}`);
     try {
       await daemon.up(options);
       return new SoftHsmFixture(daemon, options);
