@@ -36,9 +36,15 @@ export function userActions(options: UserContext): UserActions {
       if (session !== undefined) sessions.use(session);
       return { hsms: await getUsers(findCluster(cluster)).hsmInfo() };
     },
-    UserList: async ({ cluster, session }) => {
+    UserList: async ({ cluster: id, session }) => {
       if (session !== undefined) sessions.use(session);
-      return { users: await getUsers(findCluster(cluster)).userList() };
+      const cluster = findCluster(id);
+      // it has no ENI yet, but the operator socket reaches it
+      if (cluster.record.trustAnchor === null) {
+        const message = `${cluster.id} is not initialized, so it accepts no clients.`;
+        throw new KeyspanError('KeyspanRefused', message);
+      }
+      return { users: await getUsers(cluster).userList() };
     },
     UserLogin: async ({ cluster: id, username, role, password, mfa, receipt }) => {
       const cluster = findCluster(id);

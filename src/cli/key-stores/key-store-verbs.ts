@@ -1,8 +1,11 @@
+import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import { ZONES_MIN, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { AwsSteps } from '../clusters/aws-steps.js';
+import { findCluster } from '../clusters/selection.js';
 import type { SharedOptions } from '../global-options.js';
 import { formatKeyTable } from '../kms/key-text.js';
 import { fetchKeys } from '../kms/key-verbs.js';
@@ -75,12 +78,12 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   const hasNewPassword = resetPassword === true || passwordFile !== undefined;
   const isRepair = hasNewPassword || CloudHsmClusterId !== undefined;
   checkRepair(options, store, { isRepair });
-  if (CloudHsmClusterId !== undefined)
-    requireFreeCluster(await callOperator(steps.home, 'Status'), CloudHsmClusterId, store.name);
+  const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
+  if (isRepair)
+    requireUpdatable(await callOperator(steps.home, 'Status'), onCluster.cluster, store);
   const password = choosePassword(options);
   // the login comes first, so that a wrong password leaves the store as it is
   using passwords = new Passwords();
-  const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
   await using admin = resetPassword ? await logInAdmin(onCluster, passwords) : undefined;
   if (state === 'DISCONNECTING') await waitUntilSettled(steps, store.id);
   else if (state === 'FAILED' || (isRepair && state !== 'DISCONNECTED')) {
@@ -96,6 +99,19 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
     await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });
   }
   return report(steps, await connect(steps, store.id));
+}
+
+/** KMS would refuse only after the store has been disconnected and kmsuser has been changed. */
+function requireUpdatable(status: InstallationStatus, id: string, store: KeyStoreSummary): void {
+  requireFreeCluster(status, id, store.name);
+  const active = findCluster(status, id).hsms.filter(({ state }) => state === 'ACTIVE');
+  if (new Set(active.map(({ az }) => az)).size >= ZONES_MIN) return;
+  const message = `The cluster ${id} needs active HSMs in ${ZONES_MIN} Availability Zones.`;
+  const error = new ServiceError('CloudHsmClusterInvalidConfigurationException', message);
+  throw withHint(
+    error,
+    `Nothing was changed. \`keyspan hsm list --cluster ${id}\` shows its HSMs.`,
+  );
 }
 
 function checkRepair(

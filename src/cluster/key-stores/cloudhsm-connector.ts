@@ -11,6 +11,7 @@ import type {
   KeyStoreSecrets,
 } from '../../core/key-stores/connector.js';
 import type { Vault } from '../../core/vault.js';
+import { ZONES_MIN } from '../../protocol/keyspan/key-stores.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
 import { getFamily } from '../records/cluster.js';
@@ -21,7 +22,7 @@ import type { ServedCluster } from '../served-cluster.js';
 import { ClusterVault } from '../sessions/cluster-vault.js';
 import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import { explainEnforcement, tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
+import { explainEnforcement, tooFewHsms, toVaultOptions } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 
 export interface CloudHsmConnectorOptions {

@@ -4,9 +4,6 @@ import type { ServedCluster } from '../served-cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { VaultReaderOptions } from '../sessions/vault-reader.js';
 
-/** Creating a key store or a key requires active HSMs in this many zones. */
-export const ZONES_MIN = 2;
-
 /** AWS's exact wording (KMS developer guide, "Troubleshooting a custom key store"). */
 const UNAVAILABLE = 'KMS cannot communicate with your CloudHSM cluster';
 

@@ -233,7 +233,13 @@ describe('a failed key store', () => {
 
   test('is told from one that works when its HSMs are down, which also keeps them', async () => {
     const hsms: { id: string }[] = await json(`hsm list --cluster ${cluster}`);
-    for (const { id } of hsms) await text(`hsm pause ${id}`);
+    await text(`hsm pause ${hsms[0]?.id}`);
+    // KMS would refuse these repairs only after the disconnect
+    const connect = `key-store connect ${store}`;
+    expect(await failure(`${connect} --reset-password`)).toContain('2 Availability Zones');
+    expect(await failure(`${connect} --cluster cluster-aaaaaaaaaaa`)).toContain('is no cluster');
+    expect(await text('key-store list')).toContain(' CONNECTED');
+    await text(`hsm pause ${hsms[1]?.id}`);
     const repair = `keyspan hsm resume ${hsms[0]?.id}`;
     expect(await text('status')).toContain(`${cluster} has no active HSM.\n  ${repair}`);
     expect(await failure(`cluster delete ${cluster}`)).toContain(repair);
@@ -289,6 +295,7 @@ test('a cluster that is not initialized shows its next step, and has no backup',
   const { stdout, stderr } = await run('cluster create --mode non-fips --region eu-west-1');
   expect(stderr).toMatch(/--mode NON_FIPS .*--region eu-west-1\n[^]*Create its first HSM/);
   expect(await failure(`backup create --cluster ${stdout.trim()}`)).toContain('it is not active');
+  expect(await failure(`user list --cluster ${stdout.trim()}`)).toContain('is not initialized');
   expect(await failure(`user create eve --cluster ${stdout.trim()}`)).toContain('not ACTIVE');
   expect(await failure('key-store create more')).toContain('status shows the next step');
   expect(await text(`cluster delete ${stdout.trim()}`)).toBe(`Deleted ${stdout.trim()}.`);
