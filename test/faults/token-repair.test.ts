@@ -38,7 +38,7 @@ const userNames = async (hsm: Member): Promise<string[]> =>
 
 function useCluster(hsms: number): void {
   beforeAll(async () => {
-    fixture = await ClusterFixture.start(hsms);
+    fixture = await ClusterFixture.start(hsms, { repairsPeriodically: false });
     const { cluster, secrets } = fixture;
     admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
     await fixture.makeKeyEverywhere();

@@ -286,6 +286,7 @@ test('an HSM refuses a forged record from the ledger', async () => {
     'VaultUnavailable',
   );
   await fixture.store.commit(await fixture.cluster.vault.destroyKey(key));
+  await fixture.cluster.check(true);
   await fixture.clean();
 });
 

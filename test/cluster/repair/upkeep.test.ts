@@ -17,7 +17,7 @@ const WORD = 8;
 let fixture: ClusterFixture;
 let members: readonly Member[];
 beforeAll(async () => {
-  fixture = await ClusterFixture.start(3);
+  fixture = await ClusterFixture.start(3, { repairsPeriodically: false });
 });
 afterAll(async () => {
   await fixture?.[Symbol.asyncDispose]();

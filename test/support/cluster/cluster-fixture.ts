@@ -45,7 +45,8 @@ export class ClusterFixture implements AsyncDisposable {
     this.secrets = parts.secrets;
   }
 
-  static async start(hsms: number): Promise<ClusterFixture> {
+  /** A periodic repair can remove the damage that a test is about to look for. */
+  static async start(hsms: number, { repairsPeriodically = true } = {}): Promise<ClusterFixture> {
     const root = mkdtempSync(join(tmpdir(), 'keyspan-cluster-'));
     const config = await readConfig(['--home', root, '--hsms', String(hsms)]);
     const { home, region, account } = config;
@@ -72,8 +73,7 @@ export class ClusterFixture implements AsyncDisposable {
         membersChanged: () => undefined,
         openBackup: () => Promise.reject(new Error('there are no backups')),
         faults: false,
-        // a periodic repair could remove the damage that a test is about to look for
-        syncMs: 3_600_000,
+        syncMs: repairsPeriodically ? undefined : 3_600_000,
         freeEni: (taken) => freeEni(block, taken),
       },
       id,
