@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs the cluster initialization steps from the AWS CloudHSM User Guide against Keyspan:
 #
-#     npx keyspan up --no-cluster --detach
-#     eval "$(npx keyspan env)"
-#     bash docs/ceremony.sh          # `npx keyspan ceremony rehearse` does the same
+#     keyspan up --no-cluster --detach
+#     eval "$(keyspan env)"
+#     bash docs/ceremony.sh          # `keyspan ceremony rehearse` does the same
 #
 # openssl prompts for a pass phrase for the CA's key, and for the CA's name. Files are written to
 # the current folder. Comments that start with "Keyspan:" mark the steps that differ from AWS.
@@ -18,7 +18,7 @@ fi
 for program in aws curl openssl; do
   command -v "$program" > /dev/null || { echo "$program is required but not installed" >&2 && exit 1; }
 done
-: "${AWS_ENDPOINT_URL:?is not set: run eval \"\$(npx keyspan env)\" first}"
+: "${AWS_ENDPOINT_URL:?is not set: run eval \"\$(keyspan env)\" first}"
 
 export AWS_PAGER=
 # Keyspan: versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL

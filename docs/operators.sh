@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Common tasks with a cluster's users and keys, using the commands of AWS CloudHSM:
 #
-#     npx keyspan up --detach
-#     eval "$(npx keyspan env)"
+#     keyspan up --detach
+#     eval "$(keyspan env)"
 #     bash docs/operators.sh                         # on the cluster that `up` created
 #     ADMIN_PASSWORD=… bash docs/operators.sh ID     # on your own, such as one from docs/ceremony.sh
 #
@@ -19,7 +19,7 @@ fi
 for program in aws jq openssl; do
   command -v "$program" > /dev/null || { echo "$program is required but not installed" >&2 && exit 1; }
 done
-: "${AWS_ENDPOINT_URL:?is not set: run eval \"\$(npx keyspan env)\" first}"
+: "${AWS_ENDPOINT_URL:?is not set: run eval \"\$(keyspan env)\" first}"
 
 export AWS_PAGER=
 # Versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL

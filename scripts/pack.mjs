@@ -3,7 +3,8 @@
 // bundles are CommonJS, which Node starts faster. Lazily loaded code goes into chunks next to the
 // bundle.
 import { execFileSync } from 'node:child_process';
-import { chmodSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
 import { JAVA_TABLES_FOLDER, MODULE_FOLDER } from '../dist/core/native/artifacts.js';
@@ -104,4 +105,8 @@ for (const dir of new Set(written.map(dirname))) {
 rmSync('dist/cache', { recursive: true, force: true });
 
 writeFileSync('dist/keyspan.1', execFileSync(process.execPath, ['dist/cli/keyspan.cjs', 'man']));
+// the folder that the README puts on the PATH
+rmSync('bin', { recursive: true, force: true });
+mkdirSync('bin');
+for (const [name, path] of Object.entries(manifest.bin)) symlinkSync(`../${path}`, `bin/${name}`);
 await packingBinding;

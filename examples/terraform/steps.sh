@@ -6,7 +6,7 @@ id=$2
 
 # Versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL.
 aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" --output text "$@"; }
-cloudhsm_cli() { npx --no cloudhsm-cli "$@" --cluster-id "$id"; }
+cloudhsm_cli() { cloudhsm-cli "$@" --cluster-id "$id"; }
 
 cluster() { aws cloudhsmv2 describe-clusters --filters clusterIds="$id" --query "Clusters[0].$1"; }
 key_store() { aws kms describe-custom-key-stores --custom-key-store-id "$id" --query "CustomKeyStores[0].$1"; }

@@ -8,7 +8,7 @@ import { expectWalkthrough } from '../support/manual/walkthrough.js';
 test('the AWS CLI initializes a cluster, and finds its activation, a failed login and a denial', async () => {
   const folder = temporaryDirectory();
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
-  const cleanUp = "trap 'npx keyspan down --delete --yes' EXIT";
+  const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
   await expectWalkthrough(['docs/tutorial-cluster.md', 'docs/audit-logs.md'], (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );

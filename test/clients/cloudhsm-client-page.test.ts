@@ -9,7 +9,7 @@ test("a script that follows AWS's user guide signs with token=hsm1, also over mu
   const folder = temporaryDirectory();
   const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
   const env = { PATH, KEYSPAN_HOME: `${folder}/home`, AWS_EC2_METADATA_DISABLED: 'true' };
-  const cleanUp = "trap 'npx keyspan down --delete --yes' EXIT";
+  const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
   await expectWalkthrough(['docs/cloudhsm-client.md'], (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );

@@ -153,7 +153,7 @@ test.each([
   folder.write('Try.java', TRY);
   const asked = JAVA_OPERATIONS.map(([, what]) => what);
   const output = folder.run(
-    `npx keyspan pkcs11 config java ${option} --out java.cfg
+    `keyspan pkcs11 config java ${option} --out java.cfg
      java Try.java java.cfg "$KEYSPAN_P11_PIN" ${asked.join(' ')}`,
   );
   const tried = output.split('\n').filter((line) => line.startsWith('tried'));

@@ -11,7 +11,7 @@ const PAGES = ['docs/tutorial-cluster.md', 'docs/tutorial-key-store.md', 'docs/k
 test('the cluster and key store tutorials and the key store guide run as printed', async () => {
   const folder = temporaryDirectory();
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
-  const cleanUp = "trap 'npx keyspan down --delete --yes' EXIT";
+  const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
   await expectWalkthrough(PAGES, (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );

@@ -100,7 +100,7 @@ test(
     const [key, variables] = [await scene.key(), await awsEnvironment(daemon)];
     const [apply = ''] = blocksByHeading(PAGE, 'bash').get('With a proxy') ?? [];
     // the provider would inherit the recipe's variable if Terraform started it
-    const setup = `eval "$(npx keyspan env)"; export ${apply.replace(' terraform apply', '')}`;
+    const setup = `eval "$(keyspan env)"; export ${apply.replace(' terraform apply', '')}`;
     const env = { ...variables, ...(await startProvider(shell, prefix, setup)) };
 
     await shell.run(`terraform init -backend-config=kms_key_id=${key}`, env);
@@ -130,7 +130,7 @@ test('Terraform manages a bucket over TLS without a proxy', { timeout: 900_000 }
   const [provider = ''] = blocksByHeading(PAGE, 'hcl').get('Without a proxy') ?? [];
   const bucket = 'bucket = "letters"\ntags = { team = "post" }';
   shell.write('main.tf', `${provider}\nresource "aws_s3_bucket" "letters" {\n${bucket}\n}`);
-  const env = await startProvider(shell, prefix, 'eval "$(npx keyspan env --tls)"');
+  const env = await startProvider(shell, prefix, 'eval "$(keyspan env --tls)"');
 
   await shell.run('terraform init && terraform apply -auto-approve', env);
   await shell.run('terraform plan -detailed-exitcode', env);

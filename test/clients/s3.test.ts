@@ -33,7 +33,7 @@ test('the AWS CLI syncs, copies in parts and presigns, with trailers over HTTPS'
   await using scene = await open('files');
   await scene.s3.createBucket({ Bucket: 'mirror' });
   const printed = await scene.run(`
-    eval "$(npx keyspan env --tls)"
+    eval "$(keyspan env --tls)"
     mkdir -p up/deep && head -c 9000000 /dev/urandom > up/large && echo 'dear bob' > 'up/deep/a b+é'
     touch -d 2020-01-01 up/large up/deep/*
     aws s3 sync up s3://files --sse aws:kms --only-show-errors
@@ -83,7 +83,7 @@ test("each header and parameter in the AWS CLI's model is accepted or refused on
 test('boto3 transfers, presigns and pages, with every checksum', async () => {
   await using scene = await open('boto');
   const script = packageFile('test/support/aws/s3-boto.py');
-  const printed = await scene.run(`eval "$(npx keyspan env)"; python '${script}'`);
+  const printed = await scene.run(`eval "$(keyspan env)"; python '${script}'`);
   const { checksums, ...seen } = JSON.parse(printed) as { checksums: string[] };
   expect([...checksums, 'MD5'].sort()).toEqual(ALGORITHMS.toSorted());
   expect(seen).toEqual({
@@ -113,7 +113,7 @@ test("rclone syncs with SSE-KMS and SSE-C, and MinIO's client signs each chunk",
   );
   await scene.s3.putBucketPolicy({ Bucket: 'files', Policy });
   const printed = await scene.run(`
-    eval "$(npx keyspan env)"
+    eval "$(keyspan env)"
     mkdir up && touch none
     head -c 6000000 /dev/urandom > up/large && echo 'dear bob' > 'up/a b+é'
     remote() {

@@ -9,11 +9,8 @@ const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 test('a script moves from SoftHSM2 to Keyspan as the pages describe', async () => {
   using installed = new InstalledPackage();
   const project = installed.project();
-  // the first run goes through the real npx, which changes the PATH
-  const npx = `npx() { unset -f npx; PATH=\${PATH#*:} npx --no --offline -- "$@"; }\n`;
-  const env = { ...installed.withoutNpm, npm_config_update_notifier: 'false' };
   await expectWalkthrough(['docs/softhsm.md', PROFILE_PAGE], (printed) => {
-    const script = npx + printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
-    return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], env);
+    const script = printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
+    return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
   });
 }, 180_000);

@@ -13,7 +13,6 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { findHome } from '../../src/core/system/home.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { withNpmOnce } from '../support/manual/manual-examples.js';
 import { prepareToken } from '../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -132,7 +131,6 @@ test('the GitLab job runs its script against Keyspan, and then stops it', () => 
   symlinkSync(packageFile('dist/cli/keyspan.cjs'), join(bin, 'keyspan'));
   const env = {
     ...process.env,
-    ...withNpmOnce(),
     KEYSPAN_HOME: home,
     KEYSPAN_OPTIONS: '--hsms 1 --port 0',
     CI_JOB_STATUS: 'failed',

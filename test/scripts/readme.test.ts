@@ -9,7 +9,7 @@ import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { Installation } from '../support/daemon/installation.js';
-import { blocks, withNpmOnce, withoutNpm } from '../support/manual/manual-examples.js';
+import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 import { outputPattern, readSteps } from '../support/manual/walkthrough.js';
 
@@ -56,7 +56,7 @@ describe('example programs', () => {
 
 test('the examples of cloudhsm-cli', async () => {
   const [script = '', keys = ''] = blocks('docs/cloudhsm-cli.md', 'sh');
-  const { stdout } = await installation.shell(script, withNpmOnce());
+  const { stdout } = await installation.shell(script, withoutNpm());
   const lines = stdout.trim().split('\n');
   const ids = (await hsms()).map(({ id }) => id);
   expect(lines.slice(0, ids.length)).toEqual(ids);
@@ -82,8 +82,7 @@ describe('the README', () => {
     const hsm = (await hsms())[lost];
     const script = killDemo?.commands.replace('hsm kill a', `hsm kill ${hsm?.az.at(-1)}`) ?? '';
     try {
-      const path = lost === 0 ? withNpmOnce() : withoutNpm();
-      const { stdout } = await installation.shell(script, path);
+      const { stdout } = await installation.shell(script, withoutNpm());
       expect(stdout).toMatch(outputPattern(killDemo?.output ?? 'missing'));
       await until(lost, 'KILLED');
     } finally {

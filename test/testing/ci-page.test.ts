@@ -154,7 +154,7 @@ test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
 });
 
 test('faults fire as the page describes', async () => {
-  const [start = '', end = ''] = blockIn('Faults on demand', 'sh').split(/\n(?=npx keyspan down)/);
+  const [start = '', end = ''] = blockIn('Faults on demand', 'sh').split(/\n(?=keyspan down)/);
   const source = blockIn('Faults on demand', 'js');
   const program = `cat > fault.mjs <<'END'\n${source}\nEND\nnode fault.mjs`;
   const told = await runScript(`${start}\n${program}\n${end}`);

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { packageFile } from '../../../src/core/package-file.js';
 import { temporaryDirectory } from '../temporary-directory.js';
@@ -10,29 +10,19 @@ export function blocks(page: string, language: string): string[] {
   return [...text.matchAll(fence)].map(([, block = '']) => block);
 }
 
-/**
- * A PATH that bypasses npm, which takes longer to find one of our programs than the program takes
- * to run.
- */
+/** A PATH that has this checkout's `keyspan` and `cloudhsm-cli`, as the manual's examples expect. */
 export function withoutNpm(): { PATH: string } {
-  return pathWithFakeNpx('');
-}
-
-/** Like `withoutNpm`, but the first use of each program goes through the real npx. */
-export function withNpmOnce(): { PATH: string } {
-  return pathWithFakeNpx('mkdir "$0-$name" 2> /dev/null && PATH=${PATH#*:} exec npx "$@"');
-}
-
-function pathWithFakeNpx(before: string): { PATH: string } {
   const folder = temporaryDirectory();
-  const script = [
-    '#!/bin/sh',
-    'name=$1',
-    '[ "$1" != --no ] || name=$2',
-    before,
-    '[ "$name" = "$1" ] || shift',
-    `shift; exec node "${packageFile('dist/cli')}/$name.cjs" "$@"`,
-  ];
-  writeFileSync(join(folder, 'npx'), `${script.join('\n')}\n`, { mode: 0o755 });
+  linkCommands(packageFile('.'), folder);
+  // outside a project, the real one would download whatever package has the name
+  const refusal = '#!/bin/sh\necho "Examples say keyspan, without npx." >&2; exit 1\n';
+  writeFileSync(join(folder, 'npx'), refusal, { mode: 0o755 });
   return { PATH: `${folder}${delimiter}${process.env['PATH']}` };
+}
+
+/** Links the commands of the package at `root` into a folder. */
+export function linkCommands(root: string, folder: string): void {
+  for (const name of ['keyspan', 'cloudhsm-cli']) {
+    symlinkSync(join(root, `dist/cli/${name}.cjs`), join(folder, name));
+  }
 }

@@ -55,7 +55,7 @@ const SYSTEM_MODULES = '/etc/pkcs11/modules';
  */
 const JAVA_NOTICE = /^Picked up JAVA_TOOL_OPTIONS: .*\n/gm;
 
-/** A folder to run recipes in, with `npx keyspan` and its modules set up as for a new user. */
+/** A folder to run recipes in, with `keyspan` and its modules set up as for a new user. */
 export class RecipeFolder implements Disposable {
   readonly path = mkdtempSync(join(tmpdir(), 'keyspan-recipe-'));
   readonly #home: string;
@@ -68,7 +68,6 @@ export class RecipeFolder implements Disposable {
     const choice =
       module === 'own' ? '' : 'case "$2" in env | config) set -- "$@" --stock ;; esac\n';
     const command = `${choice}exec '${process.execPath}' '${program}' "$@"\n`;
-    this.write('npx', `#!/bin/sh\nshift\n${command}`);
     this.write('keyspan', `#!/bin/sh\n${command}`);
     symlinkSync(packageFile('node_modules'), join(this.path, 'node_modules'));
   }
@@ -89,7 +88,7 @@ export class RecipeFolder implements Disposable {
    */
   #afterFirstLine(script: string): string {
     const options = { cwd: this.path, env: this.environment, encoding: 'utf8' } as const;
-    this.#variables ??= execFileSync('npx', ['keyspan', 'pkcs11', 'env'], options);
+    this.#variables ??= execFileSync('keyspan', ['pkcs11', 'env'], options);
     return `set -euo pipefail\n${this.#variables}\n${script}\n`;
   }
 

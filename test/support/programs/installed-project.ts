@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { packageFile } from '../../../src/core/package-file.js';
+import { linkCommands } from '../manual/manual-examples.js';
 import { temporaryDirectory } from '../temporary-directory.js';
 
 const run = promisify(execFile);
@@ -52,12 +53,13 @@ export class InstalledPackage implements Disposable {
     const filter = (path: string): boolean => !UNFINISHED.test(path);
     for (const part of PARTS) cpSync(packageFile(part), join(own, part), { ...options, filter });
     mkdirSync(join(this.#folder, 'bin'));
+    linkCommands(own, join(this.#folder, 'bin'));
     writeFileSync(join(this.#folder, 'bin', 'npx'), NPX, { mode: 0o755 });
   }
 
   /**
-   * A PATH that bypasses npm, which takes longer to find a project's program than the program takes
-   * to start.
+   * A PATH with the package's commands. It also bypasses npm, which takes longer to find a project's
+   * program than the program takes to start.
    */
   get withoutNpm(): { PATH: string } {
     return { PATH: `${join(this.#folder, 'bin')}${delimiter}${process.env['PATH']}` };

@@ -49,7 +49,7 @@ export class OfflineShell {
     };
   }
 
-  /** @param home of the installation that `npx keyspan` talks to */
+  /** @param home of the installation that `keyspan` talks to */
   static async open({ prefix, home }: { prefix: string; home: string }): Promise<OfflineShell> {
     const shell = new OfflineShell(prefix, home);
     const proxy = shell.#proxy.listen(0, '127.0.0.1');
