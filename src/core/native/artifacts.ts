@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { KeyspanError } from '../errors.js';
 import { packageFile } from '../package-file.js';
-import { compileAddon, compileC, type BuildJob } from './compiler.js';
+import { compileAddon, compileC, compileForMusl, type BuildJob } from './compiler.js';
 import { compileJar } from './java-compiler.js';
 
 export interface Artifact {
@@ -18,6 +18,8 @@ export interface Artifact {
   readonly build: (job: BuildJob) => Promise<unknown>;
   /** one file serves all platforms, and it is not a shared library */
   readonly isPortable?: true;
+  /** it is for programs on another libc, so this process cannot load it */
+  readonly isForeign?: true;
   /** the package is packed without it if it cannot be built */
   readonly isOptional?: true;
   /** the only platforms for which it exists */
@@ -46,6 +48,16 @@ const TABLE = {
   },
   /** what applications load */
   module: { ...MODULE, file: 'libkeyspan_pkcs11.so', hasStablePath: true },
+  /** what applications in containers with musl, such as Alpine's, download from the daemon */
+  muslModule: {
+    ...MODULE,
+    file: 'libkeyspan_pkcs11-musl.so',
+    title: 'the PKCS #11 module for musl',
+    build: compileForMusl,
+    isForeign: true,
+    isOptional: true,
+    platforms: /-glibc$/,
+  },
   /** the build of the module that is loaded in SoftHSM2's place */
   softHsmModule: {
     ...MODULE,

@@ -29,6 +29,12 @@ const C: Language = {
   compilers: ['cc', 'gcc', 'clang'],
   packages: 'gcc (or clang)',
 };
+const MUSL_C: Language = {
+  name: 'C',
+  variable: 'MUSL_CC',
+  compilers: ['musl-gcc', 'musl-clang'],
+  packages: 'musl-tools (or musl-gcc)',
+};
 const CPP: Language = {
   name: 'C++',
   variable: 'CXX',
@@ -48,10 +54,16 @@ const ADDON_LINKER_FLAGS = IS_MACOS ? ['-undefined', 'dynamic_lookup'] : ['-ldl'
  * Compiles the `.c` files among the sources into a shared library.
  * @throws KeyspanError KeyspanConfig if there is no C compiler, or if it fails
  */
-export async function compileC({ output, title, sources, flags }: BuildJob): Promise<void> {
+export const compileC = (job: BuildJob): Promise<void> => compileLibrary(C, job);
+
+/** Like `compileC`, but links against musl on a system that has glibc. */
+export const compileForMusl = (job: BuildJob): Promise<void> => compileLibrary(MUSL_C, job);
+
+async function compileLibrary(language: Language, job: BuildJob): Promise<void> {
+  const { output, title, sources, flags } = job;
   const files = sources.filter((path) => path.endsWith('.c'));
   const args = [...LIBRARY, ...C_FLAGS, ...files, ...flags, ...C_LINKER_FLAGS, '-o', output];
-  await runTool(findCompiler(C, title), args, title);
+  await runTool(findCompiler(language, title), args, title);
 }
 
 /**

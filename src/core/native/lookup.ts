@@ -80,7 +80,7 @@ function chooseWritable(folders: readonly string[]): string {
 function findProblem(artifact: Artifact, path: string): string | undefined {
   if (!existsSync(path)) return `${path} is missing.`;
   if (!hasValidDigest(artifact, path)) return `${path} is damaged or out of date.`;
-  if (artifact.isPortable) return undefined;
+  if (artifact.isPortable || artifact.isForeign) return undefined;
   try {
     // a library for another processor or a newer libc fails here, and not in the user's program
     if (path.endsWith('.node')) createRequire(path)(path);

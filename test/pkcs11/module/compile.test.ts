@@ -23,8 +23,8 @@ test('the module is compiled into a folder, and exports only its entry points', 
 });
 
 test('it compiles against musl, without warnings', async () => {
-  vi.stubEnv('CC', 'musl-gcc');
-  const path = await compileModule(temporaryDirectory(), ['-Werror']);
+  const strict = { ...ARTIFACTS.muslModule, flags: ['-Werror'] };
+  const path = await buildArtifact(strict, temporaryDirectory());
   // glibc's name is libc.so.6
   expect(execFileSync('readelf', ['-d', path], { encoding: 'utf8' })).toContain('[libc.so]');
 });
