@@ -103,7 +103,7 @@ const TABLE = {
     file: 'cloudhsm-jce.jar',
     title: 'the JCE provider',
     sources: ['java/com', 'java/keyspan', JAVA_TABLES_FOLDER],
-    // the tests add -Xlint:all -Werror; here, a newer JDK's warning must not stop a user
+    // scripts/lint-java fails on warnings; here, those of a newer JDK must not stop a user
     flags: ['--release', '8', '-encoding', 'UTF-8', '-nowarn'],
     build: compileJar,
     isPortable: true,

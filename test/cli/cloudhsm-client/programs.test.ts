@@ -1,5 +1,12 @@
 // Which files `install` writes, replaces and removes. These tests need no daemon.
-import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { COMPONENTS } from '../../../src/cli/cloudhsm-client/components.js';
@@ -102,4 +109,24 @@ test('a record cannot make uninstall remove a file outside the prefix', () => {
   writeFiles({ [RECORD_FILE]: formatRecord(files) });
   uninstall(layout);
   expect(existsSync(outside)).toBe(true);
+});
+
+test("AWS's real client is neither overwritten nor removed", async () => {
+  const real = new Layout(temporaryDirectory());
+  for (const folder of ['bin', 'etc']) mkdirSync(real.path(folder));
+  const files = {
+    'bin/cloudhsm-cli': 'the digest of an earlier install',
+    'etc/cloudhsm-cli.cfg': null,
+  };
+  for (const name of Object.keys(files)) writeFileSync(real.path(name), "AWS's");
+  const options = { prefix: real.prefix, endpoint };
+  await expect(runInstall(options)).rejects.toThrow("may be AWS's real client");
+  writeFileSync(
+    real.path('etc/keyspan.json'),
+    JSON.stringify({ version: 1, endpoint: '-', files }),
+  );
+  await expect(runInstall(options)).rejects.toThrow("may be AWS's real client");
+  uninstall(options);
+  const left = readdirSync(real.prefix, { recursive: true, encoding: 'utf8' });
+  expect(left.sort()).toEqual(['bin', 'bin/cloudhsm-cli', 'etc', 'etc/cloudhsm-cli.cfg']);
 });

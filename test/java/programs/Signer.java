@@ -14,7 +14,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 import javax.crypto.KeyGenerator;
 
-/** Signs as it is told on standard input, with a token key that it generates. */
+/** Signs as it is told on standard input, with a new token key. Its label is the argument. */
 public final class Signer {
   private Signer() {}
 
@@ -24,7 +24,7 @@ public final class Signer {
         Check.generatePair(
             "EC",
             Check.attributes(KeyAttribute.EC_PARAMS, EcParams.EC_CURVE_PRIME256),
-            Check.attributes(KeyAttribute.TOKEN, true, KeyAttribute.LABEL, "from-java"));
+            Check.attributes(KeyAttribute.TOKEN, true, KeyAttribute.LABEL, args[0]));
     System.out.println(Base64.getEncoder().encodeToString(pair.getPublic().getEncoded()));
     PrivateKey key = pair.getPrivate();
     Scanner commands = new Scanner(System.in);
@@ -33,7 +33,7 @@ public final class Signer {
         System.out.println(
             switch (commands.next()) {
               case "sign" -> sign(key);
-              case "reload" -> key = (PrivateKey) Check.openStore().getKey("from-java", null);
+              case "reload" -> key = (PrivateKey) Check.openStore().getKey(args[0], null);
               case "reference" ->
                   sign(
                       (PrivateKey)
