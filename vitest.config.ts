@@ -1,10 +1,12 @@
 import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
-import { changedSince, changedTests } from './test/support/runner/changed-tests.js';
-import { listFollowerTests, QUICK_FOLLOWER_TESTS } from './test/support/runner/follower-tests.js';
+import { findAwsCli } from './test/support/aws/aws-cli.js';
+import { listFollowerTests, FOLLOWER_SAMPLE } from './test/support/runner/follower-tests.js';
 import { ImportGraph } from './test/support/runner/import-graph.js';
 import { LongFirst } from './test/support/runner/long-first.js';
+import { listNeeds } from './test/support/runner/needs.js';
+import { Summary } from './test/support/runner/summary.js';
 import { isUsable } from './test/support/runner/temporary-place.js';
 import { readFiles, type SourceFile } from './test/support/runner/tidy.js';
 
@@ -30,8 +32,11 @@ const WORKER_FLAGS = [
 
 type Kind = 'mocking' | 'alone' | 'sharing' | 'follower';
 
-/** Set by `scripts/test --follower`, and for the quick part of a plain run. */
+/** Set by `scripts/test --follower`. */
 const isFollowerRun = Boolean(process.env['TESTS_FOLLOWER']);
+
+/** Set by `scripts/test`: quick, slow or all. Without it, each file is run once. */
+const RUN = process.env['TESTS_RUN'];
 
 /**
  * Mocks belong to a process. A process also has one PKCS #11 module with one SOFTHSM2_CONF, so the
@@ -44,20 +49,9 @@ function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
   return isAlone ? 'alone' : 'sharing';
 }
 
-/** All tests, or those that a change since the revision of `scripts/test --changed` can reach. */
-function wantedTests(files: readonly SourceFile[], graph: ImportGraph): readonly SourceFile[] {
-  const all = isFollowerRun
-    ? listFollowerTests(files, graph)
-    : files.filter(({ path }) => path.endsWith('.test.ts'));
-  const revision = process.env['TESTS_SINCE'];
-  if (!revision) return all;
-  const paths = all.map(({ path }) => path);
-  const changed = changedSince(import.meta.dirname, revision);
-  const { run, left } = changedTests(graph, paths, changed);
-  const rest = left.length > 0 ? `; ${left.length} more are reached and left for a full run` : '';
-  process.stderr.write(`keyspan: ${run.length} test files near the change${rest}\n`);
-  // its rules are about every file
-  return all.filter(({ path }) => run.includes(path) || path === 'test/tidy.test.ts');
+function isWanted({ path }: SourceFile): boolean {
+  const run = path.endsWith('.slow.test.ts') ? 'slow' : 'quick';
+  return path.endsWith('.test.ts') && (!RUN || RUN === 'all' || RUN === run);
 }
 
 /** The paths of the wanted tests, by their kind. */
@@ -65,16 +59,21 @@ function groupTests(): Readonly<Record<Kind, readonly string[]>> {
   const files = readFiles(import.meta.dirname, ['src', 'test']);
   const graph = new ImportGraph(files);
   const groups: Record<Kind, string[]> = { mocking: [], alone: [], sharing: [], follower: [] };
-  for (const file of wantedTests(files, graph)) {
-    groups[kindOf(graph, file)].push(file.path);
-    if (!isFollowerRun && QUICK_FOLLOWER_TESTS.includes(file.path)) groups.follower.push(file.path);
-  }
+  const wanted = isFollowerRun ? listFollowerTests(files, graph) : files.filter(isWanted);
+  for (const file of wanted) groups[kindOf(graph, file)].push(file.path);
+  // a follower needs etcd, which only the slow run installs
+  if (!isFollowerRun && (RUN === 'slow' || RUN === 'all')) groups.follower = [...FOLLOWER_SAMPLE];
   return groups;
 }
 
+function survey() {
+  const aws = findAwsCli();
+  return { groups: groupTests(), aws, tags: listNeeds(aws) };
+}
+
 // vitest reads this file once more for each project
-const shared = globalThis as { keyspanTests?: ReturnType<typeof groupTests> };
-const groups = (shared.keyspanTests ??= groupTests());
+const shared = globalThis as { keyspanTests?: ReturnType<typeof survey> };
+const { groups, aws, tags } = (shared.keyspanTests ??= survey());
 
 const root = `${import.meta.dirname}/`;
 
@@ -105,7 +104,8 @@ const group = (kind: Kind): { name: string; include: string[] } => ({
 export default defineConfig({
   test: {
     server: { deps: { external: [/\/dist\//] } },
-    passWithNoTests: Boolean(process.env['TESTS_SINCE']),
+    tags,
+    reporters: ['default', new Summary()],
     globalSetup: ['test/support/runner/compile.ts'],
     setupFiles: [
       'test/support/runner/byte-equality.ts',
@@ -113,8 +113,14 @@ export default defineConfig({
       'test/support/runner/in-memory.ts',
       'test/support/runner/seed.ts',
     ],
-    // for HSM processes; tests in which the time of a hash matters set the default again
-    env: { KEYSPAN_PASSWORD_COST: '4' },
+    env: {
+      // for HSM processes; tests in which the time of a hash matters set the default again
+      KEYSPAN_PASSWORD_COST: '4',
+      TESTS_AWS_CLI: aws ?? '',
+      // a test that starts vitest again is not a part of this run
+      TESTS_COUNTS: '',
+      TESTS_RUN: '',
+    },
     experimental: { fsModuleCache: true },
     pool: 'forks',
     // tests often wait for a timeout or a client's polling, so two cores need four workers

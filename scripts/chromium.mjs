@@ -1,9 +1,6 @@
-// Starts the system's Chromium for the console's tests, benchmarks and screenshots.
-import { existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+// Starts the system's Chromium or Chrome for the console's tests, benchmarks and screenshots.
 import { chromium } from 'playwright-core';
-
-const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
+import { findChrome } from './programs.mjs';
 
 /** These keep the browser from contacting anything but the page. */
 const OFFLINE = [
@@ -17,10 +14,8 @@ const OFFLINE = [
 ];
 
 export function launchChromium() {
-  const folders = (process.env.PATH ?? '').split(delimiter);
-  const paths = NAMES.flatMap((name) => folders.map((folder) => join(folder, name)));
-  const executablePath = paths.find((path) => existsSync(path));
-  if (!executablePath) throw new Error(`None of these is installed: ${NAMES.join(', ')}.`);
+  const executablePath = findChrome();
+  if (!executablePath) throw new Error('Neither Chromium nor Chrome is on the PATH.');
   return chromium.launch({
     executablePath,
     args: [...OFFLINE, '--disable-gpu', '--disable-lcd-text'],

@@ -63,7 +63,7 @@ package_of() {
     apt-get:ssh) printf openssh-client ;;
     *:ssh) printf openssh-clients ;;
     *:sshd) printf openssh-server ;;
-    apt-get:jdk) printf openjdk-17-jdk-headless ;;
+    apt-get:jdk) printf default-jdk-headless ;;
     apk:jdk) printf openjdk17-jdk ;;
     brew:jdk) printf openjdk ;;
     *:jdk) printf java-17-openjdk-devel ;;
@@ -98,9 +98,10 @@ have_softhsm() {
   [[ -x $(command -v softhsm2-util) ]]
 }
 
-# Tests read AWS's API models from Debian's awscli package, so any other `aws` is not enough.
-have_aws_cli() {
-  if have apt-get; then [[ -x /usr/bin/aws ]]; else have aws; fi
+# On Ubuntu, `chromium-browser` may be only a script that tells the user to install a snap.
+have_chrome() {
+  have google-chrome || have google-chrome-stable || have chromium ||
+    chromium-browser --version >/dev/null 2>&1
 }
 
 # Tests always use the system's Python, even if another one comes first on the PATH.
@@ -128,7 +129,7 @@ missing_tools() {
         have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool"
         ;;
       jdk) have_jdk || printf '%s ' "$tool" ;;
-      aws) have_aws_cli || printf '%s ' "$tool" ;;
+      chromium) have_chrome || printf '%s ' "$tool" ;;
       boto3 | pytest | cryptography) have_python "$tool" || printf '%s ' "$tool" ;;
       g++) have g++ || have c++ || printf '%s ' "$tool" ;;
       *) have "$tool" || printf '%s ' "$tool" ;;
@@ -158,7 +159,7 @@ install_tools() {
     prefix=(sudo -n "${prefix[@]}")
   fi
   if [[ $manager == apt-get ]]; then
-    quietly "reading the package lists" "${prefix[@]}" apt-get update
+    read_package_lists
     if [[ $missing == *pkcs11-provider* ]] && ! apt-cache show pkcs11-provider >/dev/null 2>&1; then
       install_backport pkcs11-provider "${prefix[@]}"
       install_tools "$@"
@@ -166,6 +167,29 @@ install_tools() {
     fi
   fi
   quietly "installing ${packages[*]}" "${prefix[@]}" "${install[@]}"
+}
+
+# install_if_offered TOOL...: installs the missing tools that the package manager has, if it may.
+install_if_offered() {
+  local tool
+  for tool in $(missing_tools "$@"); do
+    is_offered "$tool" && (install_tools "$tool") && continue
+    say "keyspan: $tool cannot be installed here, so the tests that need it are skipped"
+  done
+}
+
+# Asks before installing, because on Ubuntu apt would install a snap's stub for `chromium`.
+is_offered() {
+  have apt-get || return 0
+  # a fresh container has no package lists yet
+  [[ -n $(apt-cache madison bash) ]] || (read_package_lists) || return
+  [[ $(LC_ALL=C apt-cache policy "$(package_of apt-get "$1")") == *'Candidate: '[0-9]* ]]
+}
+
+read_package_lists() {
+  local -a prefix=(env)
+  [[ $(id -u) -eq 0 ]] || prefix=(sudo -n)
+  quietly "reading the package lists" "${prefix[@]}" apt-get update
 }
 
 # install_backport PACKAGE PREFIX...: installs a package from Debian's backports, without adding

@@ -184,6 +184,11 @@ describe('the project', () => {
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);
   });
 
+  test('has no test that is retried, or skipped without a reason', () => {
+    const banned = /\b(?:test|describe)\.(?:skip|skipIf|runIf|only|todo)\b|\bskip\(\)|\bretry: \d/;
+    expect(wordViolations(tests, { banned, inComments: false })).toEqual([]);
+  });
+
   test('has no doc comment that is attached to nothing', () => {
     const detached = [...source, ...tests].filter(({ text }) => DETACHED_COMMENT.test(text));
     expect(detached.map(({ path }) => path)).toEqual([]);

@@ -123,8 +123,9 @@ test('files rotate within their limits, without splitting a line', async () => {
   expect(kept).toEqual(upTo(kept.length).map((n) => n + 100 + total - kept.length));
 });
 
-test.skipIf(!existsSync('/dev/full'))(
+test(
   'a full disk blocks no caller, and a later line reports how many lines were dropped',
+  { tags: 'linux' },
   async () => {
     const directory = temporaryDirectory();
     const path = join(directory, 'audit.jsonl');

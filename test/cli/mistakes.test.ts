@@ -45,19 +45,23 @@ describe('a file name in place of its content', () => {
   test.each([
     ['iam create-policy --policy-name p --policy-document p.json', 'CreatePolicy'],
     ['s3api put-bucket-policy --bucket letters --policy p.json', 'PutBucketPolicy'],
-  ])('is explained after aws %s', async (line, action) => {
+  ])('is explained after aws %s', { tags: 'aws-cli' }, async (line, action) => {
     await aws('s3 mb s3://letters');
     expect(await aws(line)).toContain('MalformedPolicy');
     await expect.poll(() => tail(action)).toContain('looks like the name of a file');
   });
 
-  test('gets a warning from keyspan aws, even if KMS would encrypt the name', async () => {
-    const path = join(home, 'letter');
-    writeFileSync(path, 'dear bob');
-    const encrypt = 'kms encrypt --key-id alias/app --plaintext';
-    expect(await aws(`${encrypt} ${path}`)).toContain(`write --plaintext fileb://${path}`);
-    expect(await aws(`${encrypt} fileb://${path}`)).toBe('');
-  });
+  test(
+    'gets a warning from keyspan aws, even if KMS would encrypt the name',
+    { tags: 'aws-cli' },
+    async () => {
+      const path = join(home, 'letter');
+      writeFileSync(path, 'dear bob');
+      const encrypt = 'kms encrypt --key-id alias/app --plaintext';
+      expect(await aws(`${encrypt} ${path}`)).toContain(`write --plaintext fileb://${path}`);
+      expect(await aws(`${encrypt} fileb://${path}`)).toBe('');
+    },
+  );
 
   test.each([
     ['call CreateKey params.json', 'for a file, write file://params.json'],

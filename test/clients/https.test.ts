@@ -1,7 +1,9 @@
+// @module-tag aws-cli
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
+import { awsProgram } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
@@ -17,7 +19,7 @@ test('clients trust the endpoint with the variables of `env --tls`', async () =>
   // always pass the endpoint explicitly: older clients ignore the environment variable and would
   // call AWS
   const words = ['--endpoint-url', endpoint, 'kms', 'list-aliases'];
-  const cli = await run('/usr/bin/aws', words, { env });
+  const cli = await run(awsProgram(), words, { env });
   expect(cli.stdout).toContain('alias/aws/s3');
   const program = `
     import { KMSClient, ListAliasesCommand } from '@aws-sdk/client-kms';

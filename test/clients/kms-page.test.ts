@@ -14,7 +14,7 @@ import { outputPattern } from '../support/manual/walkthrough.js';
 const PAGE = 'docs/kms.md';
 const blocks = [...blocksByHeading(PAGE, 'sh')];
 
-describe("the page's commands, run in order,", () => {
+describe("the page's commands, run in order,", { tags: 'aws-cli' }, () => {
   let outputs: ReadonlyMap<string, string>;
   let daemon: DaemonFixture;
   beforeAll(async () => {

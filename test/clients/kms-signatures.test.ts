@@ -65,7 +65,7 @@ async function signDigest(
 
 const sha256 = (data: Uint8Array): Buffer => createHash('sha256').update(data).digest();
 
-describe('aws kms sign | openssl dgst -verify', () => {
+describe('aws kms sign | openssl dgst -verify', { tags: 'aws-cli' }, () => {
   let environment: NodeJS.ProcessEnv;
   beforeAll(async () => {
     const PATH = `${await awsCli()}${delimiter}${process.env['PATH']}`;

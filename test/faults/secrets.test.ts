@@ -114,7 +114,7 @@ afterAll(async () => {
 
 const pids = (): number[] => [status.pid, ...status.cluster.hsms.map(({ pid }) => pid ?? 0)];
 
-describe.skipIf(process.platform !== 'linux')('processes', () => {
+describe('processes', { tags: 'linux' }, () => {
   test('cannot dump core', () => {
     for (const pid of pids()) {
       const limits = readFileSync(`/proc/${pid}/limits`, 'utf8');

@@ -1,56 +1,51 @@
-import { existsSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { isSource, listTests, selectTests } from '../../scripts/changed-tests.mjs';
 import { packageFile } from '../../src/core/package-file.js';
-import { changedTests } from '../support/runner/changed-tests.js';
-import { LONG_TESTS } from '../support/runner/durations.js';
-import { ImportGraph } from '../support/runner/import-graph.js';
+import { readFiles } from '../support/runner/tidy.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const file = (path: string, text = ''): { path: string; text: string } => ({ path, text });
+const tests = listTests();
 
-const graph = new ImportGraph([
-  file('src/core/a.ts'),
-  file('src/hsm/b.ts', "import '../core/a.js';\nimport type { C } from './c.js';"),
-  file('src/hsm/c.ts', "import 'pkcs11js';"),
-  file('src/hsm/main.ts', "import './b.js';"),
-  file('test/core/a.test.ts', "import { a } from '../../src/core/a.js';"),
-  file('test/hsm/b.test.ts', "import { b } from '../../src/hsm/b.js';"),
-  file('test/hsm/c.test.ts', "import { c } from '../../src/hsm/c.js';\nread('docs/client.md');"),
-  file('test/support/host.ts', "spawn(packageFile('dist/hsm/program.cjs'));"),
-  file('test/faults/d.test.ts', "import '../support/host.js';"),
-]);
-const tests = [
-  'test/core/a.test.ts',
-  'test/faults/d.test.ts',
-  'test/hsm/b.test.ts',
-  'test/hsm/c.test.ts',
-];
-
-test('finds what a file loads, ignoring type imports', () => {
-  expect([...graph.loadedWith('test/hsm/b.test.ts')].sort()).toEqual([
-    'src/core/a.ts',
-    'src/hsm/b.ts',
-    'test/hsm/b.test.ts',
-  ]);
-  expect(graph.loadedWith('src/hsm/c.ts').has('pkcs11js')).toBe(true);
+test.each([
+  ['src/aws/kms/actions/grants.ts', 'aws/kms/actions/grants'],
+  ['src/store/move.ts', 'store/move.slow'],
+  ['src/cli/run/drill/rows.ts', 'cli/run/drill.slow'],
+  ['src/pkcs11/module/connection/peer.c', 'pkcs11/module/module.slow'],
+  ['java/keyspan/jce/bridge/Bridge.java', 'java/provider'],
+  ['test/java/programs/Keys.java', 'java/provider'],
+  ['native-config/openssl/engine.c', 'clients/openssl/openssl'],
+  ['src/console/pages/keys/list.tsx', 'console/pages/keys'],
+  ['src/console/pages/tokens/list.tsx', 'console/pages/applications.slow'],
+  ['docs/vpc.md', 'aws/ec2/resources'],
+  ['scripts/changed-tests.mjs', 'scripts/changed-tests'],
+  ['test/support/runner/temporary-place.ts', 'scripts/temporary-place'],
+  ['test/core/arn.test.ts', 'core/arn'],
+])('a change to %s runs %s', (path, name) => {
+  expect(selectTests(path, tests)).toContain(`test/${name}.test.ts`);
 });
 
-test('selects the tests that a change affects, even through a spawned program, nearest first', () => {
-  const { run, left } = changedTests(graph, tests, ['src/core/a.ts']);
-  expect(run).toEqual(['test/core/a.test.ts', 'test/hsm/b.test.ts', 'test/faults/d.test.ts']);
-  expect(left).toEqual([]);
-  expect(changedTests(graph, tests, ['src/hsm/c.ts']).run).toEqual(['test/hsm/c.test.ts']);
-  expect(changedTests(graph, tests, ['docs/client.md']).run).toEqual(['test/hsm/c.test.ts']);
-  expect(changedTests(graph, tests, ['docs/errors.md']).run).toEqual([]);
+test('a file with a test of its own runs no other', () => {
+  expect(selectTests('src/core/arn.ts', tests)).toEqual(['test/core/arn.test.ts']);
 });
 
-test('skips tests that take too long, unless they were changed themselves', () => {
-  const getSeconds = (path: string): number => (path.startsWith('test/faults') ? 1_000 : 1);
-  const reached = changedTests(graph, tests, ['src/core/a.ts'], getSeconds);
-  expect(reached.left).toEqual(['test/faults/d.test.ts']);
-  expect(changedTests(graph, tests, ['test/faults/d.test.ts'], getSeconds).left).toEqual([]);
+test('every source file has tests', () => {
+  const folders = ['src', 'java', 'native-config', 'softhsm'];
+  const files = readFiles(process.cwd(), folders);
+  const source = files.map(({ path }) => path).filter(isSource);
+  expect(source.length).toBeGreaterThan(500);
+  expect(source.filter((path) => selectTests(path, tests).length === 0)).toEqual([]);
 });
 
-test('the long test files that are listed exist', () => {
-  expect(LONG_TESTS.length).toBeGreaterThan(0);
-  expect(LONG_TESTS.filter((path) => !existsSync(packageFile(path)))).toEqual([]);
+test('a source file without tests is an error, unless it was deleted', () => {
+  const cwd = temporaryDirectory();
+  for (const folder of ['test', 'src/new']) mkdirSync(join(cwd, folder), { recursive: true });
+  writeFileSync(join(cwd, 'src/new/feature.ts'), '');
+  const select = (path: string) =>
+    spawnSync(process.execPath, [packageFile('scripts/changed-tests.mjs'), path], { cwd });
+  const { status, stderr } = select('src/new/feature.ts');
+  expect([status, String(stderr)]).toEqual([1, expect.stringContaining('feature.ts has no tests')]);
+  expect(select('src/new/deleted.ts').status).toBe(0);
 });

@@ -11,7 +11,7 @@ test('each test that is listed as needing a disk exists', () => {
     names.some((name) => `test/${name}`.startsWith(start));
   expect(DISK_TESTS.filter((start) => !isThere(start))).toEqual([]);
   expect(needsDisk(packageFile('test/store/sqlite/sqlite.test.ts'))).toBe(true);
-  expect(needsDisk(packageFile('test/faults/daemon.test.ts'))).toBe(false);
+  expect(needsDisk(packageFile('test/faults/daemon.slow.test.ts'))).toBe(false);
 });
 
 test('a missing folder is not usable, and probing a folder leaves nothing in it', () => {

@@ -5,7 +5,7 @@ const installed = new InstalledPackage();
 afterAll(() => installed[Symbol.dispose]());
 const env = installed.withoutNpm;
 
-// the example for vitest is installed and run by test/scripts/package.test.ts
+// the example for vitest is installed and run by test/scripts/package.slow.test.ts
 test('the example for pytest passes', async () => {
   const project = installed.project('examples/pytest');
   const words = ['/usr/bin/python3', '-m', 'pytest', '-p', 'no:cacheprovider'];

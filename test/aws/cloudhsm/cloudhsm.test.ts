@@ -1,12 +1,13 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { credentialVariables, endpointVariables } from '../../../src/cli/client-variables.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
+import { awsProgram } from '../../support/aws/aws-cli.js';
 import {
   awsRequest,
   wire,
@@ -374,10 +375,7 @@ describe('the AWS endpoint', () => {
 
 const run = promisify(execFile);
 
-/** Prefers Debian's package to others on the PATH. */
-const AWS = existsSync('/usr/bin/aws') ? '/usr/bin/aws' : 'aws';
-
-describe('the AWS CLI', () => {
+describe('the AWS CLI', { tags: 'aws-cli' }, () => {
   const aws = async (...args: string[]): Promise<{ stdout: string }> => {
     const credentials = await callOperator(daemon.home, 'Credentials');
     const variables = {
@@ -385,7 +383,7 @@ describe('the AWS CLI', () => {
       ...credentialVariables(credentials.rootAccessKey),
     };
     const env = { ...process.env, HOME: daemon.home.root, ...variables };
-    return await run(AWS, ['--endpoint-url', status.endpoints.aws, ...args], { env });
+    return await run(awsProgram(), ['--endpoint-url', status.endpoints.aws, ...args], { env });
   };
 
   test('describes clusters', async () => {

@@ -36,15 +36,19 @@ test.each([
     'AWSCognitoIdentityProviderService',
     'MissingAuthenticationTokenException',
   ],
-])('aws %s says that Keyspan lacks the service', async (command, service, code) => {
-  const aws = join(await awsCli(), 'aws');
-  const stderr = await new Promise<string>((resolve) => {
-    const options = { env, cwd: daemon.home.root };
-    execFile(aws, command.split(' '), options, (_error, _stdout, text) => resolve(text));
-  });
-  expect(stderr).toContain(`An error occurred (${code})`);
-  expect(stderr).toContain(`operation: ${lacks(service)}`);
-});
+])(
+  'aws %s says that Keyspan lacks the service',
+  { tags: 'aws-cli' },
+  async (command, service, code) => {
+    const aws = join(await awsCli(), 'aws');
+    const stderr = await new Promise<string>((resolve) => {
+      const options = { env, cwd: daemon.home.root };
+      execFile(aws, command.split(' '), options, (_error, _stdout, text) => resolve(text));
+    });
+    expect(stderr).toContain(`An error occurred (${code})`);
+    expect(stderr).toContain(`operation: ${lacks(service)}`);
+  },
+);
 
 const scope = (service: string): string => `test/20300101/us-east-1/${service}/aws4_request`;
 

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { CLOUDTRAIL_ACTIONS } from '../../../src/aws/logs/cloudtrail.js';
 import { LOGS_ACTIONS } from '../../../src/aws/logs/cloudwatch-logs.js';
 import { callOperator } from '../../../src/cli/operator-client.js';
+import { awsProgram } from '../../support/aws/aws-cli.js';
 import { awsRequest, wire } from '../../support/aws/aws-request.js';
 import { serviceModel } from '../../support/aws/botocore-model.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
@@ -130,25 +131,30 @@ describe('CloudWatch Logs', () => {
     expect((await call('GetLogEvents', { ...first, endTime: startTime })).events).toEqual([]);
   });
 
-  test('`aws logs tail --follow` prints each new entry once', async () => {
-    await failLogin('early');
-    const words = ['logs', 'tail', logGroupName, '--follow', '--filter-pattern', '?early ?later'];
-    const env = { ...(await awsEnvironment(account.daemon)), AWS_EC2_METADATA_DISABLED: 'true' };
-    const tail = spawn('/usr/bin/aws', ['--endpoint-url', account.url, ...words], {
-      env: { ...env, HOME: account.daemon.home.root, PYTHONUNBUFFERED: '1' },
-    });
-    onTestFinished(() => void tail.kill());
-    let printed = '';
-    tail.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()));
-    const users = (count: number) =>
-      eventually(async () => {
-        const found = printed.match(/(?<=User Name : )\w+\n/g) ?? [];
-        return found.length >= count ? found.join('') : undefined;
-      }, `${count} entries are printed`);
-    await users(2);
-    await failLogin('later');
-    expect(await users(4)).toBe('early\nearly\nlater\nlater\n');
-  }, 90_000);
+  test(
+    '`aws logs tail --follow` prints each new entry once',
+    { tags: 'aws-cli' },
+    async () => {
+      await failLogin('early');
+      const words = ['logs', 'tail', logGroupName, '--follow', '--filter-pattern', '?early ?later'];
+      const env = { ...(await awsEnvironment(account.daemon)), AWS_EC2_METADATA_DISABLED: 'true' };
+      const tail = spawn(awsProgram(), ['--endpoint-url', account.url, ...words], {
+        env: { ...env, HOME: account.daemon.home.root, PYTHONUNBUFFERED: '1' },
+      });
+      onTestFinished(() => void tail.kill());
+      let printed = '';
+      tail.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()));
+      const users = (count: number) =>
+        eventually(async () => {
+          const found = printed.match(/(?<=User Name : )\w+\n/g) ?? [];
+          return found.length >= count ? found.join('') : undefined;
+        }, `${count} entries are printed`);
+      await users(2);
+      await failLogin('later');
+      expect(await users(4)).toBe('early\nearly\nlater\nlater\n');
+    },
+    90_000,
+  );
 
   test('shows nothing to other accounts and regions', async () => {
     const logGroupIdentifier = `arn:aws:logs:${REGION}:${ACCOUNT}:log-group:${logGroupName}`;

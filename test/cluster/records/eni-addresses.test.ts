@@ -34,7 +34,6 @@ async function occupy({ ip, port }: Eni): Promise<void> {
 
 const ports = { mode: 'ports', bind: '127.0.0.1', hsms: 3 } as const;
 const addresses = { mode: 'addresses', bind: '127.0.0.1', hsms: 3 } as const;
-const onLinux = test.runIf(process.platform === 'linux');
 
 describe('claimBlock', () => {
   test('finds free consecutive ports', async () => {
@@ -53,7 +52,7 @@ describe('claimBlock', () => {
     }
   });
 
-  onLinux('finds a network of 127/8, for two homes two', async () => {
+  test('finds a network of 127/8, for two homes two', { tags: 'linux' }, async () => {
     const one = await claimBlock({ home: '/one', reservations, ...addresses });
     const two = await claimBlock({ home: '/two', reservations, ...addresses });
     expect(eniAt(one, 0).ip).toMatch(/^127\.(6[4-9]|[7-9]\d|10\d|11[01])\.\d+\.10$/);

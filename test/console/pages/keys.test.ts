@@ -1,3 +1,4 @@
+// @module-tag chrome
 import type { Locator } from 'playwright-core';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { ConsolePage } from '../../support/daemon/console-page.js';

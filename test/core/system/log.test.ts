@@ -47,7 +47,7 @@ const PROGRAM = `
   process.stderr.write('alive');
 `;
 
-test.runIf(process.platform === 'linux')('a process survives a full disk', () => {
+test('a process survives a full disk', { tags: 'linux' }, () => {
   const full = openSync('/dev/full', 'w');
   const args = ['--input-type=module', '--eval', PROGRAM, packageFile('dist/core/system/log.js')];
   const shell = ['-c', 'exec 3>&1 1>&4; "$0" "$@" 2>&3', process.execPath, ...args];

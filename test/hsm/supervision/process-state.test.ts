@@ -14,7 +14,7 @@ function run(program: string): ChildProcess & { pid: number } {
   return child as ChildProcess & { pid: number };
 }
 
-describe.runIf(process.platform === 'linux')('the state of a process', () => {
+describe('the state of a process', { tags: 'linux' }, () => {
   test('is idle or stopped', async () => {
     const { pid } = run('setInterval(() => {}, 60_000)');
     await expect.poll(() => readProcessState(pid), POLLING).toBe('idle');

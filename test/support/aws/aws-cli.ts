@@ -1,14 +1,31 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { listOnPath, readVersion } from '../../../scripts/programs.mjs';
 import { packageFile } from '../../../src/core/package-file.js';
+
+const DEBIAN_AWS = '/usr/bin/aws';
+
+/** The path of version 2 of the AWS CLI. Debian's comes first, because it can be preloaded. */
+export const findAwsCli = (): string | undefined =>
+  [DEBIAN_AWS, ...listOnPath('aws')].find((path) => readVersion(path).startsWith('aws-cli/2.'));
+
+export const isDebianAwsCli = (path: string | undefined): boolean =>
+  path === DEBIAN_AWS && existsSync('/usr/lib/python3/dist-packages/awscli');
+
+/** The path of the AWS CLI itself, for tests that have the tag `aws-cli`. */
+export function awsProgram(): string {
+  const path = process.env['TESTS_AWS_CLI'];
+  if (!path) throw new Error('there is no AWS CLI, so this test needs the tag aws-cli');
+  return path;
+}
 
 /** The Python interpreter of Debian's `aws`, which can import the awscli package. */
 export function awsInterpreter(): readonly [string, ...string[]] {
-  const [first = ''] = readFileSync('/usr/bin/aws', 'utf8').split('\n');
+  const [first = ''] = readFileSync(DEBIAN_AWS, 'utf8').split('\n');
   const [interpreter = '', ...args] = first.replace(/^#!\s*/, '').split(/\s+/);
   return [interpreter, ...args];
 }
@@ -33,7 +50,18 @@ code = server.recv(1)
 sys.exit(code[0] if code else 255)
 `;
 
+/** Any other AWS CLI is started for each command. */
+function wrap(program: string): string {
+  const folder = packageFile(`node_modules/.cache/keyspan/aws-${process.env['VITEST_POOL_ID']}`);
+  const endpoint = '${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}';
+  mkdirSync(folder, { recursive: true });
+  const script = `#!/bin/sh\nexec '${program}' ${endpoint} "$@"\n`;
+  writeFileSync(join(folder, 'aws'), script, { mode: 0o700 });
+  return folder;
+}
+
 async function load(): Promise<string> {
+  if (!isDebianAwsCli(awsProgram())) return wrap(awsProgram());
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-aws-'));
   const path = join(folder, 'aws.sock');
   const [interpreter, ...args] = awsInterpreter();
@@ -52,8 +80,8 @@ async function load(): Promise<string> {
 let loaded: Promise<string> | undefined;
 
 /**
- * Returns a folder with an `aws` program, to put on the PATH. It is Debian's AWS CLI, set up as in
- * docs/kms.md: it reads the endpoint from AWS_ENDPOINT_URL, as the CLI does from 2.13 on. Startup
- * is most of a command's time, so the CLI is started only once for all tests of a process.
+ * Returns a folder with an `aws` program, to put on the PATH. It reads the endpoint from
+ * AWS_ENDPOINT_URL, as the CLI does from 2.13 on. Startup is most of a command's time, so Debian's
+ * CLI is started only once for all tests of a process.
  */
 export const awsCli = (): Promise<string> => (loaded ??= load());

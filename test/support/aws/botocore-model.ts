@@ -29,22 +29,17 @@ export interface ServiceModel {
   readonly shapes: Readonly<Record<string, ModelShape>>;
 }
 
-/**
- * Where Debian's awscli keeps its models: in its own package, or in python3-botocore in older
- * releases.
- */
-const PLACES = ['awscli/botocore', 'botocore'].flatMap((folder) =>
-  ['', '.gz'].map((end) => ({ root: `/usr/lib/python3/dist-packages/${folder}/data`, end })),
-);
+/** Where the system's botocore keeps its models, compressed in newer versions. */
+const MODELS = '/usr/lib/python3/dist-packages/botocore/data';
 
 /**
  * Loads AWS's model of a service.
- * @throws Error if awscli is not installed (scripts/test installs it)
+ * @throws Error if boto3 is not installed (scripts/test installs it)
  */
 export function serviceModel(service: string, version: string): ServiceModel {
-  const paths = PLACES.map(({ root, end }) => `${root}/${service}/${version}/service-2.json${end}`);
+  const paths = ['', '.gz'].map((end) => `${MODELS}/${service}/${version}/service-2.json${end}`);
   const path = paths.find((one) => existsSync(one));
-  if (path === undefined) throw new Error('install awscli: apt-get install awscli');
+  if (path === undefined) throw new Error('install boto3: apt-get install python3-boto3');
   const bytes = readFileSync(path);
   const text = path.endsWith('.gz') ? gunzipSync(bytes) : bytes;
   return JSON.parse(text.toString('utf8')) as ServiceModel;

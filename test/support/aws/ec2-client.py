@@ -1,10 +1,9 @@
-"""Makes EC2 calls with the AWS CLI's botocore. Reads one call per line as JSON, and answers likewise."""
+"""Makes EC2 calls with the system's botocore. Reads one call per line as JSON, and answers likewise."""
 
 import functools
 import json
 import sys
 
-import awscli  # noqa: F401 (it makes its own botocore importable)
 import botocore.session
 from botocore import xform_name
 from botocore.config import Config

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { Credentials } from '../../../src/protocol/aws/signing.js';
-import { awsInterpreter } from './aws-cli.js';
+import { PYTHON } from '../faults/python-application.js';
 import { REGION } from './cloudhsm-account.js';
 
 /** A response as botocore parses it. Tests name the fields that they read. */
@@ -18,8 +18,7 @@ export class Ec2Client implements Disposable {
   /** @param url of the AWS endpoint, which changes when the daemon restarts */
   constructor(url: () => string) {
     this.#url = url;
-    const [python, ...args] = awsInterpreter();
-    this.#process = spawn(python, [...args, packageFile('test/support/aws/ec2-client.py')], {
+    this.#process = spawn(PYTHON, [packageFile('test/support/aws/ec2-client.py')], {
       stdio: ['pipe', 'pipe', 'inherit'],
       env: { AWS_EC2_METADATA_DISABLED: 'true', AWS_CONFIG_FILE: '/dev/null' },
     });

@@ -7,11 +7,10 @@ export const THROUGH_FOLLOWER = Boolean(process.env['TESTS_FOLLOWER']);
 export const NO_SNAPSHOTS = 'snapshots are refused with etcd';
 export const NO_FAULTS = "HSMs' faults are refused with etcd";
 
-/** Through a follower, skips the rest of the current test and prints why. */
+/** Through a follower, skips the rest of the current test, with the reason. */
 export function needsOneMachine(reason: string): void {
   if (!THROUGH_FOLLOWER) return;
   const test = TestRunner.getCurrentTest();
   if (!test) throw new Error('needsOneMachine was called outside a test');
-  process.stderr.write(`skipped through a follower, because ${reason}: ${test.fullName}\n`);
-  test.context.skip(reason);
+  test.context.skip(`through a follower, ${reason}`);
 }

@@ -23,8 +23,8 @@ export const PLACES = [
   'test/websocket/',
 ];
 
-/** The part that every run of the suite repeats through a follower. Keep it under a minute. */
-export const QUICK_FOLLOWER_TESTS: readonly string[] = [
+/** The part that the slow run repeats through a follower. Keep it under a minute. */
+export const FOLLOWER_SAMPLE: readonly string[] = [
   'test/clients/iam.test.ts',
   'test/clients/kms-sdk.test.ts',
   'test/cluster/trust/mtls.test.ts',

@@ -11,15 +11,15 @@ const FREE_MIN_BYTES = 512 << 20;
 export const DISK_TESTS = [
   'test/audit/',
   'test/cli/audit',
-  'test/cli/installation/up.test.ts',
-  'test/conformance/released-home.test.ts',
+  'test/cli/installation/up.',
+  'test/conformance/released-home.',
   'test/core/system/',
-  'test/faults/token-files.test.ts',
-  'test/hsm/main.test.ts',
+  'test/faults/token-files.',
+  'test/hsm/main.',
   'test/store/',
-  'test/token/crash.test.ts',
-  'test/token/keys/files-fingerprint.test.ts',
-  'test/token/softhsm.test.ts',
+  'test/token/crash.',
+  'test/token/keys/files-fingerprint.',
+  'test/token/softhsm.',
 ];
 
 /** Whether a folder can hold the tests' files and allows executing them. */

@@ -1,3 +1,4 @@
+// @module-tag chrome
 // The jobs of someone who prototypes a key store, and of an operator. The tests follow one cluster
 // through its life, in order. `scripts/test --follower` runs them on a follower's console.
 import { execFile } from 'node:child_process';

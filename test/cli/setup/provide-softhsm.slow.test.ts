@@ -92,7 +92,7 @@ class Machine {
   }
 }
 
-describe.runIf(isDebian)('without SoftHSM2', () => {
+describe('without SoftHSM2', { tags: 'debian' }, () => {
   test('doctor --fix unpacks it with the libraries that it needs, and everything finds it', () => {
     const machine = new Machine();
     machine.publishSoftHsm();

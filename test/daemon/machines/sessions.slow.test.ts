@@ -260,45 +260,50 @@ describe("HSM users' logins", () => {
   });
 });
 
-test('a follower keeps its sessions, logins and console when the leader dies', async () => {
-  const token = await open(b, (await createToken()).slot);
-  const keys = [await createAes(token, 1), await createAes(token, 2, { [CKA.TOKEN]: false })];
-  const user = await connectUser(b);
-  const { session } = await user.call('UserLogin', (await createUser('dave')).user);
-  const key = await user.generate(session);
-  const browser = await launchChromium();
-  onTestFinished(() => browser.close());
-  const tab = await ConsolePage.open(browser, (await b.operate('ConsoleOpen')).url);
-  const row = (name: string) =>
-    tab.panel('Machines').getByRole('row', { name: new RegExp(`^${name} `) });
-  await tab.sees('Leader', row('a'));
-  await tab.expectAccessible();
-  // a request that only another machine has seen
-  await eventually(async () => {
-    await c.kms.send(new kms.ListAliasesCommand({}));
-    return (await tab.page.getByText('ListAliases').count()) > 0 || undefined;
-  }, "the page shows another machine's request");
-  const writer = await open(b, token.slot);
+test(
+  'a follower keeps its sessions, logins and console when the leader dies',
+  { tags: 'chrome' },
+  async () => {
+    const token = await open(b, (await createToken()).slot);
+    const keys = [await createAes(token, 1), await createAes(token, 2, { [CKA.TOKEN]: false })];
+    const user = await connectUser(b);
+    const { session } = await user.call('UserLogin', (await createUser('dave')).user);
+    const key = await user.generate(session);
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const tab = await ConsolePage.open(browser, (await b.operate('ConsoleOpen')).url);
+    const row = (name: string) =>
+      tab.panel('Machines').getByRole('row', { name: new RegExp(`^${name} `) });
+    await tab.sees('Leader', row('a'));
+    await tab.expectAccessible();
+    // a request that only another machine has seen
+    await eventually(async () => {
+      await c.kms.send(new kms.ListAliasesCommand({}));
+      return (await tab.page.getByText('ListAliases').count()) > 0 || undefined;
+    }, "the page shows another machine's request");
+    const writer = await open(b, token.slot);
 
-  await a.kill();
-  // the write waits for the next leader, and must not hold up cryptography
-  let isMade = false;
-  const waiting = writer.client
-    .create(writer.session, dataObject('later'))
-    .then(() => (isMade = true));
-  for (const one of [...keys, ...keys]) await encrypt(token, one);
-  expect(isMade).toBe(false);
-  await user.sign(session, key);
-  await tab.sees('DOWN', row('a'));
+    await a.kill();
+    // the write waits for the next leader, and must not hold up cryptography
+    let isMade = false;
+    const waiting = writer.client
+      .create(writer.session, dataObject('later'))
+      .then(() => (isMade = true));
+    for (const one of [...keys, ...keys]) await encrypt(token, one);
+    expect(isMade).toBe(false);
+    await user.sign(session, key);
+    await tab.sees('DOWN', row('a'));
 
-  await machines.leader(b, a);
-  await waiting;
-  expect(await listLabels(token)).toEqual(['', '', 'later']);
-  await user.sign(session, await user.generate(session));
-  await tab.go('clock');
-  await tab.sees('Daily backup');
-  expect(tab.problems).toEqual([]);
-}, 120_000);
+    await machines.leader(b, a);
+    await waiting;
+    expect(await listLabels(token)).toEqual(['', '', 'later']);
+    await user.sign(session, await user.generate(session));
+    await tab.go('clock');
+    await tab.sees('Daily backup');
+    expect(tab.problems).toEqual([]);
+  },
+  120_000,
+);
 
 test('a machine without a lease serves no token, and keeps its sessions for later', async () => {
   const token = await open(b, (await createToken()).slot);

@@ -1,6 +1,7 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
+import { awsProgram } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
@@ -39,15 +40,19 @@ test('run --with also sends the named read-only services to Keyspan', async () =
   expect(printed).not.toMatch(/^AWS_ENDPOINT_URL(?:_CLOUDWATCH_LOGS)?=/m);
 });
 
-test("a start script for LocalStack fixes a key's id and material", async () => {
-  const programs = temporaryDirectory();
-  mkdirSync(join(programs, 'bin'));
-  symlinkSync('/usr/bin/aws', join(programs, 'bin/aws'));
-  const shell = await openShell(programs);
-  expect(await shell.run(recipe("LocalStack's tags"), DIRECT)).toContain(
-    'arn:aws:kms:us-east-1:000000000000:key/00000000-0000-0000-0000-000000000001',
-  );
-});
+test(
+  "a start script for LocalStack fixes a key's id and material",
+  { tags: 'aws-cli' },
+  async () => {
+    const programs = temporaryDirectory();
+    mkdirSync(join(programs, 'bin'));
+    symlinkSync(awsProgram(), join(programs, 'bin/aws'));
+    const shell = await openShell(programs);
+    expect(await shell.run(recipe("LocalStack's tags"), DIRECT)).toContain(
+      'arn:aws:kms:us-east-1:000000000000:key/00000000-0000-0000-0000-000000000001',
+    );
+  },
+);
 
 test('a seed file of local-kms gives the same ARNs as there', async () => {
   const shell = await openShell();

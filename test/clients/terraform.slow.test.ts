@@ -156,7 +156,7 @@ async function runExample(): Promise<void> {
 }
 
 // Both spend most of their time in the provider's fixed delays, so they run at the same time.
-test('Terraform applies and destroys them all', { timeout: 900_000 }, async () => {
+test('Terraform applies and destroys them all', { tags: 'aws-cli', timeout: 900_000 }, async () => {
   const results = await Promise.allSettled([runConfiguration(), runExample()]);
   expect(
     results.flatMap((one) => (one.status === 'rejected' ? [one.reason as unknown] : [])),

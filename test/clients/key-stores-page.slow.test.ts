@@ -1,3 +1,4 @@
+// @module-tag aws-cli
 import { test } from 'vitest';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { outputIn } from '../support/programs/installed-project.js';
@@ -5,12 +6,14 @@ import { withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-test("a script that follows AWS's user guide signs with token=hsm1, also over mutual TLS", async () => {
+/** Each page continues in the shell of the one before it. */
+const PAGES = ['docs/tutorial-cluster.md', 'docs/tutorial-key-store.md', 'docs/key-stores.md'];
+
+test('the cluster and key store tutorials and the key store guide run as printed', async () => {
   const folder = temporaryDirectory();
-  const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
-  const env = { PATH, KEYSPAN_HOME: `${folder}/home`, AWS_EC2_METADATA_DISABLED: 'true' };
+  const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(['docs/cloudhsm-client.md'], (script) =>
+  await expectWalkthrough(PAGES, (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );
 }, 400_000);

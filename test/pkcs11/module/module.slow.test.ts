@@ -194,7 +194,7 @@ describe('an application', () => {
     expect(await new RunningProgram(words, env).ended).toEqual(GOOD);
   });
 
-  test.skipIf(process.platform !== 'linux')('has no errors or leaks under valgrind', async () => {
+  test('has no errors or leaks under valgrind', { tags: 'linux' }, async () => {
     const env = { KEYSPAN_PKCS11_SOCKET: fixture.socket };
     const words = [
       ...VALGRIND,

@@ -1,3 +1,4 @@
+// @module-tag aws-cli
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parsePolicy } from '../../src/auth/policies/policy-document.js';
 import { awsCli } from '../support/aws/aws-cli.js';

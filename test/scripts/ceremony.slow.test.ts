@@ -1,3 +1,4 @@
+// @module-tag aws-cli
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -35,8 +35,7 @@ function change(node: string, directory: string, value: string): string {
   return execFileSync(node, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
 }
 
-// on a Node.js with built-in SQLite, the other tests already cover it
-describe.skipIf(hasBuiltInSqlite())("Node's built-in SQLite", () => {
+describe("Node's built-in SQLite", { tags: 'libsql' }, () => {
   test('reads what libsql wrote, and the other way round', ({ skip }) => {
     skip(other === undefined, REASON);
     const directory = temporaryDirectory();

@@ -5,7 +5,7 @@ const PATIENCE_MS = 900_000;
 const etcd = process.env['TESTS_ETCD'] ?? 'etcd';
 
 // only Linux has network namespaces
-describe.runIf(process.platform === 'linux')('three machines', () => {
+describe('three machines', { tags: 'linux' }, () => {
   test(
     'lose nothing and keep serving while each is killed in turn',
     async () => {

@@ -1,3 +1,4 @@
+// @module-tag chrome
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';

@@ -72,7 +72,7 @@ const until = (hsm: number, state: string): Promise<true> =>
 describe('the README', () => {
   const [killDemo, awsDemo] = readSteps('README.md');
 
-  test('works with the AWS CLI as described', async () => {
+  test('works with the AWS CLI as described', { tags: 'aws-cli' }, async () => {
     const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
     const { stdout } = await installation.shell(awsDemo?.commands ?? '', { PATH });
     expect(stdout).toMatch(outputPattern(awsDemo?.output ?? 'missing'));

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { status, type ServiceError } from '@grpc/grpc-js';
@@ -16,13 +17,16 @@ import { FaultyLink } from '../support/faults/faulty-link.js';
 import { runOpenssl } from '../support/programs/openssl.js';
 import * as calls from '../support/machines/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { testStore } from './store-suite.js';
 
-/** What only a shared store has to cope with. store.test.ts runs the common suite against etcd. */
 const { brief, bytes, expectCode, putOp, readThrough, text, write, writeIf } = calls;
 
 let etcd: Etcd;
 beforeAll(async () => void (etcd = await startEtcd()));
 afterAll(() => etcd?.[Symbol.asyncDispose]());
+
+describe('the etcd store', () =>
+  testStore('etcd', () => openEtcdStore(etcd.url(), { id: randomBytes(16).toString('hex') })));
 
 function use<T extends AsyncDisposable>(resource: T): T {
   onTestFinished(async () => await resource[Symbol.asyncDispose]());

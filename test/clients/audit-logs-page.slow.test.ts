@@ -1,3 +1,4 @@
+// @module-tag aws-cli
 import { test } from 'vitest';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { outputIn } from '../support/programs/installed-project.js';
