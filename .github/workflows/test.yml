@@ -16,12 +16,12 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 22, cache: npm }
       # Ubuntu restricts user namespaces, which the container tests need for bubblewrap
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      # installs the dependencies and the client programs that the tests use
-      - run: ./scripts/test
+      # both runs of ./scripts/test, which install the dependencies and the clients that they use
+      - run: bash .ci/run
