@@ -8,6 +8,7 @@
 #include "peer.h"
 #include "report.h"
 #include "request.h"
+#include "socket.h"
 
 #define ATTEMPTS 3
 

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "peer.h"
+#include "socket.h"
 #include "softhsm.h"
 #include "tables.h"
 
@@ -90,7 +91,7 @@ struct connection *connection_open(int socket, int timeout_ms) {
     return NULL;
   }
   connection->socket = socket;
-  connection->identity = peer_identity(socket);
+  connection->identity = socket_identity(socket);
   pthread_mutex_init(&connection->writing, NULL);
   connection->last = &connection->first;
   connection->code = 1;
@@ -114,7 +115,7 @@ void connection_drop(struct connection *connection) {
 
 static void leave_parent(void) {
   if (parent == NULL) return;
-  if (peer_identity(parent->socket) == parent->identity) close(parent->socket);
+  if (socket_identity(parent->socket) == parent->identity) close(parent->socket);
   free(parent);
   parent = NULL;
   softhsm_inherit(false);
@@ -167,7 +168,7 @@ unsigned long connection_number(const struct connection *connection) { return co
 bool connection_is_strict(void) { return current != NULL && current->is_strict; }
 
 unsigned long connection_current(void) {
-  if (current != NULL && !current->is_reading && peer_is_gone(current->socket)) {
+  if (current != NULL && !current->is_reading && socket_is_gone(current->socket)) {
     connection_drop(current);
   }
   return current == NULL ? 0 : current->number;
@@ -195,8 +196,8 @@ void connection_break(struct connection *connection) {
 }
 
 void connection_send_last(const struct buffer *message) {
-  if (current->users > 0 || peer_identity(current->socket) != current->identity) return;
-  peer_send(current->socket, NULL, 0, message->bytes, message->length, 0);
+  if (current->users > 0 || socket_identity(current->socket) != current->identity) return;
+  socket_send(current->socket, NULL, 0, message->bytes, message->length, 0);
 }
 
 void connection_end(void) {
@@ -339,7 +340,7 @@ static bool receive_spinning(struct connection *connection) {
 static bool read_connection(struct connection *connection, int64_t deadline) {
   if (receive_spinning(connection)) return true;
   for (;;) {
-    if (!peer_wait(connection->socket, false, deadline)) return false;
+    if (!socket_wait(connection->socket, false, deadline)) return false;
     ssize_t got = receive(connection);
     if (got > 0) return true;
     if (got == 0 || (errno != EAGAIN && errno != EINTR)) return false;
@@ -391,9 +392,9 @@ CK_RV connection_exchange(struct connection *connection, struct exchange *mine,
 
   pthread_mutex_lock(&connection->writing);
   /* the descriptor is no longer ours, so it must not be written to or closed */
-  if (peer_identity(connection->socket) != connection->identity) connection->socket = -1;
-  size_t sent = peer_send(connection->socket, init == NULL ? NULL : init->bytes, before,
-                          message->bytes, message->length, mine->deadline);
+  if (socket_identity(connection->socket) != connection->identity) connection->socket = -1;
+  size_t sent = socket_send(connection->socket, init == NULL ? NULL : init->bytes, before,
+                            message->bytes, message->length, mine->deadline);
   pthread_mutex_unlock(&connection->writing);
 
   pthread_mutex_lock(&module_lock);

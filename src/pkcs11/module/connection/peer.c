@@ -1,83 +1,18 @@
 #define _GNU_SOURCE
 #include "peer.h"
-#include <errno.h>
-#include <fcntl.h>
-#include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/time.h>
-#include <sys/uio.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 #include "address.h"
 #include "bridge.h"
 #include "bytes.h"
 #include "program.h"
+#include "socket.h"
 #include "softhsm.h"
 #include "tables.h"
-
-#ifndef MSG_NOSIGNAL
-/* macOS uses a socket option instead */
-#define MSG_NOSIGNAL 0
-#endif
-#ifndef GREETING_TIMEOUT_MS
-#define GREETING_TIMEOUT_MS 10000
-#endif
-
-int64_t now_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-bool peer_wait(int socket, bool writes, int64_t deadline) {
-  for (;;) {
-    int64_t left = deadline - now_ms();
-    if (left <= 0) return false;
-    struct pollfd one = {socket, writes ? POLLOUT : POLLIN, 0};
-    int found = poll(&one, 1, (int)left);
-    if (found > 0) return true;
-    if (found < 0 && errno != EINTR) return false;
-  }
-}
-
-ino_t peer_identity(int socket) {
-  struct stat about;
-  return fstat(socket, &about) == 0 ? about.st_ino : 0;
-}
-
-bool peer_is_gone(int socket) {
-  struct pollfd one = {socket, POLLIN, 0};
-  return poll(&one, 1, 0) > 0 && (one.revents & (POLLHUP | POLLERR | POLLNVAL)) != 0;
-}
-
-size_t peer_send(int socket, const void *first, size_t first_length, const void *second,
-                 size_t second_length, int64_t deadline) {
-  size_t sent = 0, all = first_length + second_length;
-  while (sent < all) {
-    struct iovec parts[2];
-    struct msghdr message = {.msg_iov = parts};
-    if (sent < first_length) {
-      parts[message.msg_iovlen++] =
-          (struct iovec){(char *)(uintptr_t)first + sent, first_length - sent};
-    }
-    size_t after = sent > first_length ? sent - first_length : 0;
-    parts[message.msg_iovlen++] =
-        (struct iovec){(char *)(uintptr_t)second + after, second_length - after};
-    ssize_t now = sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (now >= 0) {
-      sent += (size_t)now;
-    } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
-      if (!peer_wait(socket, true, deadline)) return sent;
-    } else if (errno != EINTR) {
-      return sent;
-    }
-  }
-  return sent;
-}
 
 /* Whether the process behind the socket can be trusted with a PIN. Anyone can listen in /tmp. */
 static bool is_trusted(int socket, const struct address *address) {
@@ -95,16 +30,6 @@ static bool is_trusted(int socket, const struct address *address) {
   return user == address->owner || user == 0;
 }
 
-static bool receive(int socket, void *into, size_t count, int64_t deadline) {
-  for (size_t got = 0; got < count;) {
-    if (!peer_wait(socket, false, deadline)) return false;
-    ssize_t now = recv(socket, (char *)into + got, count - got, MSG_DONTWAIT);
-    if (now == 0 || (now < 0 && errno != EAGAIN && errno != EINTR)) return false;
-    if (now > 0) got += (size_t)now;
-  }
-  return true;
-}
-
 static atomic_bool is_full;
 
 bool peer_is_full(void) { return is_full; }
@@ -113,7 +38,7 @@ bool peer_is_full(void) { return is_full; }
 static bool receive_is_full(int socket, int64_t deadline) {
   static const unsigned char FULL[] = {'u', 0, 0, 0, 0, 0, 0, 0, CKR_DEVICE_MEMORY};
   unsigned char rest[sizeof FULL];
-  return receive(socket, rest, sizeof rest, deadline) && memcmp(rest, FULL, sizeof rest) == 0;
+  return socket_receive(socket, rest, sizeof rest, deadline) && memcmp(rest, FULL, sizeof rest) == 0;
 }
 
 /*
@@ -145,14 +70,14 @@ static bool greet(int socket, bool *is_strict) {
   put_array(&hello, "", 1);
   set_u32(hello.bytes + body - options - 4, (uint32_t)(hello.length - body));
   int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
-  bool is_heard = peer_send(socket, "", 0, hello.bytes, hello.length, deadline) == hello.length &&
-                  receive(socket, &version, 1, deadline);
+  size_t sent = socket_send(socket, "", 0, hello.bytes, hello.length, deadline);
+  bool is_heard = sent == hello.length && socket_receive(socket, &version, 1, deadline);
   buffer_end(&hello);
   *is_strict = IS_SOFTHSM || version == STRICT_DIALECT;
   if (!is_heard || (version != DIALECT && version != STRICT_DIALECT)) return false;
   /* an HSM opens the token directory first, which may have to wait for a key generation */
   if (IS_SOFTHSM) deadline = now_ms() + CALL_TIMEOUT_MS;
-  if (!receive(socket, reply, sizeof reply, deadline)) return false;
+  if (!socket_receive(socket, reply, sizeof reply, deadline)) return false;
   if (memcmp(reply, REPLY, sizeof reply) == 0) return true;
   is_full = receive_is_full(socket, deadline);
   return false;
@@ -162,17 +87,8 @@ static bool greet(int socket, bool *is_strict) {
 static int open_socket(const struct address *address) {
   struct sockaddr_un endpoint = {.sun_family = AF_UNIX};
   memcpy(endpoint.sun_path, address->path, strlen(address->path) + 1);
-#ifdef SOCK_CLOEXEC
-  int found = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-#else
-  int found = socket(AF_UNIX, SOCK_STREAM, 0);
-  if (found >= 0) fcntl(found, F_SETFD, FD_CLOEXEC);
-#endif
+  int found = socket_create(AF_UNIX);
   if (found < 0) return -1;
-#ifdef SO_NOSIGPIPE
-  int yes = 1;
-  setsockopt(found, SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
-#endif
   /* without a timeout, connect would block once a daemon stops accepting and its backlog is full */
   struct timeval timeout = {GREETING_TIMEOUT_MS / 1000, GREETING_TIMEOUT_MS % 1000 * 1000};
   setsockopt(found, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
@@ -202,7 +118,7 @@ int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
   memcpy(address.path, path, strlen(path));
   int found = open_socket(&address);
   int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
-  if (found < 0 || peer_send(found, "", 0, ticket, length, deadline) == length) return found;
+  if (found < 0 || socket_send(found, "", 0, ticket, length, deadline) == length) return found;
   close(found);
   return -1;
 }
