@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
 import { ServiceError } from '../client/service-error.js';
+import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { DefaultToken, InstallationStatus } from '../protocol/keyspan/operator.js';
@@ -201,6 +202,8 @@ export const pkcs11Variables = (
 ): Record<string, string> => ({
   P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket),
   KEYSPAN_PKCS11_SOCKET: socket,
+  // the module would prefer another installation's port to the socket
+  ...(readVariable('KEYSPAN_PKCS11_ADDRESS') !== undefined && { KEYSPAN_PKCS11_ADDRESS: '' }),
   ...(module !== undefined && { KEYSPAN_PKCS11_MODULE: module }),
   ...(cryptoUser && { KEYSPAN_P11_PIN: formatPin(cryptoUser) }),
   // the tokens of the softhsm profile have PINs of their own

@@ -84,6 +84,7 @@ export function statusText(status: InstallationStatus): string {
     ...(status.endpoints.awsRemote ? [line`          ${status.endpoints.awsRemote}`] : []),
     ...(status.endpoints.metrics ? [`metrics   ${status.endpoints.metrics}`] : []),
     ...(status.endpoints.xks ? [`xks       ${status.endpoints.xks}`] : []),
+    ...(status.endpoints.pkcs11Address ? [line`pkcs11    ${status.endpoints.pkcs11Address}`] : []),
     ...(typeof profile === 'string' && profile !== 'pkcs11'
       ? [`pkcs11    ${profile} profile`]
       : []),

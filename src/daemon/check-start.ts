@@ -3,6 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { DaemonConfig } from './config.js';
 import { readAttestationRoots } from './kms/attestation-roots.js';
 import { loadKey, prepareSeed } from './open-home.js';
+import { locatePkcs11Port } from './pkcs11/port.js';
 import { readCaSetting, readIdentity } from './xks/tls.js';
 
 /**
@@ -18,6 +19,7 @@ export async function checkStart(config: DaemonConfig): Promise<void> {
   }
   await loadKey(config);
   await prepareSeed(config);
+  await locatePkcs11Port(config);
   readAttestationRoots(config.attestationRoots);
   readIdentity('keyStore', config.keyStoreCertificate, config.keyStorePrivateKey);
   if (config.keyStoreCa !== undefined) readCaSetting('keyStoreCa', config.keyStoreCa);

@@ -8,7 +8,7 @@ import { areValidQuotas } from '../aws/kms/requests/request-quotas.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
 import { readSettings, type Source } from '../settings/read-settings.js';
-import { ALL_SETTINGS, type SettingName, type Settings } from '../settings/settings.js';
+import { ALL_SETTINGS, SETTINGS, type SettingName, type Settings } from '../settings/settings.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
@@ -68,7 +68,14 @@ function listOrigins(
     const value = readVariable(name);
     return value === undefined ? [] : [[name, value] as const];
   });
-  return { flags: pick('flag'), file: pick('file'), variables: Object.fromEntries(variables) };
+  // the access key is not among them, because the store keeps it
+  const isGuarded = settings.pkcs11Port !== undefined && sources.pkcs11Secret === 'variable';
+  return {
+    flags: pick('flag'),
+    file: pick('file'),
+    variables: Object.fromEntries(variables),
+    ...(isGuarded && { secretVariables: [SETTINGS.pkcs11Secret.variable] }),
+  };
 }
 
 function parseArguments(argv: readonly string[]): Record<string, unknown> {

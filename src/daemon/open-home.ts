@@ -9,6 +9,7 @@ import { Cleanup } from './cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { Seed } from './seed/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
+import { locatePkcs11Port } from './pkcs11/port.js';
 import { openHomeStore, openLocalStore } from './home/home-store.js';
 
 import { prepareHome, recordDaemon } from './home/installation.js';
@@ -37,6 +38,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
     if (config.ephemeral) cleanup.defer(() => void removeHome(config.home));
     // read the seed first, so that an invalid one leaves nothing behind
     const seed = await prepareSeed(config);
+    await locatePkcs11Port(config);
     const opened = await open(config, cleanup);
     cleanup.defer(() => removeGroupFolder(config.home));
     openGroupFolder(config);

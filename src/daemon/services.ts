@@ -18,6 +18,7 @@ import type { DaemonContext } from './context.js';
 import { prepareEnis } from './enis/enis.js';
 import { openKmsServices, type LeaderServices } from './kms/kms-services.js';
 import { openPkcs11 } from './pkcs11/endpoint.js';
+import { openPkcs11Port } from './pkcs11/port.js';
 import { createTracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from './seed/apply-seed.js';
 import type { Seed } from './seed/seed-file.js';
@@ -85,6 +86,7 @@ export async function startServices(
   }
   await enis.open();
   await xks.listen();
+  await openPkcs11Port(context, pkcs11.endpoint);
   await others;
   const parts = { ...context, ...served, hsms, operator, dataPlane, status };
   const loadViews = async (): Promise<ServiceViews> =>

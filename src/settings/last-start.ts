@@ -12,6 +12,7 @@ const USED_ONCE: ReadonlySet<string> = new Set(['seed', 'join', 'hsms']);
 export interface LastStart {
   readonly options: DaemonOptions;
   readonly variables: StartSettings['variables'];
+  readonly secretVariables?: StartSettings['secretVariables'];
 }
 
 const toPort = (url: string | undefined): number | null =>
@@ -21,11 +22,12 @@ export const findPorts = ({ endpoints }: InstallationStatus): Record<string, num
   port: toPort(endpoints.aws),
   metricsPort: toPort(endpoints.metrics),
   xksPort: toPort(endpoints.xks),
+  pkcs11Port: Number(endpoints.pkcs11Address?.split(':').at(-1)) || null,
 });
 
 export function describeStart(
   status: InstallationStatus,
-  { flags, file, variables }: StartSettings,
+  { flags, file, variables, secretVariables }: StartSettings,
 ): LastStart {
   const ports = findPorts(status);
   const kept = FLAGS.filter(({ name }) => name in flags && !USED_ONCE.has(name)).map(
@@ -35,7 +37,7 @@ export function describeStart(
   // the tokens of a seed select the profile too
   const isSeeded = status.tokens && 'seed' in flags && !('pkcs11Profile' in file);
   const options = { ...(isSeeded && { pkcs11Profile: 'softhsm' }), ...Object.fromEntries(kept) };
-  return { options, variables };
+  return { options, variables, secretVariables };
 }
 
 /** Ignores errors, because a daemon must start even on a full disk. */
@@ -48,8 +50,8 @@ export function saveLastStart(home: Home, start: LastStart): void {
 export function readLastStart(home: Home): LastStart | undefined {
   return tryOr(() => {
     const saved = JSON.parse(readFileSync(home.lastStart, 'utf8')) as Partial<LastStart>;
-    const { options, variables } = saved;
+    const { options, variables, secretVariables } = saved;
     const isKnown = 'v' in saved && saved.v === VERSION;
-    return isKnown && options && variables ? { options, variables } : undefined;
+    return isKnown && options && variables ? { options, variables, secretVariables } : undefined;
   }, undefined);
 }

@@ -274,6 +274,19 @@ export const SETTINGS = {
     flag: '--pkcs11-group <name>',
     help: 'let the members of a group use the PKCS #11 socket',
   },
+  pkcs11Port: {
+    type: types.port,
+    flag: '--pkcs11-port <port>',
+    help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
+  },
+  pkcs11Secret: {
+    type: types.matching(
+      (secret) => /^[!-~]+$/.test(secret) && secret.length <= LIMITS.p11_port_secret_max_chars,
+      `1 to ${LIMITS.p11_port_secret_max_chars} visible characters`,
+    ),
+    variable: 'KEYSPAN_PKCS11_SECRET',
+    secret: true,
+  },
 } as const satisfies Record<string, Setting>;
 
 export type SettingName = keyof typeof SETTINGS;

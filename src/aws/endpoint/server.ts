@@ -6,18 +6,16 @@ import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js
 import type { Codec } from './codec.js';
 import { Listener, type ListenerOptions } from './listener.js';
 import { Pipeline, type PipelineOptions } from './pipeline.js';
-import { isPublicRequest, servePublicFile } from './public-files.js';
+import { isPublicRequest, servePublicFile, type PublicFiles } from './public-files.js';
 import { discardBody, limitBodyTime } from './request-body.js';
 import { readHead } from './request-head.js';
 import { askToRetry } from './retry-later.js';
 import { isS3Request } from './s3-requests.js';
 import { allowLocalPage } from './web-page.js';
 
-export interface AwsServerOptions extends PipelineOptions {
+export interface AwsServerOptions extends PipelineOptions, PublicFiles {
   /** returns S3's codec, which is loaded on first use */
   readonly s3?: (() => Promise<Codec>) | undefined;
-  /** the directory served at `GET /public/…` */
-  readonly publicDirectory: string;
   readonly identity: ListenerOptions['identity'];
   /** determines the response to `GET /ping`, which load balancers and containers use */
   readonly isReady: () => boolean;
@@ -79,7 +77,7 @@ export class AwsServer implements AsyncDisposable {
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {
-    const { forward, s3, publicDirectory, isReady } = this.#options;
+    const { forward, s3, isReady } = this.#options;
     if (forward?.(request, response)) return;
     const head = readHead(request);
     if (s3 && isS3Request(head)) {
@@ -90,7 +88,7 @@ export class AwsServer implements AsyncDisposable {
     limitBodyTime(request, response);
     if (head.headers.has('expect')) response.writeContinue();
     if (isPublicRequest(request)) {
-      servePublicFile(publicDirectory, request, response).catch(() => response.destroy());
+      servePublicFile(this.#options, request, response).catch(() => response.destroy());
     } else if (head.method === 'GET' && head.target === '/ping') {
       response.writeHead(isReady() ? 200 : 503).end();
     } else if (!allowLocalPage(head, response)) {

@@ -84,6 +84,8 @@ function explain(setting: Setting, actual: unknown, format: (value: unknown) => 
   const older = 'an older version is running, which may differ.';
   if (actual === undefined) return `${older} To change that, run \`keyspan down\` first.`;
   const restart = 'To change that, use `keyspan restart` instead.';
+  // a daemon never reveals this one, so it may well be the same
+  if (name === 'pkcs11Secret') return `the installation keeps the one it started with. ${restart}`;
   if (secret) return `the installation is running with another value. ${restart}`;
   if (name === 'ephemeral') return 'the installation is persistent.';
   if (name === 'ownCluster') return 'the installation already has a cluster.';

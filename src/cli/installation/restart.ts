@@ -1,5 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
+import { readVariable } from '../../core/system/environment.js';
 import { isHome } from '../../core/system/home-contents.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
@@ -37,7 +38,14 @@ async function restart(given: UpOptions): Promise<number> {
 }
 
 /** Adds the earlier options to those that are given, and the earlier variables to this process. */
-function inherit({ options, variables }: LastStart, given: UpOptions): UpOptions {
+function inherit({ options, variables, secretVariables }: LastStart, given: UpOptions): UpOptions {
+  const missing = secretVariables?.find((name) => readVariable(name) === undefined);
+  if (missing !== undefined) {
+    const message =
+      `The installation was started with ${missing}, which is not saved. ` +
+      'Set it again, or use `keyspan down` and `keyspan up` to go without it.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
   for (const [name, value] of Object.entries(variables)) process.env[name] ||= value;
   // without --no-cluster, `cluster` is true rather than unset
   const cluster = given.cluster !== false && options.cluster !== false;

@@ -190,6 +190,11 @@ function givenSocket(env: Environment): { name: string; value: string; path?: st
 }
 
 function address(home: Home, env: Environment): Finding[] {
+  const port = readVariable('KEYSPAN_PKCS11_ADDRESS', env);
+  if (port !== undefined) {
+    const note = 'If it cannot connect, it prints the reason. Try: keyspan pkcs11 show';
+    return [fine(`Keyspan's PKCS #11 module uses KEYSPAN_PKCS11_ADDRESS, ${port}`, note)];
+  }
   const given = givenSocket(env);
   const path = applicationSocket(home);
   if (given?.path === path || given?.path === home.pkcs11Socket) {

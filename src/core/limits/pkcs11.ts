@@ -23,6 +23,20 @@ export const PKCS11_LIMITS = {
   /** further connections that are accepted only to be told of that limit, and for how long */
   p11_surplus_connections_max: 64,
   p11_surplus_connection_ms: 5_000,
+  /** connections to the TCP port that have not been admitted; one more closes the oldest */
+  p11_port_waiting_max: 512,
+  /** the greeting on that port, and its answer */
+  p11_port_line_max_bytes: 512,
+  p11_port_secret_max_chars: 128,
+  /** how long the module tries to connect, over all addresses of the host */
+  p11_port_connect_ms: 10_000,
+  /** the silence after which each side lets TCP check that the other still exists */
+  p11_port_probe_after_ms: 60_000,
+  /** the silence after which a connection is closed, if the application loses nothing by that */
+  p11_port_idle_ms: 600_000,
+  /** how many different refusals are logged in each interval */
+  p11_port_logged_max: 64,
+  p11_port_log_interval_ms: 60_000,
   /** direct uses per login and HSM */
   direct_uses_max: 1_024,
   direct_ticket_chars: 32,

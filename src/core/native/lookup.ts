@@ -34,6 +34,12 @@ export function findArtifact(name: ArtifactName, roots = defaultRoots()): string
     .find((path) => findProblem(artifact, path) === undefined);
 }
 
+/** Finds the package's file for another platform, which this process cannot try to load. */
+export function findPackagedFor(name: ArtifactName, platform: string): string | undefined {
+  const path = join(packagedRoot(), platform, ARTIFACTS[name].file);
+  return hasValidDigest(ARTIFACTS[name], path) ? path : undefined;
+}
+
 /**
  * Returns the path of a usable file, compiling it if there is none.
  * @throws KeyspanError KeyspanConfig with the reason why none is usable, and advice

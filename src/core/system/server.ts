@@ -21,9 +21,12 @@ export const isLoopback = (address: string): boolean =>
 export const isWildcardAddress = (address: string): boolean =>
   address === '0.0.0.0' || address === '::';
 
-/** Formats a URL origin, putting an IPv6 address in brackets. */
+/** Formats HOST:PORT, putting an IPv6 address in brackets. */
+export const formatAddress = (host: string, port: number): string =>
+  `${host.includes(':') ? `[${host}]` : host}:${port}`;
+
 export const originAt = (scheme: 'http' | 'https', host: string, port: number): string =>
-  `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  `${scheme}://${formatAddress(host, port)}`;
 
 /** Listens on a unix socket that only this user can open, replacing any stale socket. */
 export async function listenPrivately(server: Server, path: string): Promise<void> {

@@ -1,9 +1,8 @@
-import { lookup } from 'node:dns/promises';
-import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/system/log.js';
 import { isWildcardAddress, isLoopback, originAt } from '../../core/system/server.js';
+import { resolveAddress } from '../../core/system/resolve-address.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
 import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
@@ -11,6 +10,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import { describeEndpoint, type DaemonContext, type Endpoint } from '../context.js';
+import { offerModules } from '../pkcs11/module-downloads.js';
 import { newServerIdentity } from '../server-certificates.js';
 import { createAwsServices, type AwsOptions } from './services.js';
 
@@ -40,6 +40,7 @@ export function createAwsServer(
     keys: callers.keys,
     trustServiceHeader: config.trustServiceHeader,
     publicDirectory: config.home.public,
+    findDownload: offerModules({ config, log }),
     isReady: () => state() === 'READY' && isReady(),
     identity: () => newServerIdentity(config, secrets),
     clock,
@@ -77,7 +78,7 @@ interface Reach {
  * and listen on `bind` regardless.
  */
 async function decideReach({ config: { bind }, callers, log }: EndpointOptions): Promise<Reach> {
-  const address = isIP(bind) === 0 ? await resolveAddress(bind) : bind;
+  const address = await resolveAddress(bind);
   if (isLoopback(address)) return { address };
   const { secretAccessKey } = callers.rootAccessKey();
   if (secretAccessKey === KNOWN_ACCESS_KEY.secretAccessKey && !callers.acceptsAny) {
@@ -91,16 +92,6 @@ async function decideReach({ config: { bind }, callers, log }: EndpointOptions):
 const NOTICE =
   'Other machines cannot reach the AWS endpoint, because it uses the well-known default ' +
   'access key: set accessKeyId and secretAccessKey, or start with --auth any.';
-
-/**
- * Resolves a host name. An unknown name is returned as it is, so that listening on it fails with a
- * clear message.
- */
-const resolveAddress = async (name: string): Promise<string> =>
-  await lookup(name).then(
-    ({ address }) => address,
-    () => name,
-  );
 
 function describeRemoteAccess({ address, notice }: Reach, url: string): Endpoint['urls'] {
   if (notice !== undefined) return { awsNotice: notice };

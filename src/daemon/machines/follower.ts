@@ -19,11 +19,12 @@ import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import { prepareConsole } from '../console/startup.js';
 import type { DaemonContext } from '../context.js';
-import { prepareEnis, type Enis } from '../enis/enis.js';
+import { prepareEnis } from '../enis/enis.js';
 import { publishCertificates, readAddressBlock } from '../home/installation.js';
 import { openKms } from '../kms/kms-services.js';
 import { OperatorClock } from '../operator-clock.js';
 import { openPkcs11, type Pkcs11Services } from '../pkcs11/endpoint.js';
+import { openPkcs11Port } from '../pkcs11/port.js';
 import { createTracing } from '../pkcs11/tracing.js';
 import { collectStatus, type KeyStoreSource } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
@@ -96,16 +97,16 @@ export async function startFollower(
   enis.admit({ kms, callers, faults: context.faults }, pkcs11.endpoint);
   const shown = { ...context, kms, hsms, pkcs11, operator, status };
   await prepareConsole({ ...shown, ...connectConsole(context, machine, hsms) });
-  return { hsms, status, open: () => openListeners(enis, xks) };
+  const open = async (): Promise<void> => {
+    await enis.open();
+    await xks.listen();
+    await openPkcs11Port(context, pkcs11.endpoint);
+  };
+  return { hsms, status, open };
 }
 
 const canServeKms = (own: ServedCluster | undefined): boolean =>
   own?.members.some(({ supervisor }) => supervisor.laggingChannel) ?? true;
-
-async function openListeners(enis: Enis, xks: XksEndpoint): Promise<void> {
-  await enis.open();
-  await xks.listen();
-}
 
 async function createContext(daemon: DaemonContext, machine: Machine): Promise<DaemonContext> {
   const { store, identity, record } = machine;

@@ -18,6 +18,7 @@ import {
   type ParameterKind,
   type P11Variant,
 } from '../../protocol/p11/parameter.js';
+import { PORT_ACCEPTED, PORT_GREETING, PORT_REFUSED } from '../../protocol/p11/port-greeting.js';
 import { SOFTHSM_HANDSHAKE } from '../../protocol/p11/softhsm-configuration.js';
 import { NO_POINTER, P11_DIALECT, P11_STRICT_DIALECT } from '../../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
@@ -47,6 +48,7 @@ export function tablesHeader(version: string): string {
     define('VERSION_MAJOR', major),
     define('VERSION_MINOR', minor),
     '#endif',
+    define('PACKAGE_VERSION', JSON.stringify(version)),
     define('DIALECT', P11_DIALECT),
     define('STRICT_DIALECT', P11_STRICT_DIALECT),
     define('UNANSWERED_OPTION', UNANSWERED_OPTION),
@@ -55,6 +57,13 @@ export function tablesHeader(version: string): string {
     define('CKA_KEY_REFERENCE', hex(CKA_KEY_REFERENCE)),
     define('HANDSHAKE', JSON.stringify(P11_HANDSHAKE)),
     define('SOFTHSM_HANDSHAKE', JSON.stringify(SOFTHSM_HANDSHAKE)),
+    define('PORT_GREETING', JSON.stringify(PORT_GREETING)),
+    define('PORT_ACCEPTED', JSON.stringify(PORT_ACCEPTED)),
+    define('PORT_REFUSED', JSON.stringify(PORT_REFUSED)),
+    define('PORT_LINE_MAX', LIMITS.p11_port_line_max_bytes),
+    define('PORT_CONNECT_MS', LIMITS.p11_port_connect_ms),
+    define('PORT_PROBE_AFTER_S', LIMITS.p11_port_probe_after_ms / 1_000),
+    define('SECRET_MAX', LIMITS.p11_port_secret_max_chars),
     define('CONFIGURATION_MAX', LIMITS.directory_configuration_max_bytes),
     define('BODY_MAX', LIMITS.p11_body_max_bytes),
     define('ATTRIBUTES_MAX', LIMITS.p11_attributes_max),

@@ -77,6 +77,8 @@ export interface P11Options {
   readonly cloudHsm?: CloudHsmSettings | undefined;
   /** whether the application is on this machine, and so can reach the HSMs' sockets directly */
   readonly isLocal: boolean;
+  /** the IP address of an application that uses the TCP port */
+  readonly peer?: string | undefined;
   /** a private folder for `DirectoryMount`; set only if users' own token directories are served */
   readonly receipts?: string | undefined;
   /** set if the application is one too many, so that all its calls are refused */
@@ -170,6 +172,11 @@ export class Application {
       if (this.tokens === tokens) this.end();
       throw error;
     }
+  }
+
+  /** Whether it would notice a new connection. SoftHSM2's slots last from C_Initialize on. */
+  get hasState(): boolean {
+    return this.sessions.size > 0 || (this.isInitialized && this.tokens !== undefined);
   }
 
   /** Whether it gets the rules of AWS's PKCS #11 library. The client's other components do not. */

@@ -99,12 +99,13 @@ export class P11Connection {
       timeoutMs: stream instanceof ResumableStream ? LIMITS.p11_module_timeout_ms : undefined,
     });
     // modules send their version as soon as they connect
-    if (options.isLocal) this.#stall.start();
+    if (options.isLocal || options.peer !== undefined) this.#stall.start();
     stream.on('data', (chunk: Buffer) => this.#receive(chunk));
     stream.on('error', () => this.end());
     stream.on('drain', () => this.#unblock());
     stream.once('end', () => this.end());
     stream.once('close', () => this.end());
+    stream.resume();
   }
 
   /** undefined until the client has sent its version */

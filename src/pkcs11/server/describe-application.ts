@@ -12,6 +12,7 @@ export function describeApplication(application: Application): ConnectedApplicat
     ...program,
     library: nameLibrary(application),
     isLocal: options.isLocal,
+    peer: options.peer,
     connectedMs,
     directory: tokens instanceof DirectoryApplication ? tokens.path : undefined,
     tokens: tokens ? listTokenUses(tokens) : listClusterUses(application),

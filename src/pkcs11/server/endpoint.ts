@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
-import type { P11Server, P11ServerOptions, RemoteClient } from './server.js';
+import type { P11Server, P11ServerOptions, PortClient, RemoteClient } from './server.js';
 
 /**
  * The PKCS #11 endpoint. It accepts connections on a unix socket that the daemon's user or a
@@ -56,7 +56,7 @@ export class P11Endpoint implements AsyncDisposable {
    * Serves one application over a stream.
    * @param remote absent for the local socket, which shows all clusters
    */
-  accept(stream: Duplex, remote?: RemoteClient): void {
+  accept(stream: Duplex, remote?: RemoteClient | PortClient): void {
     if (this.#served) return this.#served.accept(stream, remote);
     // the client may leave while the server loads
     stream.on('error', () => stream.destroy());

@@ -1,3 +1,4 @@
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
@@ -21,6 +22,12 @@ export interface RemoteClient {
   /** the certificates of its connection, if it has any */
   readonly chain?: ClientChain | undefined;
   readonly cloudHsm?: ConnectionOptions['cloudHsm'];
+}
+
+/** An application that connects to the TCP port. It sees the same clusters as a local one. */
+export interface PortClient {
+  /** its IP address */
+  readonly peer: string;
 }
 
 /** Serves the p11-kit RPC protocol over streams that are already authorized. */
@@ -58,17 +65,22 @@ export class P11Server implements Disposable {
    * Serves one application over a stream.
    * @param remote absent for the local socket, which shows all clusters
    */
-  accept(stream: Duplex, remote?: RemoteClient): void {
+  accept(stream: Duplex, remote?: RemoteClient | PortClient): void {
     if (stream.destroyed) return;
     if (!this.#makeRoom()) return this.#turnAway(stream, remote);
     this.#hasWarned = false;
     const connection = new P11Connection(stream, this.#optionsFor(remote));
     this.#connections.set(stream, connection);
     stream.once('close', () => this.#connections.delete(stream));
+    if (!(remote && 'peer' in remote && stream instanceof Socket)) return;
+    // the module reconnects by itself, but could not bring back a login or a session's objects
+    stream.setTimeout(LIMITS.p11_port_idle_ms).on('timeout', () => {
+      if (!connection.application?.hasState) connection.end();
+    });
   }
 
   /** Answers an application beyond the limit with an error, because silence means "no slots". */
-  #turnAway(stream: Duplex, remote: RemoteClient | undefined): void {
+  #turnAway(stream: Duplex, remote: RemoteClient | PortClient | undefined): void {
     const limit = LIMITS.p11_connections_max;
     if (!this.#hasWarned) this.#options.log.warn({ limit }, 'too many PKCS #11 applications');
     this.#hasWarned = true;
@@ -93,8 +105,9 @@ export class P11Server implements Disposable {
     return false;
   }
 
-  #optionsFor(remote: RemoteClient | undefined): ConnectionOptions {
+  #optionsFor(remote: RemoteClient | PortClient | undefined): ConnectionOptions {
     if (!remote) return this.#options;
+    if ('peer' in remote) return { ...this.#options, isLocal: false, peer: remote.peer };
     const { cluster: id, chain, cloudHsm } = remote;
     const slots = (): readonly Slot[] =>
       this.#present().filter(({ cluster }) => cluster.id === id && cluster.mtls.admits(chain));

@@ -38,8 +38,10 @@ export interface ConnectedApplication {
   readonly pid?: number;
   /** what it has loaded, such as "p11-kit's client" */
   readonly library: string;
-  /** false if it connects through an ENI */
+  /** false if it connects through an ENI or the TCP port */
   readonly isLocal: boolean;
+  /** its IP address, if it uses the TCP port */
+  readonly peer?: string | undefined;
   readonly connectedMs: number;
   /** its own token directory, under `--softhsm` */
   readonly directory?: string | undefined;

@@ -100,6 +100,8 @@ export interface StartSettings {
   /** from `keyspan.yaml`, as it was then */
   readonly file: Readonly<Record<string, unknown>>;
   readonly variables: Readonly<Record<string, string>>;
+  /** the variables that a restart needs again, because their values are kept nowhere */
+  readonly secretVariables?: readonly string[];
   /** false if a terminal, a container or a service manager waits for it */
   readonly isDetached: boolean;
 }
@@ -178,6 +180,8 @@ export interface StatusDocument {
     readonly awsNotice?: string;
     /** the path of the unix socket for p11-kit-client.so */
     readonly pkcs11: string;
+    /** HOST:PORT for KEYSPAN_PKCS11_ADDRESS, with `--pkcs11-port` */
+    readonly pkcs11Address?: string;
     /** for Prometheus, if enabled */
     readonly metrics?: string;
     /** the XKS proxy's URL, if enabled */

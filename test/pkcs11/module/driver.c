@@ -123,6 +123,17 @@ static void run_loss(void) {
   CHECK(CKR_OK, verify(p11, session, open_key, digest, signature));
 }
 
+/* Is idle until SIGTERM arrives. The daemon restarts meanwhile, and no call may fail for that. */
+static void run_pause(void) {
+  CK_BYTE digest[32] = {1}, signature[64];
+  CK_SESSION_HANDLE session = start(1);
+  signal(SIGTERM, be_told);
+  tell("idle");
+  while (!is_told) usleep(10000);
+  CHECK(CKR_OK, login(p11, session, pin));
+  CHECK(CKR_OK, sign(p11, session, secret_key, digest, signature));
+}
+
 /* Checks the function list of each version. */
 static void run_interfaces(const char *path) {
   void *module = dlopen(path, RTLD_NOW);
@@ -382,6 +393,7 @@ int main(int count, char **words) {
   else if (strcmp(scenario, "operations") == 0) run_operations();
   else if (strcmp(scenario, "counting") == 0) run_counting();
   else if (strcmp(scenario, "loss") == 0) run_loss();
+  else if (strcmp(scenario, "pause") == 0) run_pause();
   else if (strcmp(scenario, "slots") == 0) run_slots();
   else if (strcmp(scenario, "calls") == 0) run_calls();
   else return 2;

@@ -15,6 +15,11 @@ const formatUse = ({ label, sessions, login }: TokenUse): string =>
   `${printableName(label)}: ${plural(sessions, 'session')}, ` +
   (login === undefined ? 'not logged in' : `logged in as ${login}`);
 
+function nameRoute({ isLocal, peer }: ConnectedApplication): string {
+  if (peer !== undefined) return `The port, from ${peer}`;
+  return isLocal ? 'The socket' : 'An ENI';
+}
+
 const Uses = ({ tokens, directory }: ConnectedApplication) => (
   <>
     {tokens.length === 0 && <div class="muted">No session</div>}
@@ -35,7 +40,7 @@ const COLUMNS: readonly Column<ConnectedApplication>[] = [
   },
   { title: 'Tokens', class: 'fill wrap', cell: (one) => <Uses {...one} /> },
   { title: 'Library', class: 'wide', value: (one) => one.library, cell: (one) => one.library },
-  { title: 'Through', class: 'wide', cell: ({ isLocal }) => (isLocal ? 'The socket' : 'An ENI') },
+  { title: 'Through', class: 'wide', cell: nameRoute },
   {
     title: 'Connected (UTC)',
     class: 'wide muted end',

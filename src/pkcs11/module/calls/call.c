@@ -171,7 +171,7 @@ static bool is_oversized_step(const struct request *request, CK_RV rv) {
 
 static CK_RV try_once(struct request *request) {
   struct connection *connection = connection_take();
-  if (connection == NULL) return peer_is_full() ? CKR_DEVICE_MEMORY : CKR_NO_DAEMON;
+  if (connection == NULL) return peer_refusal(CKR_NO_DAEMON);
   CK_SESSION_HANDLE handle = request->values.arguments[0].number;
   bool in_session = request->values.format->in_session;
   CK_ULONG remote = 0;
@@ -274,7 +274,7 @@ CK_RV call_open(CK_SESSION_HANDLE session) {
   CK_RV rv = CKR_UNSENT;
   for (int i = 0; i < ATTEMPTS && rv == CKR_UNSENT; i++) {
     struct connection *connection = is_ready() ? connection_take() : NULL;
-    if (connection == NULL) return peer_is_full() ? CKR_DEVICE_MEMORY : CKR_DEVICE_ERROR;
+    if (connection == NULL) return peer_refusal(CKR_DEVICE_ERROR);
     CK_ULONG remote;
     rv = enter(connection, session, &remote);
     connection_release(connection);

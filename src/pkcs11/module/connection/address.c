@@ -144,6 +144,14 @@ bool find_address(unsigned turn, struct address *address) {
   const char *own = variable("KEYSPAN_SOFTHSM_SOCKET");
   if (own != NULL) socket = own;
   else if (read_initial_variable(address)) return turn == 0;
+#else
+  const char *host_port = variable("KEYSPAN_PKCS11_ADDRESS");
+  if (host_port != NULL) {
+    const char *secret = variable("KEYSPAN_PKCS11_SECRET");
+    snprintf(address->host_port, sizeof address->host_port, "%s", host_port);
+    snprintf(address->secret, sizeof address->secret, "%s", secret == NULL ? "" : secret);
+    return turn == 0;
+  }
 #endif
   const char *home = variable("KEYSPAN_HOME");
   if (turn > 1 || (turn == 1 && (socket != NULL || home != NULL))) return false;

@@ -33,7 +33,7 @@ struct connection {
   int timeout_ms;
   /* the number of calls using the connection; the last one frees it if it is broken */
   unsigned users;
-  bool is_broken, is_reading, is_strict;
+  bool is_broken, is_reading, is_strict, is_remote;
   /* ensures that only one message is written at a time */
   pthread_mutex_t writing;
   struct exchange *first, **last;
@@ -132,6 +132,7 @@ static struct connection *connect_to_daemon(void) {
   struct connection *connection = connection_open(peer_connect(&is_strict), CALL_TIMEOUT_MS);
   if (connection == NULL) return NULL;
   connection->is_strict = is_strict;
+  connection->is_remote = peer_is_remote();
   pthread_mutex_lock(&module_lock);
   connection->users = 1;
   connection->number = parent == NULL ? ++connection_count : parent->number;
@@ -393,8 +394,12 @@ CK_RV connection_exchange(struct connection *connection, struct exchange *mine,
   pthread_mutex_lock(&connection->writing);
   /* the descriptor is no longer ours, so it must not be written to or closed */
   if (socket_identity(connection->socket) != connection->identity) connection->socket = -1;
-  size_t sent = socket_send(connection->socket, init == NULL ? NULL : init->bytes, before,
-                            message->bytes, message->length, mine->deadline);
+  size_t sent = 0;
+  /* TCP accepts data for a peer that has closed, and the call could then not be retried */
+  if (!connection->is_remote || !socket_is_gone(connection->socket)) {
+    sent = socket_send(connection->socket, init == NULL ? NULL : init->bytes, before,
+                       message->bytes, message->length, mine->deadline);
+  }
   pthread_mutex_unlock(&connection->writing);
 
   pthread_mutex_lock(&module_lock);

@@ -9,6 +9,7 @@
 #include "address.h"
 #include "bridge.h"
 #include "bytes.h"
+#include "port.h"
 #include "program.h"
 #include "socket.h"
 #include "softhsm.h"
@@ -30,9 +31,12 @@ static bool is_trusted(int socket, const struct address *address) {
   return user == address->owner || user == 0;
 }
 
-static atomic_bool is_full;
+static atomic_ulong refusal;
 
-bool peer_is_full(void) { return is_full; }
+CK_RV peer_refusal(CK_RV otherwise) {
+  CK_RV rv = refusal;
+  return rv == CKR_OK ? otherwise : rv;
+}
 
 /* Reads the rest of an error reply to C_Initialize: its signature and return value. */
 static bool receive_is_full(int socket, int64_t deadline) {
@@ -79,7 +83,7 @@ static bool greet(int socket, bool *is_strict) {
   if (IS_SOFTHSM) deadline = now_ms() + CALL_TIMEOUT_MS;
   if (!socket_receive(socket, reply, sizeof reply, deadline)) return false;
   if (memcmp(reply, REPLY, sizeof reply) == 0) return true;
-  is_full = receive_is_full(socket, deadline);
+  if (receive_is_full(socket, deadline)) refusal = CKR_DEVICE_MEMORY;
   return false;
 }
 
@@ -109,6 +113,12 @@ static int keep_if_greeted(int socket, bool *is_strict) {
 
 /* Connects to a daemon and greets it. Returns the socket, or -1. */
 static int open_daemon(const struct address *address, bool *is_strict) {
+  if (address->host_port[0] != '\0') {
+    bool is_refused;
+    int found = port_connect(address, &is_refused);
+    if (is_refused) refusal = CKR_DEVICE_ERROR;
+    return keep_if_greeted(found, is_strict);
+  }
   return keep_if_greeted(address->path[0] == '\0' ? -1 : open_socket(address), is_strict);
 }
 
@@ -129,14 +139,18 @@ int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
  */
 static struct address last;
 
-void peer_forget(void) { last.path[0] = '\0'; }
+void peer_forget(void) { wipe(&last, sizeof last); }
+
+bool peer_is_remote(void) { return last.host_port[0] != '\0'; }
 
 int peer_connect(bool *is_strict) {
-  is_full = false;
+  refusal = CKR_OK;
   if (IS_BRIDGED) return keep_if_greeted(bridge_start(), is_strict);
   int found = open_daemon(&last, is_strict);
+  /* a daemon on this machine is no substitute for one that was named by its port */
+  if (peer_is_remote()) return found;
   struct address address;
-  for (unsigned turn = 0; found < 0 && !is_full && find_address(turn, &address); turn++) {
+  for (unsigned turn = 0; found < 0 && refusal == CKR_OK && find_address(turn, &address); turn++) {
     found = open_daemon(&address, is_strict);
     if (found >= 0) last = address;
   }

@@ -3,6 +3,7 @@
 #define PEER_H
 #include <stdbool.h>
 #include <stddef.h>
+#include "pkcs11.h"
 
 /*
  * Connects to and greets the first daemon found, trying the last known address first. Returns the
@@ -10,8 +11,14 @@
  */
 int peer_connect(bool *is_strict);
 
-/* Whether the last attempt found a daemon that has too many applications. */
-bool peer_is_full(void);
+/* Whether peer_connect has connected over TCP. */
+bool peer_is_remote(void);
+
+/*
+ * The error to return if the last attempt was refused, for example by a daemon that has too many
+ * applications. Returns `otherwise` if it found no daemon.
+ */
+CK_RV peer_refusal(CK_RV otherwise);
 
 /* Connects to an HSM and sends the ticket. Returns the socket, or -1. */
 int peer_connect_hsm(const char *path, const char *ticket, size_t length);

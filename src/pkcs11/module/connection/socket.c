@@ -37,7 +37,11 @@ ino_t socket_identity(int socket) {
 
 bool socket_is_gone(int socket) {
   struct pollfd one = {socket, POLLIN, 0};
-  return poll(&one, 1, 0) > 0 && (one.revents & (POLLHUP | POLLERR | POLLNVAL)) != 0;
+  if (poll(&one, 1, 0) <= 0) return false;
+  if ((one.revents & (POLLHUP | POLLERR | POLLNVAL)) != 0) return true;
+  /* TCP reports the peer's close only as the end of the stream */
+  char next;
+  return recv(socket, &next, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
 
 size_t socket_send(int socket, const void *first, size_t first_length, const void *second,

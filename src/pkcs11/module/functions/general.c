@@ -48,7 +48,7 @@ static CK_RV connect_now(void) {
     connection_release(connection);
     return CKR_OK;
   }
-  CK_RV rv = peer_is_full() ? CKR_DEVICE_MEMORY : IS_SOFTHSM ? CKR_GENERAL_ERROR : CKR_DEVICE_ERROR;
+  CK_RV rv = peer_refusal(IS_SOFTHSM ? CKR_GENERAL_ERROR : CKR_DEVICE_ERROR);
   C_Finalize(NULL);
   return rv;
 }
