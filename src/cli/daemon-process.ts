@@ -93,7 +93,7 @@ export function startDaemon(
 }
 
 export const startTimeoutMs = ({ timeout }: StartOptions): number =>
-  timeout === undefined ? LIMITS.up_timeout_ms : timeout * 1_000;
+  timeout === undefined ? LIMITS.work_answer_timeout_ms : timeout * 1_000;
 
 /**
  * The seed file, if one is given, at a path that the daemon can open.

@@ -3,6 +3,7 @@ import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
 import { pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { describeTimeout } from '../core/timeouts.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning } from '../core/system/process-identity.js';
@@ -59,7 +60,7 @@ export async function callOperator(
     if (status !== 200) throw readServiceError(answer.error);
     return answer;
   } catch (error) {
-    throw explain(error, { home, action, late: signal.aborted });
+    throw explain(error, { home, action, ...(signal.aborted && { timeoutMs }) });
   }
 }
 
@@ -71,7 +72,7 @@ export async function callLongRunning<A extends OperatorAction, P extends Operat
   home: Home,
   action: A,
   params: Exact<P, OperatorRequest<A>>,
-  probeMs: number = LIMITS.operator_timeout_ms,
+  probeMs: number = LIMITS.operator_probe_interval_ms,
 ): Promise<OperatorResult<A>> {
   const ended = new AbortController();
   const work = callOperator<A, P>(home, action, params, LIMITS.operator_long_timeout_ms);
@@ -117,13 +118,14 @@ export const isDaemonGone = (error: unknown): boolean =>
  * @throws the same errors as `callOperator`
  */
 export async function fetchMetrics(home: Home): Promise<string> {
-  const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
+  const timeoutMs = LIMITS.operator_timeout_ms;
+  const signal = AbortSignal.timeout(timeoutMs);
   try {
     const message = { method: 'GET', body: '', signal };
     const { status, body } = await exchange(home.operatorSocket, '/metrics', message);
     if (status === 200) return body;
   } catch (error) {
-    throw explain(error, { home, action: 'metrics', late: signal.aborted });
+    throw explain(error, { home, action: 'metrics', ...(signal.aborted && { timeoutMs }) });
   }
   throw new KeyspanError('KeyspanConnection', 'the daemon could not collect its metrics');
 }
@@ -174,13 +176,14 @@ async function exchange(
   return { status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8') };
 }
 
+/** @param context.timeoutMs present if the call ran out of time */
 function explain(
   cause: unknown,
-  context: { home: Home; action: OperatorAction | 'metrics'; late: boolean },
+  context: { home: Home; action: OperatorAction | 'metrics'; timeoutMs?: number },
 ): unknown {
-  const { home, action, late } = context;
-  if (late) {
-    const message = `the daemon did not respond to ${action} in time`;
+  const { home, action, timeoutMs } = context;
+  if (timeoutMs !== undefined) {
+    const message = describeTimeout(`the daemon did not respond to ${action}`, timeoutMs);
     return new KeyspanError('KeyspanDeadlineExceeded', message, { cause });
   }
   const code = (cause as { code?: unknown }).code;

@@ -1,4 +1,6 @@
 import { CommanderError, type Command as AnyCommand } from 'commander';
+import { KeyspanError } from '../core/errors.js';
+import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
 import { readVersion } from '../core/package-file.js';
 import { Command } from './command.js';
 import { HELP_LAYOUT, INTRODUCTION } from './help/layout.js';
@@ -30,6 +32,9 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     errorStyle.command += ` ${command.name()}`;
   });
   try {
+    if (readTimeoutFactor() === undefined) {
+      throw new KeyspanError('KeyspanUsage', `${TIMEOUT_FACTOR_RULE}.`);
+    }
     await program.parseAsync([...args], { from: 'user' });
     return program.outcome.code;
   } catch (error) {

@@ -35,7 +35,7 @@ export function withStartOptions(command: Command, flags: typeof FLAGS): Command
   }
   const token = 'create a token as in SoftHSM2, and select the softhsm profile; repeatable';
   command.option('--token <label:pin[:so_pin]>', token, each);
-  const help = 'how long to wait until it is ready; 60 by default';
+  const help = 'how long to wait until it is ready; 660 by default';
   command.option('--timeout <seconds>', help, integer(1, 3600));
   groupOptions(command, GROUPS);
   return command;

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { recoverFrom, tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
+import { describeTimeout } from '../core/timeouts.js';
 import { readVariable } from '../core/system/environment.js';
 import { findHome } from '../core/system/home.js';
 import { listKnownHomes } from '../core/system/known-homes.js';
@@ -78,7 +79,8 @@ async function readFromHome(option: string | undefined): Promise<HsmAddresses> {
 
 /** An older Keyspan, or another emulator, responds with an error and so has no addresses. */
 async function download(url: URL): Promise<HsmAddresses> {
-  const signal = AbortSignal.timeout(LIMITS.client_connect_timeout_ms);
+  const timeoutMs = LIMITS.operator_timeout_ms;
+  const signal = AbortSignal.timeout(timeoutMs);
   try {
     const response = await fetch(url, { signal, redirect: 'manual' });
     const length = Number(response.headers.get('content-length') ?? Infinity);
@@ -87,7 +89,8 @@ async function download(url: URL): Promise<HsmAddresses> {
     await response.body?.cancel();
     return NO_ADDRESSES;
   } catch (cause) {
-    const message = `The HSM's address cannot be looked up: ${url.origin} does not respond.`;
+    const what = `The HSM's address cannot be looked up: ${url.origin} does not respond`;
+    const message = signal.aborted ? describeTimeout(what, timeoutMs) : `${what}.`;
     throw new KeyspanError('KeyspanConnection', message, { cause });
   }
 }

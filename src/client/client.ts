@@ -12,6 +12,7 @@ import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { Connection, isFatal, type ClientIdentity, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
+import { waitForSlowEnis } from './handshake.js';
 import { HsmSession } from './hsm-session.js';
 import { callDataPlane, type SessionOptions } from './hsm-login.js';
 import { kmsActions, type KmsActions } from './kms-actions.js';
@@ -63,7 +64,10 @@ export interface ConnectOptions extends LookupOptions {
   readonly subprotocol?: Subprotocol;
   /** how long a request may take, including retries; 15 s by default */
   readonly requestTimeoutMs?: number;
-  /** how long `connect` keeps trying; 10 s by default. Every endpoint is tried at least once. */
+  /**
+   * how long `connect` keeps trying; by default 10 s, or 10 minutes if the ENIs are only slow.
+   * Every endpoint is tried at least once.
+   */
   readonly connectTimeoutMs?: number;
   /** the client abandons an ENI that is silent for this long; 3 s by default */
   readonly silenceMs?: number;
@@ -108,7 +112,6 @@ export class KeyspanClient {
       identity: options,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,
-      handshakeTimeoutMs: LIMITS.client_handshake_timeout_ms,
       ...(options.hsmName === undefined ? {} : { hsmName: options.hsmName }),
     };
     this.#requestTimeoutMs = options.requestTimeoutMs ?? LIMITS.client_request_timeout_ms;
@@ -135,10 +138,14 @@ export class KeyspanClient {
       throw new KeyspanError('KeyspanUsage', 'mtls needs credentials, which identify the caller');
     }
     const endpoints = await resolveEndpoints(options.endpoints, options);
-    const client = new KeyspanClient({ ...options, endpoints });
-    const timeoutMs = options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms;
-    await client.#connect(deadlineIn(timeoutMs));
-    return client;
+    const connect = async (): Promise<KeyspanClient> => {
+      const client = new KeyspanClient({ ...options, endpoints });
+      await client.#connect(
+        deadlineIn(options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms),
+      );
+      return client;
+    };
+    return await (options.connectTimeoutMs === undefined ? waitForSlowEnis(connect) : connect());
   }
 
   /** the ENI in use; undefined while disconnected */
@@ -220,6 +227,8 @@ export class KeyspanClient {
     }
     const usual = this.#requestTimeoutMs;
     const slow = Math.max(usual, LIMITS.client_key_pair_timeout_ms);
+    const isWork =
+      options.timeoutMs === undefined && (action === 'KeyGeneratePair' || isSlow(action, params));
     const id = this.#requests.nextId;
     const token = options.token ?? (needsToken(action) ? randomUUID() : undefined);
     const frame = token === undefined ? { id, action, params } : { id, action, params, token };
@@ -231,7 +240,8 @@ export class KeyspanClient {
     return {
       id,
       message,
-      deadline: deadlineIn(options.timeoutMs ?? (isSlow(action, params) ? slow : usual)),
+      deadline: deadlineIn(options.timeoutMs ?? (isWork ? slow : usual)),
+      workDeadline: isWork ? deadlineIn(LIMITS.work_answer_timeout_ms) : undefined,
       retries: options.retries ?? true,
       settlement,
       state: 'waiting',

@@ -10,6 +10,7 @@ import {
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
 import { createMessageWriter } from '../protocol/keyspan/message-writer.js';
+import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { readServiceError, ServiceError } from './service-error.js';
@@ -40,7 +41,6 @@ export interface ConnectionOptions {
   readonly hsmName?: string;
   /** the connection is dropped if the peer is silent for this long */
   readonly silenceMs: number;
-  readonly handshakeTimeoutMs: number;
 }
 
 /** The callbacks of a connection. */
@@ -185,7 +185,7 @@ function socketOptions(options: ConnectionOptions): ClientOptions {
       return checkHsmIdentity(peer, options.hsmName) as unknown as boolean;
     },
     perMessageDeflate: false,
-    handshakeTimeout: options.handshakeTimeoutMs,
+    finishRequest: sendHandshake,
     maxPayload: LIMITS.client_answer_max_bytes,
     followRedirects: false,
     // CBOR messages are binary
@@ -194,7 +194,7 @@ function socketOptions(options: ConnectionOptions): ClientOptions {
 }
 
 /**
- * Waits for the handshake to finish, within `handshakeTimeout`.
+ * Waits for the handshake to finish.
  * @param take called synchronously, because the first message may have arrived with the handshake
  */
 async function opened(

@@ -104,8 +104,7 @@ export class HsmSession implements AsyncDisposable {
 
   /** Generates a key pair. This can take seconds for a large RSA key. */
   generateKeyPair(request: GenerateKeyPairRequest, options: CallOptions = {}): Promise<KeyPair> {
-    const patient = { timeoutMs: LIMITS.client_key_pair_timeout_ms, ...options };
-    return this.#login.call('KeyGeneratePair', request, patient);
+    return this.#login.call('KeyGeneratePair', request, options);
   }
 
   /** Imports a public key in PEM. */

@@ -18,6 +18,7 @@ import {
 import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { reconnectMs } from './failover.js';
+import { sendHandshake, waitForSlowEnis } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
@@ -48,7 +49,7 @@ const REFUSAL = /response: 4\d\d$/;
 export async function openPkcs11Stream(options: Pkcs11StreamOptions): Promise<Duplex> {
   const endpoints = await resolveEndpoints(options.endpoints, options);
   const connection = new StreamConnection({ ...options, endpoints });
-  await connection.connect();
+  await waitForSlowEnis(() => connection.connect());
   return connection.stream;
 }
 
@@ -110,7 +111,7 @@ class StreamConnection {
       cert: certificate,
       key: privateKey,
       checkServerIdentity: (_host: string, found: PeerCertificate) => checkHsmIdentity(found),
-      handshakeTimeout: LIMITS.client_handshake_timeout_ms,
+      finishRequest: sendHandshake,
       perMessageDeflate: false,
       headers: {
         ...(cloudHsm && (await signUpgrade(url.href, cloudHsm.credentials))),

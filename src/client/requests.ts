@@ -1,5 +1,6 @@
 import { hasPassed, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
+import { TIMEOUT_ADVICE } from '../core/timeouts.js';
 import { InFlight } from '../core/tasks/in-flight.js';
 import { LIMITS } from '../core/limits.js';
 import type { ServiceError } from './service-error.js';
@@ -37,6 +38,8 @@ export interface Request<Via> {
   /** encoded once, so later changes to the parameters have no effect */
   readonly message: Uint8Array | string;
   readonly deadline: Deadline;
+  /** for a computation: until then it outlives `deadline`, as long as it is in flight */
+  readonly workDeadline?: Deadline | undefined;
   /** whether it may be sent more than once */
   readonly retries: boolean;
   readonly settlement: Settlement;
@@ -150,7 +153,10 @@ export class Requests<Via> {
       this.#postponed.delete(request);
       this.#wait(request);
     }
-    const late = this.#list().filter(({ deadline }) => deadline <= now);
+    const late = this.#list().filter(
+      ({ deadline, workDeadline = deadline, via }) =>
+        deadline <= now && (via === undefined || workDeadline <= now),
+    );
     for (const request of late) this.remove(request);
     return late;
   }
@@ -186,6 +192,9 @@ export function canRetry(request: Request<unknown>): boolean {
 /** The error of a request that ran out of time: the service's last error, if there was one. */
 export function timeoutError(request: Request<unknown>): Error {
   if (request.refusal) return request.refusal;
-  if (request.sends > 0) return new KeyspanError('KeyspanDeadlineExceeded');
+  if (request.sends > 0) {
+    const message = `the deadline passed (requestTimeoutMs). ${TIMEOUT_ADVICE}`;
+    return new KeyspanError('KeyspanDeadlineExceeded', message);
+  }
   return new KeyspanError('KeyspanConnection', 'no ENI could be reached before the deadline');
 }

@@ -58,6 +58,10 @@ export const newCall = (timeoutMs: number = LIMITS.request_timeout_ms): Call => 
   deadline: deadlineIn(timeoutMs),
 });
 
+/** The search for an RSA key's primes has no upper bound. Other keys take milliseconds. */
+export const keyTimeoutMs = (type?: string): number =>
+  type === 'rsa' ? LIMITS.work_timeout_ms : LIMITS.key_creation_timeout_ms;
+
 /** A part of a call's work, which may run on another machine. */
 export type CallStep<P, R> = (params: P, call: Call) => Promise<R>;
 

@@ -1,4 +1,7 @@
 import { EC2_ERRORS } from './errors/ec2.js';
+import { TIMEOUT_ADVICE } from './timeouts.js';
+
+const NO_ANSWER = `no HSM answered within the time limit of the request. ${TIMEOUT_ADVICE}`;
 
 /**
  * All of Keyspan's error codes. Codes are stable because clients compare them. An error's message
@@ -61,7 +64,7 @@ export const ERRORS = {
   CustomKeyStoreInvalidStateException: 'the connection state of the key store does not allow this',
   CustomKeyStoreNameInUseException: 'another key store has this name',
   CustomKeyStoreNotFoundException: 'unknown key store',
-  DependencyTimeoutException: 'no HSM answered within the deadline',
+  DependencyTimeoutException: NO_ANSWER,
   DisabledException: 'the KMS key is disabled',
   DryRunOperationException: 'the request would have succeeded, but the DryRun option is set',
   ExpiredImportTokenException: 'the import token has expired; get a new one',
@@ -139,7 +142,7 @@ export const ERRORS = {
   VaultKeyMissing: 'no HSM holds this key',
   VaultNotDurable:
     'the key could not be stored on as many HSMs as the key-availability rule requires',
-  VaultTimeout: 'no HSM answered within the deadline',
+  VaultTimeout: NO_ANSWER,
   VaultUnavailable: 'no HSM is active',
   VaultUnsupported: 'the vault does not support this for the key',
   // store

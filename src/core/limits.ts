@@ -11,12 +11,11 @@ import { PKCS11_LIMITS } from './limits/pkcs11.js';
 import { S3_LIMITS } from './limits/s3.js';
 import { STORAGE_LIMITS } from './limits/storage.js';
 import { VPC_LIMITS } from './limits/vpc.js';
+import { WORK_LIMITS } from './limits/work.js';
+import { readTimeoutFactor, SCALED_LIMITS } from './timeouts.js';
 
-/**
- * All of Keyspan's limits (src/ARCHITECTURE.md, "Promises"). The last part of each name is its
- * unit.
- */
-export const LIMITS = {
+/** For generated code, which must not depend on the environment of the build. */
+export const UNSCALED_LIMITS = {
   ...CLIENT_LIMITS,
   ...CLUSTER_LIMITS,
   ...CONSOLE_LIMITS,
@@ -30,4 +29,19 @@ export const LIMITS = {
   ...S3_LIMITS,
   ...STORAGE_LIMITS,
   ...VPC_LIMITS,
+  ...WORK_LIMITS,
 } as const;
+
+// commands and the daemon refuse an invalid factor, but importing the library must not fail
+const factor = readTimeoutFactor() ?? 1;
+
+/**
+ * All of Keyspan's limits (src/ARCHITECTURE.md, "Promises"). The last part of each name is its
+ * unit.
+ */
+export const LIMITS: typeof UNSCALED_LIMITS = {
+  ...UNSCALED_LIMITS,
+  ...Object.fromEntries(
+    SCALED_LIMITS.map((name) => [name, Math.round(UNSCALED_LIMITS[name] * factor)]),
+  ),
+};

@@ -53,6 +53,7 @@ const VARIABLES = [
   'KEYSPAN_HSM_MODULE',
   'KEYSPAN_LOG_LEVEL',
   'KEYSPAN_PASSWORD_COST',
+  'KEYSPAN_TIMEOUT_FACTOR',
   ...ALL_SETTINGS.flatMap(({ variable, secret }) => (variable && !secret ? variable : [])),
 ];
 

@@ -1,11 +1,10 @@
 import { parseHex } from '../core/bytes.js';
-import { copyOutcome, type Call } from '../core/call.js';
+import { copyOutcome, type Call, keyTimeoutMs } from '../core/call.js';
 import { deadlineIn } from '../core/deadline.js';
 import { encodePem } from '../core/cryptography/der.js';
 import { readPublicKey } from '../core/text/input-keys.js';
 import { explainInput } from '../core/text/input-text.js';
 import { KeyspanError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
 import { replicateKey } from '../cluster/users/key-transfer.js';
 import type { KeyView } from '../cluster/keys/key-views.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
@@ -43,9 +42,13 @@ type KeyActions = Pick<
 
 const DEFAULT_PAGE = 10;
 
-/** Runs `work` with a longer deadline, because generating an RSA key can take several seconds. */
-async function withKeyTimeout<T>(call: Call, work: (call: Call) => Promise<T>): Promise<T> {
-  const own: Call = { ...call, deadline: deadlineIn(LIMITS.key_generation_timeout_ms) };
+/** Runs `work` with the deadline for creating a key of this type. */
+async function withKeyTimeout<T>(
+  call: Call,
+  work: (call: Call) => Promise<T>,
+  type?: string,
+): Promise<T> {
+  const own: Call = { ...call, deadline: deadlineIn(keyTimeoutMs(type)) };
   try {
     return await work(own);
   } finally {
@@ -236,8 +239,10 @@ function creation(context: UserContext): CreationActions {
           privateKey: newKeyAttributes(privateKey),
         };
         const asked = { spec, ...creationOptions(params) };
-        const made = await withKeyTimeout(call, (own) =>
-          cluster.keys.generatePair(session, halves, asked, own),
+        const made = await withKeyTimeout(
+          call,
+          (own) => cluster.keys.generatePair(session, halves, asked, own),
+          spec.type,
         );
         return { publicKey: made.publicKey.described, privateKey: made.privateKey.described };
       }),

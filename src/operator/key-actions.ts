@@ -35,7 +35,7 @@ export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyRe
     },
     KmsCall: async ({ action, params, as, accessKey, region = parts.region }) => {
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
-      const { request_timeout_ms: usual, key_generation_timeout_ms: long } = LIMITS;
+      const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
       const call = { requestId: newRequestId(), deadline };
       const caller = { principal, region, origin: ORIGIN };

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
 import { packageFile } from '../core/package-file.js';
 import { readVariable } from '../core/system/environment.js';
 import { expandTilde, type Home } from '../core/system/home.js';
@@ -25,6 +26,7 @@ export async function readSettings(
   home: Home,
   flags: Values,
 ): Promise<{ settings: Settings; sources: Partial<Record<SettingName, Source>> }> {
+  if (readTimeoutFactor() === undefined) throw invalid(`${TIMEOUT_FACTOR_RULE}.`);
   const file: Values = await readFile(home.config);
   const unknown = Object.keys(file).filter(
     (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),

@@ -118,7 +118,11 @@ export const SETTINGS = {
     help: 'create accounts, keys and tokens from a JSON or YAML file (docs/seeds.md)',
   },
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
-  startTimeoutSeconds: { type: types.integer(1, 3_600), default: 60, flag: '--start-timeout <s>' },
+  startTimeoutSeconds: {
+    type: types.integer(1, 3_600),
+    default: Math.min(3_600, Math.ceil(LIMITS.work_timeout_ms / 1_000)),
+    flag: '--start-timeout <s>',
+  },
   metricsPort: {
     type: types.port,
     flag: '--metrics <port>',

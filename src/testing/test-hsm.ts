@@ -61,7 +61,7 @@ export class TestHsm {
   ): Promise<void> {
     const { id } = await this.status();
     await callOperator(this.#home, action, { id });
-    const deadline = deadlineIn(LIMITS.up_timeout_ms);
+    const deadline = deadlineIn(LIMITS.work_timeout_ms);
     for (let state: HsmState | undefined; state !== wanted;) {
       if (hasPassed(deadline)) {
         throw new KeyspanError('KeyspanDeadlineExceeded', `${id} is ${state}, not ${wanted}`);

@@ -203,7 +203,7 @@ export class Connection {
   }
 
   async #answer(request: ClientRequest): Promise<void> {
-    const { request_timeout_ms: usual, key_generation_timeout_ms: long } = LIMITS;
+    const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
     const call: Call = {
       requestId: newRequestId(),
       deadline: deadlineIn(isSlow(request.action, request.params) ? long : usual),

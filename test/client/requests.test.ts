@@ -82,3 +82,11 @@ describe('the requests of a client', () => {
     expect([requests.canSend, requests.size, requests.waiting]).toEqual([true, 0, 0]);
   });
 });
+
+test('a computation outlives its deadline only while an ENI is working on it', () => {
+  const requests = new Requests<string>();
+  const [sent, unsent] = [0, 1].map(() => add(requests, { workDeadline: 9_000 }));
+  requests.take('a');
+  expect(requests.sweep(8_999)).toEqual([unsent]);
+  expect(requests.sweep(9_000)).toEqual([sent]);
+});

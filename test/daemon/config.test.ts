@@ -30,7 +30,7 @@ describe('the configuration', () => {
       region: 'us-east-1',
       account: '123456789012',
       bind: '127.0.0.1',
-      startTimeoutSeconds: 60,
+      startTimeoutSeconds: 600,
     });
     expect(await read('')).toMatchObject({ hsms: 3 });
     expect(await read('# nothing\n')).toMatchObject({ hsms: 3 });

@@ -81,11 +81,11 @@ describe('a store that is an older copy', () => {
   });
 
   const check = (): Promise<ClusterCheck> =>
-    callOperator(scene.daemon.home, 'ClusterCheck', { repair: true }, LIMITS.join_timeout_ms);
+    callOperator(scene.daemon.home, 'ClusterCheck', { repair: true }, LIMITS.operator_timeout_ms);
   const isBehind = async (): Promise<boolean> =>
     (await scene.daemon.status()).cluster.storeBehind === true;
   const adopt = async (): Promise<void> => {
-    await callOperator(scene.daemon.home, 'StoreAdopt', {}, LIMITS.join_timeout_ms);
+    await callOperator(scene.daemon.home, 'StoreAdopt', {}, LIMITS.operator_timeout_ms);
   };
   /**
    * the cluster's live keys in the prepared home: the KMS keys, plus the cluster's own key and the
@@ -158,7 +158,7 @@ describe('a store that is an older copy', () => {
       for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
     }
     await scene.expectDecryptsEverywhere();
-    await callOperator(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
+    await callOperator(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.operator_timeout_ms);
     expect(await check()).toMatchObject({ clean: true, live: LIVE });
     await scene.expectDecryptsEverywhere();
     const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');

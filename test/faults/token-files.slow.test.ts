@@ -109,7 +109,7 @@ test('an HSM whose token does not load is wiped, and a new one takes its place',
       truncate(join(tokenFolder(getDirectory(hsm)), 'token.object'), 0.5);
     });
     expect((await settled(hsm)).state).not.toBe('ACTIVE');
-    await callOperator(daemon.home, 'HsmWipe', { id: hsm.id }, LIMITS.join_timeout_ms);
+    await callOperator(daemon.home, 'HsmWipe', { id: hsm.id }, LIMITS.operator_timeout_ms);
   });
   const fresh = (await daemon.allActive()).find(({ eniIp }) => eniIp === hsm.eniIp);
   expect(fresh?.id).not.toBe(hsm.id);

@@ -72,7 +72,7 @@ export async function performAction<R extends ActionRequest>(
   // awaiting even a resolved promise costs a turn of the event loop
   const operations = loaded instanceof Promise ? await loaded : loaded;
   const isSlow = service.isSlow?.(action, params) === true;
-  const { request_timeout_ms: usual, key_generation_timeout_ms: long } = LIMITS;
+  const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
   const deadline = deadlineIn(isSlow ? long : usual);
   const work = operations.perform(action, params, caller, { requestId, deadline });
   return encode(await (service.keepsDeadlines ? work : within(work, deadline, action)), request);

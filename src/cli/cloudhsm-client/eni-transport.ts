@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { KeyspanClient } from '../../client/client.js';
+import { waitForSlowEnis } from '../../client/handshake.js';
 import { KeyspanError } from '../../core/errors.js';
 import { homeDirectory } from '../../core/system/home.js';
 import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
@@ -96,7 +97,9 @@ export class EniTransport implements Transport {
     if (known?.endpoint !== undefined) return known;
     await known?.close();
     const client = await cluster.connect((access) =>
-      KeyspanClient.connect({ ...access, subprotocol: 'keyspan.v1.json', connectTimeoutMs: 0 }),
+      waitForSlowEnis(() =>
+        KeyspanClient.connect({ ...access, subprotocol: 'keyspan.v1.json', connectTimeoutMs: 0 }),
+      ),
     );
     this.#clients.set(cluster, client);
     return client;

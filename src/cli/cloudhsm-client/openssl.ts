@@ -60,7 +60,7 @@ async function findUsualFolder(kind: Kind, env: Environment): Promise<string> {
   const { variable, option } = KINDS[kind];
   const named = readVariable(variable, env);
   if (named !== undefined) return named;
-  const settings = { env: { PATH: env['PATH'] }, timeout: LIMITS.request_timeout_ms };
+  const settings = { env: { PATH: env['PATH'] }, timeout: LIMITS.work_timeout_ms };
   const shown = await promisify(execFile)('openssl', ['version', option], settings).catch(
     () => undefined,
   );

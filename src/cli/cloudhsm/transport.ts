@@ -1,9 +1,13 @@
 import { join } from 'node:path';
-import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { HsmSessionAction } from '../../protocol/hsm/session.js';
 import { suggestOtherClusters } from '../clusters/other-clusters.js';
-import { callOperator, type OperatorRequest, type OperatorResult } from '../operator-client.js';
+import {
+  callOperator,
+  type OperatorRequest,
+  type OperatorResult,
+  callLongRunning,
+} from '../operator-client.js';
 
 /** How commands reach the HSMs. */
 export interface Transport {
@@ -48,7 +52,6 @@ export class OperatorTransport implements Transport {
     action: A,
     params: OperatorRequest<A>,
   ): Promise<OperatorResult<A>> {
-    // allow as much time as a request may wait for an unresponsive HSM
-    return callOperator(this.#home, action, params, LIMITS.join_timeout_ms);
+    return callLongRunning(this.#home, action, params);
   }
 }

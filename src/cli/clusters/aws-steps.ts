@@ -2,6 +2,7 @@ import { rootArn } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { backoff } from '../../core/tasks/backoff.js';
 import { line } from '../../core/text/printable-text.js';
@@ -128,14 +129,16 @@ export class AwsSteps implements ClusterSteps {
    */
   async waitFor<T>(what: string, find: () => Promise<T | undefined | false>): Promise<T> {
     const timeScale = Number(this.#status.settings?.['timeScale'] ?? 0);
-    const deadline = deadlineIn(LIMITS.cli_state_timeout_ms * (1 + timeScale));
+    const timeoutMs = LIMITS.work_timeout_ms * (1 + timeScale);
+    const deadline = deadlineIn(timeoutMs);
     for (let polls = 0; !hasPassed(deadline); polls++) {
       const found = await find();
       if (found) return found;
       // the early pauses stay short, because most steps take about a second
       await pause(pollMs(Math.floor(polls / 4)));
     }
-    throw new KeyspanError('KeyspanDeadlineExceeded', `Gave up waiting for ${what}.`);
+    const message = describeTimeout(`Gave up waiting for ${what}, which did not happen`, timeoutMs);
+    throw new KeyspanError('KeyspanDeadlineExceeded', message);
   }
 
   #format(service: string, action: string, params: Params): string {

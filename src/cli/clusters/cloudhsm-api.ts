@@ -3,6 +3,7 @@ import { text } from 'node:stream/consumers';
 import { readServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import { signingHeaders, type Credentials } from '../../protocol/aws/signing.js';
 
 export interface CloudHsmAccess {
@@ -22,7 +23,9 @@ export async function callCloudHsm(
   params: object,
 ): Promise<unknown> {
   const { status, answer } = await post(access, action, params).catch((cause: unknown) => {
-    const message = `the AWS endpoint did not respond to ${action}`;
+    const what = `the AWS endpoint did not respond to ${action}`;
+    const isLate = (cause as Error).name === 'AbortError';
+    const message = isLate ? describeTimeout(what, LIMITS.operator_timeout_ms) : what;
     throw new KeyspanError('KeyspanConnection', message, { cause });
   });
   if (status === 200) return answer;
@@ -45,7 +48,7 @@ async function post(
     ...signingHeaders(message, { credentials, region, service: 'cloudhsm', nowMs: Date.now() }),
     'user-agent': 'keyspan',
   };
-  const signal = AbortSignal.timeout(LIMITS.join_timeout_ms);
+  const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, { method: 'POST', headers, signal, agent: false }, resolve)
       .once('error', reject)

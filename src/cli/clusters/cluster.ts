@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
-import { callOperator } from '../operator-client.js';
+import { callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -78,8 +78,7 @@ async function checkCluster(
   options: ClusterOptions & { readonly repair?: boolean },
 ): Promise<number> {
   const params = { cluster: options.cluster, repair: options.repair ?? false };
-  const timeoutMs = LIMITS.join_timeout_ms;
-  const check = await callOperator(findHome(options.home), 'ClusterCheck', params, timeoutMs);
+  const check = await callLongRunning(findHome(options.home), 'ClusterCheck', params);
   // `buried` and `scarce` are the older names, which scripts may still read
   if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
   else print(checkText(check, options.cluster));
@@ -95,16 +94,15 @@ async function discardUnknown(
     throw new KeyspanError('KeyspanUsage', 'give either keys or --all');
   }
   const params = { cluster: options.cluster, ...(!all && { keys }) };
-  const timeoutMs = LIMITS.join_timeout_ms;
   const home = findHome(options.home);
-  const outcome = await callOperator(home, 'ClusterDiscardUnknown', params, timeoutMs);
+  const outcome = await callLongRunning(home, 'ClusterDiscardUnknown', params);
   return printResult(options, outcome, discardedText(outcome));
 }
 
 async function discardLost(options: ClusterOptions): Promise<number> {
   const params = { cluster: options.cluster };
   const home = findHome(options.home);
-  const outcome = await callOperator(home, 'ClusterDiscardLost', params, LIMITS.join_timeout_ms);
+  const outcome = await callLongRunning(home, 'ClusterDiscardLost', params);
   const lines = outcome.discarded.map((one) => `discarded ${nameLostKey(one)}`);
   return printResult(options, outcome, lines.join('\n') || 'Nothing was discarded.');
 }

@@ -31,7 +31,7 @@ export function define(program: Command): void {
     .option('--yes', 'do not ask for confirmation')
     .option(
       '--timeout <seconds>',
-      'how long to wait until it has stopped; 30 by default',
+      'how long to wait until it has stopped; 600 by default',
       integer(1, 3600),
     )
     .handle(down);
@@ -61,7 +61,7 @@ async function down(options: DownOptions): Promise<number> {
 }
 
 const stopTimeoutMs = ({ timeout }: DownOptions): number =>
-  timeout === undefined ? LIMITS.down_timeout_ms : timeout * 1000;
+  timeout === undefined ? LIMITS.work_timeout_ms : timeout * 1000;
 
 /** @returns whether a daemon was running */
 export async function stop(home: Home, options: DownOptions): Promise<boolean> {
@@ -69,7 +69,9 @@ export async function stop(home: Home, options: DownOptions): Promise<boolean> {
   const pid = await requestShutdown(home, timeoutMs);
   if (pid === undefined) return false;
   if (await waitForExit(pid, timeoutMs)) return true;
-  throw new KeyspanError('KeyspanDeadlineExceeded', `process ${pid} did not exit in time`);
+  const limit = `${timeoutMs / 1_000} s (use --timeout to wait longer)`;
+  const message = `process ${pid} did not exit within ${limit}`;
+  throw new KeyspanError('KeyspanDeadlineExceeded', message);
 }
 
 /** @returns the pid of the process that was told to stop */

@@ -2,12 +2,11 @@ import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { packageFile } from '../../core/package-file.js';
 import { isHome, isPermanent } from '../../core/system/home-contents.js';
 import { findHome } from '../../core/system/home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
-import { callOperator } from '../operator-client.js';
+import { callLongRunning } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -26,12 +25,9 @@ export function define(program: Command): void {
 }
 
 async function adoptStore(options: ClusterOptions): Promise<number> {
-  const status = await callOperator(
-    findHome(options.home),
-    'StoreAdopt',
-    { cluster: options.cluster },
-    LIMITS.join_timeout_ms,
-  );
+  const status = await callLongRunning(findHome(options.home), 'StoreAdopt', {
+    cluster: options.cluster,
+  });
   const text = 'The store was accepted. The HSMs will be repaired to match it.';
   return printResult(options, status, text);
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { existsSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
+import { LIMITS } from '../../core/limits.js';
 import { isOnPath, readVariable, type Environment } from '../../core/system/environment.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
@@ -22,7 +23,6 @@ import { loadModules } from '../requirements.js';
 
 /** The limit for socket paths on Linux. */
 const SOCKET_PATH_MAX_BYTES = 107;
-const ANSWER_TIMEOUT_MS = 2_000;
 
 /** Checks everything between an application and the cluster. */
 export async function diagnose(
@@ -166,7 +166,7 @@ async function probeSocket(path: string): Promise<string> {
   const stream = createConnection(path);
   try {
     stream.write(Buffer.of(0));
-    const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+    const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
     const [first] = (await once(stream, 'data', { signal })) as [Buffer];
     return first.length === 1 && first[0] === 0 ? 'yes' : 'no';
   } catch (error) {

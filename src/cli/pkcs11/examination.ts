@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import { provideArtifact } from '../../core/native/lookup.js';
 import { packageFile } from '../../core/package-file.js';
 import type {
@@ -51,6 +52,8 @@ export async function examine(
     else fail(message.refusal);
   }
   const [code, signal] = await exited;
-  if (signal === 'SIGKILL') return fail(`${call} did not return`);
+  if (signal === 'SIGKILL') {
+    return fail(describeTimeout(`${call} did not return`, LIMITS.p11_examination_timeout_ms));
+  }
   return fail(`the module terminated the process in ${call} (${signal ?? `exit code ${code}`})`);
 }

@@ -140,7 +140,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     const child = this.#child;
     child?.ref();
     this.#lifeline?.destroy();
-    if (child) await stopDaemon(child, LIMITS.down_timeout_ms);
+    if (child) await stopDaemon(child, LIMITS.ephemeral_stop_timeout_ms);
     killHsms(this.home);
     this.#remove(child?.pid);
     if (this.#clientPrefix) rmSync(this.#clientPrefix, { recursive: true, force: true });

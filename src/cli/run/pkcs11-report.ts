@@ -48,9 +48,6 @@ const NOT_LOADED = `${NOT_REACHED}:
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs used SoftHSM2 itself.';
 
-/** A daemon that hangs must not hold up the end of a failed run. */
-const REFUSALS_TIMEOUT_MS = 2_000;
-
 /**
  * Call it before the cluster starts, so that no command runs in vain.
  * @throws KeyspanError KeyspanUsage
@@ -83,9 +80,7 @@ export async function reportOnCalls(
   const expectsCalls = isRedirecting || options.check !== undefined;
   if (ended.code === 0 && !expectsCalls) return ended;
   // the command may have stopped the daemon
-  const seen = await callOperator(home, 'Pkcs11Refusals', {}, REFUSALS_TIMEOUT_MS).catch(
-    () => undefined,
-  );
+  const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
   if (seen && ended.code !== 0) printRefusals(seen.calls);
   if (expectsCalls && seen?.total === 0) note(isRedirecting ? NOT_REDIRECTED : NOT_LOADED);
   if (isRedirecting && !seen) note(NOT_ANSWERING);

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 
 const REASON_LINES_MAX = 10;
 
@@ -12,9 +13,13 @@ export function runSetupCommand([program = '', ...args]: readonly string[]): voi
   const { status, signal, stderr, error } = spawnSync(program, args, {
     stdio: ['ignore', 'ignore', 'pipe'],
     encoding: 'utf8',
-    timeout: LIMITS.setup_command_timeout_ms,
+    timeout: LIMITS.work_timeout_ms,
   });
   if (status === 0) return;
+  if (error && 'code' in error && error.code === 'ETIMEDOUT') {
+    const message = describeTimeout(`${program} did not finish`, LIMITS.work_timeout_ms);
+    throw new KeyspanError('KeyspanConfig', message, { cause: error });
+  }
   const reason = error?.message ?? stderr.trim().split('\n').slice(-REASON_LINES_MAX).join(' ');
   const message = `${program} failed: ${reason || (signal ?? `exit code ${status}`)}`;
   throw new KeyspanError('KeyspanConfig', message, { cause: error });

@@ -1,5 +1,4 @@
 // At every step of both commands, the library's path has a working library.
-import { spawnSync } from 'node:child_process';
 import {
   accessSync,
   chmodSync,
@@ -14,13 +13,13 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { provideArtifact } from '../../core/native/lookup.js';
 import { findLibraryPath, readModuleProfile } from '../../core/system/module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
 import { line } from '../../core/text/printable-text.js';
 import { compileSwitchLibrary } from '../../pkcs11/module/redirect-libraries.js';
 import { replaceFile } from '../cloudhsm-client/installed-files.js';
+import { trySetupCommand } from '../setup/setup-command.js';
 import { note, printResult } from '../terminal/output.js';
 
 interface InstallOptions {
@@ -118,7 +117,6 @@ function divert(action: string, { path, real }: SoftHsmFiles, { prefix }: Instal
   const program = '/usr/bin/dpkg-divert';
   if (prefix !== undefined || !existsSync(program)) return;
   const words = ['--quiet', '--local', '--no-rename', '--divert', real, action, path];
-  const settings = { encoding: 'utf8', timeout: LIMITS.dpkg_divert_timeout_ms } as const;
-  const { status, stderr, error } = spawnSync(program, words, settings);
-  if (status !== 0) throw refusal(line`dpkg-divert failed: ${error?.message ?? stderr.trim()}`);
+  const failure = trySetupCommand([program, ...words]);
+  if (failure !== undefined) throw refusal(line`${failure}`);
 }

@@ -34,7 +34,7 @@ export async function removeHsmWhenDue(
   for (let nowMs = simulated(); nowMs < leaveMs && !signal.aborted; nowMs = simulated()) {
     await pause(Math.min(leaveMs - nowMs, POLL_MS), signal);
   }
-  const deadline = deadlineIn(LIMITS.join_timeout_ms);
+  const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
   while (!signal.aborted) {
     try {
       return await removeNow(cluster, id, options);

@@ -28,7 +28,7 @@ export async function makeClusterKey(
   const elliptic = algorithm === 'P-256';
   const call: Call = {
     requestId: 'cluster-key',
-    deadline: deadlineIn(LIMITS.hsm_start_timeout_ms),
+    deadline: deadlineIn(LIMITS.work_timeout_ms),
   };
   const creator = members.find((member) => member.channel);
   if (!creator) throw new KeyspanError('VaultUnavailable');

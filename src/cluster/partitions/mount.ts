@@ -2,6 +2,7 @@ import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
 import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
@@ -171,7 +172,8 @@ export class Mount {
     } catch (cause) {
       if (!hasPassed(deadline)) throw cause;
       this.close();
-      throw new KeyspanError('HsmDeadlineExceeded', 'the call reached its time limit', { cause });
+      const message = describeTimeout('the call did not finish', timeoutMs);
+      throw new KeyspanError('HsmDeadlineExceeded', message, { cause });
     }
   }
 

@@ -14,7 +14,7 @@ import type { UserTable } from '../sessions/user-table.js';
 import { certifyHsm } from '../trust/certificates.js';
 import type { TokenRepair } from './token-repair.js';
 
-const STEP_MS = LIMITS.request_timeout_ms;
+const STEP_MS = LIMITS.hsm_step_timeout_ms;
 
 export interface JoiningOptions extends ClusterState {
   readonly users: UserTable;
@@ -151,7 +151,7 @@ export class Joining {
   /** The members that have the masking keys; empty if there is no point in waiting for one. */
   async #waitForSources({ member, channel }: Joiner): Promise<Member[]> {
     const { members, record, progress } = this.#options;
-    const deadline = deadlineIn(LIMITS.hsm_start_timeout_ms);
+    const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
     const mayCome = (other: Member): boolean =>
       other.supervisor.isExpected && !this.#waiting.has(other);
     this.#waiting.add(member);

@@ -12,7 +12,7 @@ import type { Replicator } from '../keys/replicator.js';
 import { readInventory, type InventoryOptions } from './inventory.js';
 import { Joining, type JoiningOptions } from './joining.js';
 
-const STEP_MS = LIMITS.request_timeout_ms;
+const STEP_MS = LIMITS.hsm_step_timeout_ms;
 const CONCURRENT_COPIES = 8;
 
 /** The result of a repair, as counts of keys. */

@@ -4,6 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 
 import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
@@ -358,17 +359,16 @@ export class Membership {
    * keys.
    */
   async waitUntilActive(id: HsmId): Promise<Member> {
-    let deadline = deadlineIn(LIMITS.join_timeout_ms);
+    let deadline = deadlineIn(LIMITS.work_timeout_ms);
     const member = this.#find(id);
     for (let copied = 0; !member.channel;) {
-      if (member.copied > copied) deadline = deadlineIn(LIMITS.join_timeout_ms);
+      if (member.copied > copied) deadline = deadlineIn(LIMITS.work_timeout_ms);
       copied = member.copied;
       if (hasPassed(deadline)) {
         const reason = member.supervisor.reason ?? 'it is not active yet';
-        throw new KeyspanError(
-          'KeyspanDeadlineExceeded',
-          `${id} is still joining in the background: ${reason}`,
-        );
+        const what = `${id} is still joining in the background: ${reason}. It made no progress`;
+        const message = describeTimeout(what, LIMITS.work_timeout_ms);
+        throw new KeyspanError('KeyspanDeadlineExceeded', message);
       }
       await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
     }

@@ -1,6 +1,7 @@
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import { type Condition } from '../../core/tasks/condition.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { type Member, formatReasons } from '../records/member.js';
@@ -19,10 +20,14 @@ export interface ReadyOptions {
   readonly signal: AbortSignal;
 }
 
+/** Whether an HSM is alive and merely slow. Copying keys is not waited for, as they may be many. */
+const isOnItsWay = ({ supervisor: { state, failures, pid }, copied }: Member): boolean =>
+  (state === 'STARTING' || state === 'JOINING') && pid !== undefined && failures + copied === 0;
+
 /**
  * Waits until every HSM that should be running is active, or for at most `settleMs` once enough
- * are. HSMs that hang or fail repeatedly are not waited for. It returns even if too few are active
- * to create keys, because existing keys are still usable.
+ * are and no other is on its way. HSMs that hang or fail repeatedly are not waited for. It returns
+ * even if too few are active to create keys, because existing keys are still usable.
  * @throws KeyspanError KeyspanDeadlineExceeded if no HSM is active by the deadline;
  * KeyspanRefused if all fail repeatedly or `signal` is aborted
  */
@@ -47,7 +52,7 @@ export async function waitUntilReady(
       if (wanted.every((member) => member.channel ?? isGivenUp(member))) return;
       const waitMs = hasTooFew ? TOO_FEW_HSMS_WAIT_FACTOR * settleMs : settleMs;
       settled = Math.min(settled, deadlineIn(waitMs));
-      if (hasPassed(settled)) return;
+      if (hasPassed(wanted.some(isOnItsWay) ? deadline : settled)) return;
     }
     if (wanted.every(isHopeless)) {
       throw new KeyspanError(
@@ -56,7 +61,8 @@ export async function waitUntilReady(
       );
     }
     if (hasPassed(deadline)) {
-      throw new KeyspanError('KeyspanDeadlineExceeded', 'the HSMs did not come up in time');
+      const message = describeTimeout('the HSMs did not come up (startTimeoutSeconds)', timeoutMs);
+      throw new KeyspanError('KeyspanDeadlineExceeded', message);
     }
     await progress.wait(LIMITS.hsm_recheck_ms);
     if (signal.aborted) throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');

@@ -2,7 +2,7 @@
 export const CLIENT_LIMITS = {
   // client library
   client_request_timeout_ms: 15_000,
-  /** RSA keys take seconds, and HSMs may have others to generate first */
+  /** a request that an ENI is still working on may take `work_answer_timeout_ms` */
   client_key_pair_timeout_ms: 40_000,
   client_connect_timeout_ms: 10_000,
   /** a file in `etc` of AWS's client layout */
@@ -10,6 +10,8 @@ export const CLIENT_LIMITS = {
   /** how long that client waits for ENIs that are not listening yet */
   client_eni_wait_ms: 2_000,
   client_handshake_timeout_ms: 3_000,
+  /** that timeout doubles up to this while ENIs accept connections but are slow */
+  client_handshake_max_ms: 48_000,
   client_silence_ms: 3_000,
   /** the daemon pings a PKCS #11 connection every 15 s */
   client_p11_silence_ms: 35_000,
@@ -25,14 +27,14 @@ export const CLIENT_LIMITS = {
   client_retired_addresses_max: 1_000,
   client_answer_max_bytes: 4 << 20,
   // operator's tools
-  operator_timeout_ms: 10_000,
+  /** for the status, which shows that the daemon is alive */
+  operator_timeout_ms: 60_000,
+  operator_probe_interval_ms: 10_000,
   /**
    * for commands whose duration grows with the number of keys, as long as the daemon stays
    * responsive
    */
   operator_long_timeout_ms: 86_400_000,
-  /** how long a command waits for a state of a cluster, HSM or key store, at a time scale of 0 */
-  cli_state_timeout_ms: 600_000,
   cli_state_poll_first_ms: 50,
   cli_state_poll_max_ms: 2_000,
   /** passwords set with cloudhsm-cli */
@@ -54,8 +56,6 @@ export const CLIENT_LIMITS = {
   /** more than any action accepts, including base64 */
   params_file_max_bytes: 16 << 20,
   cli_data_file_max_bytes: 16_384,
-  /** each call of a package manager by `doctor --fix` */
-  setup_command_timeout_ms: 600_000,
-  up_timeout_ms: 60_000,
-  down_timeout_ms: 30_000,
+  /** after this long, a daemon whose home is about to be deleted is killed */
+  ephemeral_stop_timeout_ms: 30_000,
 } as const;

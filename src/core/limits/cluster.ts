@@ -7,6 +7,8 @@ export const CLUSTER_LIMITS = {
   replicate_concurrent_max: 16,
   create_concurrent_max: 256,
   create_wait_ms: 5_000,
+  /** how long a start waits for the remaining HSMs once another one can serve */
+  start_settle_ms: 5_000,
   repair_pause_ms: 250,
   status_timeout_ms: 500,
   check_keys_listed_max: 100,

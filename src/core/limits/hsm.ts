@@ -53,8 +53,8 @@ export const HSM_LIMITS = {
   key_names_max: 8_192,
   /** how long creating a key waits for the remaining HSMs once enough have it */
   key_settle_ms: 2_000,
-  /** generating an RSA key can take seconds */
-  key_generation_timeout_ms: 30_000,
+  /** for keys that need no primes; below the timeout of the PKCS #11 module */
+  key_creation_timeout_ms: 55_000,
   hsm_hot_secrets_max: 256,
   attribute_value_max_chars: 1_024,
   wrap_aad_max_bytes: 1_024,
@@ -93,7 +93,10 @@ export const HSM_LIMITS = {
    */
   hsm_recheck_ms: 100,
   hsm_busy_max_ms: 15_000,
+  /** renewed while the HSM waits for a CPU, and doubled after each start that fails */
   hsm_start_timeout_ms: 20_000,
+  /** one request to an HSM that is joining or catching up */
+  hsm_step_timeout_ms: 60_000,
   hsm_stop_timeout_ms: 3_000,
   /** the stop timeout on an overloaded machine */
   hsm_stop_busy_max_ms: 12_000,
@@ -120,8 +123,6 @@ export const HSM_LIMITS = {
   /** each HSM is a process on this machine */
   hsms_per_installation_max: 64,
   subnets_per_cluster_max: 10,
-  /** how long a joining HSM may go without receiving a key */
-  join_timeout_ms: 60_000,
   repair_interval_ms: 30_000,
   store_compare_wait_ms: 3_000,
 } as const;

@@ -48,8 +48,6 @@ export const KMS_LIMITS = {
   kms_import_token_days: 1,
   /** imported HMAC material, as at AWS */
   kms_hmac_material_max_bytes: 128,
-  /** generating a wrapping key may outlast its request, which the client then retries */
-  kms_wrapping_key_timeout_ms: 60_000,
   kms_material_validity_max_days: 365,
   /** the clock is checked this often, in case the machine slept or its clock was set */
   kms_jobs_poll_ms: 60_000,

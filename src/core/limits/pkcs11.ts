@@ -92,8 +92,6 @@ export const PKCS11_LIMITS = {
   partition_instances_max: 512,
   /** how long an HSM keeps a partition, or a user's directory, that has no sessions */
   partition_idle_ms: 30_000,
-  /** DSA and DH parameters can take this long; below the module's timeout */
-  partition_generate_timeout_ms: 55_000,
   /** HSMs on which one call is tried */
   partition_attempts_max: 4,
   /** how long a call waits to learn whether its HSM crashed or was killed */
@@ -116,10 +114,8 @@ export const PKCS11_LIMITS = {
   p11_template_depth_max: 8,
   /** entries in CKA_ALLOWED_MECHANISMS */
   p11_mechanisms_max: 1_024,
-  /** the timeout of a call in the PKCS #11 module, longer than any timeout in the daemon */
+  /** the module's timeout for calls that generate no key, longer than the daemon's for them */
   p11_module_timeout_ms: 60_000,
   /** how long the module reports a login in C_GetSessionInfo without asking the daemon again */
   p11_login_trusted_ms: 50,
-  module_compile_timeout_ms: 60_000,
-  dpkg_divert_timeout_ms: 30_000,
 } as const;

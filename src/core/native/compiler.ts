@@ -3,6 +3,7 @@ import { isAbsolute } from 'node:path';
 import { promisify } from 'node:util';
 import { KeyspanError } from '../errors.js';
 import { LIMITS } from '../limits.js';
+import { describeTimeout } from '../timeouts.js';
 import { isOnPath, readVariable } from '../system/environment.js';
 
 export interface BuildJob {
@@ -95,13 +96,12 @@ export async function runTool(
   title: string,
 ): Promise<void> {
   try {
-    await promisify(execFile)(program, args, { timeout: LIMITS.module_compile_timeout_ms });
+    await promisify(execFile)(program, args, { timeout: LIMITS.work_timeout_ms });
   } catch (cause) {
     const { stderr = '', killed, code } = cause as Record<string, unknown> & { stderr?: string };
-    const seconds = LIMITS.module_compile_timeout_ms / 1_000;
     const reason = code === 'ENOENT' ? 'it is not installed' : /\berror: .*/.exec(stderr)?.[0];
     const message = killed
-      ? `${program} timed out after ${seconds} s while compiling ${title}`
+      ? describeTimeout(`${program} did not finish compiling ${title}`, LIMITS.work_timeout_ms)
       : `${program} cannot compile ${title}${reason ? `: ${reason}` : ''}`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   }

@@ -10,9 +10,6 @@ import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';
 
-/** How long `up` waits for the remaining HSMs once enough are active. */
-const SETTLE_MS = 5_000;
-
 /** The clusters and their services, as the other parts of the daemon use them. */
 export interface HsmServices extends ClusterServices {
   /** those of the default cluster, or else the configured ones */
@@ -85,7 +82,7 @@ async function completeStartup(
 ): Promise<void> {
   const timeoutMs = config.startTimeoutSeconds * 1_000;
   try {
-    await cluster.ready({ timeoutMs, settleMs: SETTLE_MS, signal: ending.signal });
+    await cluster.ready({ timeoutMs, settleMs: LIMITS.start_settle_ms, signal: ending.signal });
     await cluster.abandonLeftIntents();
   } catch (err) {
     if (cluster.record.origin === 'installation' && !host?.hasOtherMachines) throw err;

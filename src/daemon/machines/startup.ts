@@ -1,6 +1,7 @@
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { TIMEOUT_ADVICE } from '../../core/timeouts.js';
 import { Election } from '../../machines/leases/election.js';
 import type { Term } from '../../machines/leases/term.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -15,9 +16,6 @@ import { lead } from './leader.js';
 import { LeaderRoutes } from './leader-routes.js';
 import { openMachine, stop, type Machine } from './machine.js';
 import { startFollower } from './follower.js';
-
-/** How long a start waits for this machine's own HSMs once another one can serve. */
-const SETTLE_MS = 5_000;
 
 const NO_CERTIFICATE =
   "The leader did not create the cluster's certificate in time. Start the other machines.";
@@ -79,7 +77,10 @@ async function waitUntil(
       if (isKeyspanError(signal.reason)) throw signal.reason;
       throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
     }
-    if (hasPassed(deadline)) throw new KeyspanError('KeyspanDeadlineExceeded', failure);
+    if (hasPassed(deadline)) {
+      const limit = `startTimeoutSeconds is ${context.config.startTimeoutSeconds}.`;
+      throw new KeyspanError('KeyspanDeadlineExceeded', `${failure} ${limit} ${TIMEOUT_ADVICE}`);
+    }
     await pause(LIMITS.machine_retry_ms / 2, signal);
   }
 }
@@ -101,9 +102,12 @@ async function waitForHsms(start: Start, { clusters }: ServedClusters): Promise<
   const { roster, record } = start.machine;
   const isEquipped = (): boolean => roster.machine(record.id)?.needsHsm !== true;
   // with many keys the HSM may take longer, while the machine already serves from the others
-  const patience = Math.min(start.deadline - SETTLE_MS * 2, deadlineIn(LIMITS.join_timeout_ms / 2));
+  const patience = Math.min(
+    start.deadline - LIMITS.start_settle_ms * 2,
+    deadlineIn(LIMITS.hsm_step_timeout_ms / 2),
+  );
   await waitUntil(start, '', () => isEquipped() || hasPassed(patience));
-  const settled = deadlineIn(SETTLE_MS);
+  const settled = deadlineIn(LIMITS.start_settle_ms);
   const isComplete = (): boolean =>
     clusters.all.every(({ members }) =>
       members.every(({ channel, supervisor }) => channel ?? !supervisor.isExpected),

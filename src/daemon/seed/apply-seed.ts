@@ -166,7 +166,7 @@ async function seedKey(
   }));
   let outcome: 'made' | 'present' = 'present';
   for (const seed of [primary, ...replicas]) {
-    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    const deadline = deadlineIn(LIMITS.work_timeout_ms);
     const made = await served.kms.seedKey(seed, { requestId: newRequestId(), deadline });
     if (made === 'made') outcome = made;
   }

@@ -115,9 +115,13 @@ function setIntentRun(life: Life): Step {
   return [{ ...next, phase: 'preparing' }, effects('sigcont', 'prepare')];
 }
 
+/** Grows with each failure, so that an HSM that is merely slow gets through in the end. */
+export const startTimeoutMs = ({ failures }: Life): number =>
+  Math.min(LIMITS.hsm_start_timeout_ms * 2 ** failures, LIMITS.work_timeout_ms);
+
 /** Starts the process, with a timer that aborts a start that takes too long. */
 function start(life: Life): Step {
-  const wait: Effect = { do: 'timer', ms: LIMITS.hsm_start_timeout_ms };
+  const wait: Effect = { do: 'timer', ms: startTimeoutMs(life) };
   return [{ ...life, phase: 'starting', served: false }, [wait, { do: 'spawn' }]];
 }
 

@@ -23,6 +23,7 @@ const FORWARDED = [
   'KEYSPAN_LOG_LEVEL',
   'KEYSPAN_HSM_MODULE',
   'KEYSPAN_PASSWORD_COST',
+  'KEYSPAN_TIMEOUT_FACTOR',
 ];
 
 function start(): ChildProcess {

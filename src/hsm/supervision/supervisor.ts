@@ -2,6 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { describeTimeout } from '../../core/timeouts.js';
 import type { Logger } from '../../core/system/log.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { Channel } from './channel.js';
@@ -13,6 +14,7 @@ import {
   type Intent,
   type Life,
   type LifeEvent,
+  startTimeoutMs,
 } from './lifecycle.js';
 import type { Launch, Launched } from './launch.js';
 import { HsmProcess, killLeftover } from './process.js';
@@ -227,7 +229,11 @@ export class Supervisor {
   }
 
   #timerFired(): void {
-    const isStarved = this.#life.phase === 'starting' && this.#process?.isStarved === true;
+    const isStarting = this.#life.phase === 'starting' && this.#life.intent === 'run';
+    const isStarved = isStarting && this.#process?.isStarved === true;
+    if (isStarting && !isStarved) {
+      this.#log.warn(describeTimeout('the HSM did not start', startTimeoutMs(this.#life)));
+    }
     this.#dispatch({ type: 'timer', isStarved });
   }
 

@@ -76,7 +76,7 @@ export async function joinInstallation(options: JoinOptions): Promise<Uint8Array
   using peers = new Peers({ ca, cert, key }, roster);
   using probe = shared.writeProbe();
   const request = { ...application, version, probe: probe.name };
-  const deadline = deadlineIn(LIMITS.join_timeout_ms);
+  const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);
   return await new LeaderLink(peers, roster)
     .call(JOIN, request, deadline)
     .catch((error: unknown) => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { AFTER_THE_CALL } from '../../core/application-faults.js';
 import { CURVES, CURVE_NAMES } from '../../core/cryptography/curves.js';
 import { HASHES, HASH_NAMES } from '../../core/cryptography/hashes.js';
-import { LIMITS } from '../../core/limits.js';
+import { UNSCALED_LIMITS as LIMITS } from '../../core/limits.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU } from '../../core/pkcs11.js';
 import { CKA_KEY_REFERENCE } from '../../protocol/keyspan/cloudhsm-client.js';
 import { ATTRIBUTE_KINDS, type P11Kind } from '../../protocol/p11/attributes.js';
@@ -65,6 +65,7 @@ const protocolConstants = (): Constants => ({
   DATA_MAX: LIMITS.p11_body_max_bytes - ARGUMENTS_BYTES,
   RANDOM_MAX: LIMITS.p11_random_max_bytes,
   CALL_TIMEOUT_MS: LIMITS.p11_module_timeout_ms,
+  WORK_TIMEOUT_MS: LIMITS.work_answer_timeout_ms,
   ...Object.fromEntries([
     ...Object.entries(PARAMETER_FORMATS).map(
       ([kind, { code }]) => [`PARAMETER_${toConstantName(kind)}`, code] as const,

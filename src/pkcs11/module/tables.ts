@@ -2,7 +2,7 @@
 // defined once, in TypeScript.
 import { CKA, CKF, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import { UNANSWERED_OPTION } from '../../protocol/p11/frames.js';
-import { LIMITS } from '../../core/limits.js';
+import { UNSCALED_LIMITS as LIMITS } from '../../core/limits.js';
 import { CKA_KEY_REFERENCE, CLOUDHSM_LIBRARY } from '../../protocol/keyspan/cloudhsm-client.js';
 import { ATTRIBUTE_KINDS } from '../../protocol/p11/attributes.js';
 import {
@@ -76,6 +76,7 @@ export function tablesHeader(version: string): string {
     define('MECHANISMS_MAX', LIMITS.p11_mechanisms_max),
     define('TOKEN_PIN_MIN', LIMITS.partition_pin_min_bytes),
     define('TOKEN_PIN_MAX', LIMITS.partition_pin_max_bytes),
+    define('WORK_TIMEOUT_MS', LIMITS.work_answer_timeout_ms),
     '#ifndef CALL_TIMEOUT_MS',
     define('CALL_TIMEOUT_MS', LIMITS.p11_module_timeout_ms),
     '#endif',

@@ -252,7 +252,7 @@ export class TokenClient {
     const file = request.call === 'C_GetAttributeValue' && this.objects.findFile(objects[0] ?? 0);
     const version = file && (this.partition.readVersion?.(file) ?? mount.files.get(file));
     if (version) return await instance.read(request, handles, version);
-    const timeoutMs = effect === 'create' ? LIMITS.partition_generate_timeout_ms : undefined;
+    const timeoutMs = effect === 'create' ? creationTimeoutMs(request.call) : undefined;
     try {
       const options = { timeoutMs, writes: writes || request.call === 'C_Login' };
       const outcome = await instance.call(request.body, handles, options);
@@ -315,3 +315,6 @@ export class TokenClient {
     });
   }
 }
+
+const creationTimeoutMs = (call: string | undefined): number =>
+  call?.startsWith('C_GenerateKey') ? LIMITS.work_timeout_ms : LIMITS.key_creation_timeout_ms;

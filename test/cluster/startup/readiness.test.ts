@@ -28,9 +28,13 @@ function silentHsm(state: string): Member {
   return member;
 }
 
-async function outcome(members: readonly object[], afterMs: number): Promise<string> {
+async function outcome(
+  members: readonly object[],
+  afterMs: number,
+  options = FOREVER,
+): Promise<string> {
   let result = 'waiting';
-  waitUntilReady({ members, record }, new Condition(), FOREVER).then(
+  waitUntilReady({ members, record }, new Condition(), options).then(
     () => (result = 'ready'),
     (error) => (result = error.message),
   );
@@ -53,4 +57,14 @@ test("a cluster's only HSM never counts as hung, and is given one attempt to ans
   useFakeTimers();
   const afterMs = LIMITS.frame_hello_timeout_ms + 1_000;
   expect(await outcome([silentHsm('ACTIVE')], afterMs)).toContain('it does not answer');
+});
+
+test.each([
+  ['waiting', 0],
+  ['ready', 1],
+])('a start is %s when a slow HSM has failed %i times', async (expected, failures) => {
+  useFakeTimers();
+  const active = { channel: {}, supervisor: { intent: 'run', failures: 0 } };
+  const slow = { copied: 0, supervisor: { intent: 'run', state: 'STARTING', pid: 1, failures } };
+  expect(await outcome([active, slow], 1_000, { ...FOREVER, settleMs: 0 })).toBe(expected);
 });

@@ -323,3 +323,8 @@ describe('after any sequence of events', () => {
     );
   });
 });
+
+test('a start that ran out of time gets twice as long when it is repeated', () => {
+  const [, [timer]] = after('run', 'timer', 'exited', 'timer');
+  expect(timer).toEqual({ do: 'timer', ms: 2 * LIMITS.hsm_start_timeout_ms });
+});

@@ -34,10 +34,12 @@ test('a compiler that hangs is reported as timed out', async () => {
   writeFileSync(`${folder}/slow-cc`, '#!/bin/sh\nexec sleep 600\n', { mode: 0o755 });
   vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
   vi.stubEnv('CC', 'slow-cc');
-  const { module_compile_timeout_ms } = LIMITS;
-  Object.assign(LIMITS, { module_compile_timeout_ms: 100 });
-  onTestFinished(() => void Object.assign(LIMITS, { module_compile_timeout_ms }));
-  await expect(compileModule(folder)).rejects.toThrow(/^slow-cc timed out after 0.1 s/);
+  const { work_timeout_ms } = LIMITS;
+  Object.assign(LIMITS, { work_timeout_ms: 100 });
+  onTestFinished(() => void Object.assign(LIMITS, { work_timeout_ms }));
+  await expect(compileModule(folder)).rejects.toThrow(
+    /^slow-cc did not finish .* within 0.1 s. To wait longer, raise KEYSPAN_TIMEOUT_FACTOR/,
+  );
 });
 
 test('a missing or failing compiler is reported', async () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fetchMetrics } from '../../../src/cli/operator-client.js';
+import { TIMEOUT_ADVICE } from '../../../src/core/timeouts.js';
 import { CKA, CKF, CKM, CKU } from '../../../src/core/pkcs11.js';
 import type { P11Values } from '../../../src/protocol/p11/calls.js';
 import { writeReply } from '../../../src/protocol/p11/codec.js';
@@ -35,7 +36,6 @@ beforeAll(async () => {
     programs.sanitizedModule([
       `-DCONFIGURATION="${CONFIGURATION}"`,
       `-DCALL_TIMEOUT_MS=${CALL_TIMEOUT_MS}`,
-      '-DGREETING_TIMEOUT_MS=1000',
     ]),
   ]);
   driver = await programs.program('driver');
@@ -250,6 +250,7 @@ const HELLO = Buffer.from('4b0000000100000000000000080000000100000000', 'hex');
  */
 async function callMockServer(
   answer: (socket: Socket, request: Buffer, message: number) => void,
+  env: Readonly<Record<string, string>> = {},
 ): Promise<Ended> {
   const path = join(programs.folder, 'server.sock');
   let messages = 0;
@@ -262,7 +263,7 @@ async function callMockServer(
   });
   await new Promise<void>((resolve) => server.listen(path, resolve));
   try {
-    return await start('calls', '', { KEYSPAN_PKCS11_SOCKET: path }).ended;
+    return await start('calls', '', { KEYSPAN_PKCS11_SOCKET: path, ...env }).ended;
   } finally {
     server.close();
   }
@@ -274,7 +275,9 @@ describe('another server', () => {
   test("is refused if it is p11-kit's or does not respond", async () => {
     const both = { code: 0, output: `${DEVICE_ERROR} ${DEVICE_ERROR}\n` };
     expect(await callMockServer((socket) => socket.write(Buffer.of(2)))).toEqual(both);
-    expect(await callMockServer(() => undefined)).toEqual(both);
+    const silent = await callMockServer(() => undefined, { KEYSPAN_TIMEOUT_FACTOR: '0.01' });
+    expect(silent.output).toContain(`not established within 0.15 s. ${TIMEOUT_ADVICE}\n`);
+    expect(silent.output).toContain(both.output);
   });
 
   test('that disconnects during a call, or never replies, fails only that call', async () => {
@@ -288,8 +291,9 @@ describe('another server', () => {
       });
     const first = { code: 0, output: `${DEVICE_ERROR} 0\n` };
     expect(await serve((socket) => socket.destroy())).toEqual(first);
-    const begin = performance.now();
-    expect(await serve(() => undefined)).toEqual(first);
-    expect(performance.now() - begin).toBeGreaterThan(CALL_TIMEOUT_MS);
+    const { output } = await serve(() => undefined);
+    expect(output).toContain(`did not answer a call within 15 s. ${TIMEOUT_ADVICE}
+`);
+    expect(output).toContain(first.output);
   });
 });

@@ -249,7 +249,7 @@ export class FaultScene implements AsyncDisposable {
   /** Repairs the cluster, and returns the result of the check. */
   async repaired(): Promise<ClusterCheck> {
     const params = { repair: true };
-    return await callOperator(this.daemon.home, 'ClusterCheck', params, LIMITS.join_timeout_ms);
+    return await callOperator(this.daemon.home, 'ClusterCheck', params, LIMITS.operator_timeout_ms);
   }
 
   /**

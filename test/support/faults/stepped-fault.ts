@@ -20,7 +20,7 @@ export const operate = <A extends OperatorAction>(
   action: A,
   params: object = {},
 ): Promise<OperatorResults[A]> =>
-  callOperator(daemon.home, action, params, 2 * LIMITS.join_timeout_ms);
+  callOperator(daemon.home, action, params, 2 * LIMITS.operator_timeout_ms);
 
 const DAY_MS = 86_400_000;
 

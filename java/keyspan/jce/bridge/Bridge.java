@@ -37,6 +37,7 @@ final class Bridge {
     ProcessBuilder builder =
         new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT);
     builder.environment().clear();
+    builder.environment().put(Timeouts.VARIABLE, Timeouts.FACTOR.toPlainString());
     process = builder.start();
     out = new DataOutputStream(process.getOutputStream());
     Thread reader = new Thread(this::readReplies, "keyspan-bridge");
@@ -50,7 +51,7 @@ final class Bridge {
    * @throws InternalException with AWS's message if it cannot
    */
   void awaitGreeting() {
-    await(greeting);
+    await(greeting, Timeouts.WORK_MS);
   }
 
   boolean isClosed() {
@@ -68,10 +69,12 @@ final class Bridge {
     List<CompletableFuture<Reply>> futures = send(requests, codes);
     try {
       // the calls of a session are answered in order
-      await(futures.get(requests.length - 1));
+      long timeoutMs = requests[requests.length - 1].timeoutMs;
+      await(futures.get(requests.length - 1), timeoutMs);
       Reply[] replies = new Reply[requests.length];
       for (int i = 0; i < requests.length; i++) {
-        replies[i] = requests[i].isQuiet() ? futures.get(i).getNow(null) : await(futures.get(i));
+        CompletableFuture<Reply> reply = futures.get(i);
+        replies[i] = requests[i].isQuiet() ? reply.getNow(null) : await(reply, timeoutMs);
         if (replies[i] != null) {
           replies[i].requireSuccess();
         }
@@ -128,8 +131,8 @@ final class Bridge {
   }
 
   /** Like a native call, this cannot be interrupted. */
-  private <T> T await(CompletableFuture<T> future) {
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Protocol.CALL_TIMEOUT_MS);
+  private <T> T await(CompletableFuture<T> future, long timeoutMs) {
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMs);
     boolean wasInterrupted = false;
     try {
       while (true) {
@@ -143,7 +146,7 @@ final class Bridge {
       throw (RuntimeException) e.getCause();
     } catch (TimeoutException e) {
       close();
-      throw CallFailure.timedOut();
+      throw CallFailure.timedOut(timeoutMs);
     } finally {
       if (wasInterrupted) {
         Thread.currentThread().interrupt();

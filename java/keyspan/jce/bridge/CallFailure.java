@@ -37,8 +37,8 @@ public final class CallFailure extends RuntimeException {
     return new CallFailure(CKR.CRYPTOKI_NOT_INITIALIZED, "");
   }
 
-  static CallFailure timedOut() {
-    return new CallFailure(CKR.DEVICE_ERROR, "");
+  static CallFailure timedOut(long timeoutMs) {
+    return new CallFailure(CKR.DEVICE_ERROR, Timeouts.describe(timeoutMs));
   }
 
   static InternalException internal(String message) {

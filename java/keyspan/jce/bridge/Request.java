@@ -4,9 +4,11 @@ import java.nio.charset.StandardCharsets;
 
 /** The body of a call. The arguments are added in the order of the call's signature. */
 final class Request extends Encoder {
+  final long timeoutMs;
   private boolean isQuiet;
 
   Request(Call call) {
+    timeoutMs = call == Call.C_GenerateKeyPair ? Timeouts.WORK_MS : Timeouts.CALL_MS;
     u32(call.id).array(call.signature.getBytes(StandardCharsets.US_ASCII));
   }
 

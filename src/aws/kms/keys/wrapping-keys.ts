@@ -25,7 +25,7 @@ export async function currentWrappingKey(
 ): Promise<WrappingKey> {
   const place = { vault: vault.id, spec };
   const { requestId, entry } = call;
-  const deadline = deadlineIn(LIMITS.kms_wrapping_key_timeout_ms);
+  const deadline = deadlineIn(LIMITS.work_timeout_ms);
   const own: Call = { requestId, deadline, ...(entry && { entry }) };
   // the commit conflicts if another daemon has just created a key
   const key = await kms.wrappingKeys.runExclusive(place, call.deadline, () =>

@@ -1,3 +1,4 @@
+import { WORK_LIMITS } from '../../../core/limits/work.js';
 import type {
   ConsoleAction,
   ConsoleRequest,
@@ -6,8 +7,8 @@ import type {
 import type { Exact } from '../../../protocol/schema.js';
 import { forgetSecret, secret } from './secret.js';
 
-/** Long enough for a new HSM to join a cluster with many keys. */
-const TIMEOUT_MS = 180_000;
+/** Long enough for an RSA key, or for a new HSM to join a cluster with many keys. */
+const TIMEOUT_MS = WORK_LIMITS.work_answer_timeout_ms;
 
 export class ApiError extends Error {
   readonly code: string;

@@ -54,6 +54,8 @@ CK_RV request_exchange(struct connection *connection, struct request *request, C
   buffer_begin(&exchange.reply);
   exchange.code = connection_code(connection);
   exchange.init_code = init_code;
+  exchange.is_generation =
+      request->id == CALL_C_GenerateKey || request->id == CALL_C_GenerateKeyPair;
   CK_RV rv = request_put(&message, request, exchange.code, remote, false, &exchange.reply_max);
   if (rv != CKR_OK && init_code != 0) request_send_init(connection, remote, init, init_code);
   request->is_sent = rv == CKR_OK;

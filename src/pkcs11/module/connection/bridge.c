@@ -20,6 +20,7 @@ int bridge_start(void) { return -1; }
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "timeout.h"
 
 #ifndef __GLIBC__
 #define secure_getenv(name) (issetugid() ? NULL : getenv(name))
@@ -92,10 +93,10 @@ static void detach(posix_spawnattr_t *attributes) {
   posix_spawnattr_setflags(attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
 }
 
-/* The environment is empty, because OPENSSL_CONF could make the bridge load this library. */
+/* It inherits no environment, because OPENSSL_CONF could make the bridge load this library. */
 static bool spawn(int socket) {
   char *arguments[] = {bridge, config_option[0] == '\0' ? NULL : config_option, NULL};
-  char *environment[] = {NULL};
+  char *environment[] = {timeout_variable(), NULL};
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
   if (posix_spawn_file_actions_init(&actions) != 0) return false;

@@ -11,6 +11,7 @@
 #include "socket.h"
 #include "softhsm.h"
 #include "tables.h"
+#include "timeout.h"
 
 #define HEAD_BYTES 12
 #define READ_BYTES 32768
@@ -129,7 +130,8 @@ static struct connection *connect_to_daemon(void) {
     inherited = next;
   }
   bool is_strict = false;
-  struct connection *connection = connection_open(peer_connect(&is_strict), CALL_TIMEOUT_MS);
+  int socket = peer_connect(&is_strict);
+  struct connection *connection = connection_open(socket, timeout_scale(CALL_TIMEOUT_MS));
   if (connection == NULL) return NULL;
   connection->is_strict = is_strict;
   connection->is_remote = peer_is_remote();
@@ -357,10 +359,15 @@ static void wait_locked(struct connection *connection, struct exchange *mine) {
     }
     connection->is_reading = true;
     int64_t deadline = connection->first->deadline;
+    int timeout_ms = connection->first->timeout_ms;
     pthread_mutex_unlock(&module_lock);
     bool has_read = read_connection(connection, deadline);
     pthread_mutex_lock(&module_lock);
     connection->is_reading = false;
+    /* a call that went to an HSM directly is repeated through the daemon */
+    if (!has_read && connection == current && now_ms() >= deadline) {
+      timeout_report("the daemon did not answer a call", timeout_ms);
+    }
     if (!has_read || !deliver_locked(connection)) break_locked(connection);
   }
 }
@@ -377,6 +384,15 @@ static void leave_locked(struct connection *connection, struct exchange *mine) {
   if (next != NULL && !connection->is_reading) pthread_cond_signal(&next->woken);
 }
 
+/* A call may have to wait for a key generation that was sent before it. */
+static void set_deadline_locked(const struct connection *connection, struct exchange *mine) {
+  mine->timeout_ms = mine->is_generation ? timeout_scale(WORK_TIMEOUT_MS) : connection->timeout_ms;
+  for (const struct exchange *one = connection->first; one != NULL; one = one->next) {
+    if (one->is_generation) mine->timeout_ms = one->timeout_ms;
+  }
+  mine->deadline = now_ms() + mine->timeout_ms;
+}
+
 CK_RV connection_exchange(struct connection *connection, struct exchange *mine,
                           const struct buffer *init, const struct buffer *message) {
   static const pthread_cond_t SLEEPING = PTHREAD_COND_INITIALIZER;
@@ -386,7 +402,7 @@ CK_RV connection_exchange(struct connection *connection, struct exchange *mine,
   mine->next = NULL;
   mine->init_rv = CKR_OK;
   pthread_mutex_lock(&module_lock);
-  mine->deadline = now_ms() + connection->timeout_ms;
+  set_deadline_locked(connection, mine);
   *connection->last = mine;
   connection->last = &mine->next;
   pthread_mutex_unlock(&module_lock);

@@ -26,6 +26,9 @@ struct exchange {
   /* the largest reply that this call can have */
   size_t reply_max;
   struct buffer reply;
+  /* whether the call generates a key, which may take minutes */
+  bool is_generation;
+  int timeout_ms;
   int64_t deadline;
   /* whether the reply that is being received is that of the Init */
   bool is_init;

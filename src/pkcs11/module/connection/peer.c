@@ -14,6 +14,7 @@
 #include "socket.h"
 #include "softhsm.h"
 #include "tables.h"
+#include "timeout.h"
 
 /* Whether the process behind the socket can be trusted with a PIN. Anyone can listen in /tmp. */
 static bool is_trusted(int socket, const struct address *address) {
@@ -49,7 +50,7 @@ static bool receive_is_full(int socket, int64_t deadline) {
  * Offers our protocol version and sends C_Initialize, whose options name the program. Servers that
  * do not know the version reply with a lower one.
  */
-static bool greet(int socket, bool *is_strict) {
+static bool greet(int socket, bool *is_strict, int64_t deadline) {
   static const unsigned char REPLY[] = {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
                                         0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
   const char *signature = CALL_FORMATS[CALL_C_Initialize].request;
@@ -73,14 +74,11 @@ static bool greet(int socket, bool *is_strict) {
   put_u8(&hello, 1);
   put_array(&hello, "", 1);
   set_u32(hello.bytes + body - options - 4, (uint32_t)(hello.length - body));
-  int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
   size_t sent = socket_send(socket, "", 0, hello.bytes, hello.length, deadline);
   bool is_heard = sent == hello.length && socket_receive(socket, &version, 1, deadline);
   buffer_end(&hello);
   *is_strict = IS_SOFTHSM || version == STRICT_DIALECT;
   if (!is_heard || (version != DIALECT && version != STRICT_DIALECT)) return false;
-  /* an HSM opens the token directory first, which may have to wait for a key generation */
-  if (IS_SOFTHSM) deadline = now_ms() + CALL_TIMEOUT_MS;
   if (!socket_receive(socket, reply, sizeof reply, deadline)) return false;
   if (memcmp(reply, REPLY, sizeof reply) == 0) return true;
   if (receive_is_full(socket, deadline)) refusal = CKR_DEVICE_MEMORY;
@@ -94,7 +92,7 @@ static int open_socket(const struct address *address) {
   int found = socket_create(AF_UNIX);
   if (found < 0) return -1;
   /* without a timeout, connect would block once a daemon stops accepting and its backlog is full */
-  struct timeval timeout = {GREETING_TIMEOUT_MS / 1000, GREETING_TIMEOUT_MS % 1000 * 1000};
+  struct timeval timeout = {CONNECT_TIMEOUT_MS / 1000, CONNECT_TIMEOUT_MS % 1000 * 1000};
   setsockopt(found, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
   if (connect(found, (struct sockaddr *)&endpoint, sizeof endpoint) == 0 && is_trusted(found,
       address)) {
@@ -106,7 +104,11 @@ static int open_socket(const struct address *address) {
 
 /* Returns the socket if a daemon answers the greeting on it. Otherwise closes it and returns -1. */
 static int keep_if_greeted(int socket, bool *is_strict) {
-  if (socket < 0 || greet(socket, is_strict)) return socket;
+  /* the bridge has to start first, and then waits for the cluster itself */
+  int timeout_ms = timeout_scale(IS_BRIDGED ? WORK_TIMEOUT_MS : CALL_TIMEOUT_MS);
+  int64_t deadline = now_ms() + timeout_ms;
+  if (socket < 0 || greet(socket, is_strict, deadline)) return socket;
+  if (now_ms() >= deadline) timeout_report("the connection was not established", timeout_ms);
   close(socket);
   return -1;
 }
@@ -127,7 +129,7 @@ int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
   if (strlen(path) >= sizeof address.path) return -1;
   memcpy(address.path, path, strlen(path));
   int found = open_socket(&address);
-  int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
+  int64_t deadline = now_ms() + CONNECT_TIMEOUT_MS;
   if (found < 0 || socket_send(found, "", 0, ticket, length, deadline) == length) return found;
   close(found);
   return -1;

@@ -13,6 +13,7 @@
 #include "bytes.h"
 #include "socket.h"
 #include "tables.h"
+#include "timeout.h"
 
 #ifndef TCP_KEEPIDLE
 /* its name on macOS */
@@ -80,7 +81,7 @@ static int connect_by_name(const struct address *address, const char *host, cons
   for (const struct addrinfo *one = all; one != NULL; one = one->ai_next) count++;
   /* an address that drops packets must leave time for the others */
   for (const struct addrinfo *one = all; one != NULL && found < 0; one = one->ai_next) {
-    found = connect_to(one, now_ms() + PORT_CONNECT_MS / count);
+    found = connect_to(one, now_ms() + timeout_scale(PORT_CONNECT_MS) / count);
     error = errno;
   }
   freeaddrinfo(all);
@@ -103,10 +104,13 @@ static bool introduce(int socket, const struct address *address, char answer[POR
   char line[PORT_LINE_MAX];
   size_t length =
       (size_t)snprintf(line, sizeof line, PORT_GREETING PACKAGE_VERSION " %s\n", address->secret);
-  int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
+  int timeout_ms = timeout_scale(CALL_TIMEOUT_MS);
+  int64_t deadline = now_ms() + timeout_ms;
   bool is_sent = socket_send(socket, "", 0, line, length, deadline) == length;
   wipe(line, sizeof line);
-  return is_sent && receive_line(socket, answer, deadline);
+  if (is_sent && receive_line(socket, answer, deadline)) return true;
+  if (now_ms() >= deadline) timeout_report("the connection was not established", timeout_ms);
+  return false;
 }
 
 int port_connect(const struct address *address, bool *is_refused) {

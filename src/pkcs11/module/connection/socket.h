@@ -5,10 +5,9 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
+#include "timeout.h"
 
-#ifndef GREETING_TIMEOUT_MS
-#define GREETING_TIMEOUT_MS 10000
-#endif
+#define CONNECT_TIMEOUT_MS timeout_scale(10000)
 
 /* Monotonic time in milliseconds. */
 int64_t now_ms(void);

@@ -1,4 +1,4 @@
-import { LIMITS } from '../../../core/limits.js';
+import { keyTimeoutMs } from '../../../core/call.js';
 import type { HsmKeyId } from '../../../core/ids.js';
 import { CKA, CKK, CKM } from '../../../core/pkcs11.js';
 import { getCkp } from '../../../core/cryptography/post-quantum.js';
@@ -135,7 +135,7 @@ async function generatePair(
   const as = { type: spec.type, consumed: PUBLIC_PARTS, profile: application.options.profile };
   const publicKey = newObjectAttributes(open, { ...as, class: 'public-key' });
   const privateKey = newObjectAttributes(secret, { ...as, class: 'private-key' });
-  const call = application.call(LIMITS.key_generation_timeout_ms);
+  const call = application.call(keyTimeoutMs(spec.type));
   const { session: clusterSession, cluster } = session.view;
   const named = {
     publicKey: withMechanism(publicKey, info.type),

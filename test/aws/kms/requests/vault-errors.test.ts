@@ -10,7 +10,7 @@ describe('toKmsError', () => {
   test.each<[ErrorCode, string, string]>([
     ['VaultUnavailable', 'KeyUnavailableException', 'No HSM is active. Try again later.'],
     ['VaultKeyMissing', 'KMSInvalidStateException', `${context.resource} is unavailable.`],
-    ['VaultTimeout', 'DependencyTimeoutException', 'no HSM answered within the deadline'],
+    ['VaultTimeout', 'DependencyTimeoutException', ERRORS.DependencyTimeoutException],
     ['KeyspanDeadlineExceeded', 'DependencyTimeoutException', ERRORS.DependencyTimeoutException],
     [
       'VaultBusy',

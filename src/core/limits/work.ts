@@ -1,0 +1,6 @@
+/** The limits of a start, a stop, a compiler or a computation, while its process is alive. */
+export const WORK_LIMITS = {
+  work_timeout_ms: 600_000,
+  /** for whoever waits for another process's work; longer, so that its error can arrive */
+  work_answer_timeout_ms: 660_000,
+} as const;
