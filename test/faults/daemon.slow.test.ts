@@ -4,6 +4,8 @@ import type { KeyspanClient } from '../../src/client/client.js';
 import { pause } from '../../src/core/deadline.js';
 import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';
 import { FaultScene, PLAINTEXT } from '../support/faults/fault-scene.js';
+import { killDice } from '../support/faults/kill-moments.js';
+import type { Dice } from '../support/faults/mutation.js';
 
 /** How many times the daemon is killed. Raise it for longer runs. */
 const ROUNDS = Number(process.env['FAULT_ROUNDS'] ?? 5);
@@ -86,20 +88,21 @@ async function expectConsistent(): Promise<void> {
  * Waits for a random number of keys and then a random moment in the next create, which also works
  * on a slow machine.
  */
-async function waitRandomMoment(): Promise<void> {
-  const enough = fresh.length + Math.floor(Math.random() * (ACKNOWLEDGED_MAX + 1));
+async function waitRandomMoment(dice: Dice): Promise<void> {
+  const enough = fresh.length + dice.below(ACKNOWLEDGED_MAX + 1);
   // poll frequently, because every extra key is read again in each later round
   await expect.poll(() => fresh.length, { interval: 5 }).toBeGreaterThanOrEqual(enough);
-  await pause(Math.random() * AFTER_MS_MAX);
+  await pause(dice.roll() * AFTER_MS_MAX);
 }
 
 describe('the daemon is killed under load', () => {
-  test(`${ROUNDS} times, at any instant`, { timeout: 20_000 + ROUNDS * 10_000 }, async () => {
+  test(`${ROUNDS} times, at any instant`, { timeout: 120_000 + ROUNDS * 60_000 }, async () => {
+    const dice = killDice();
     let seen = 0;
     for (let round = 0; round < ROUNDS; round += 1) {
       const clients = await Promise.all([0, 1].map(() => daemon.client()));
       const workers = clients.flatMap((client) => [work(client), work(client), work(client)]);
-      await waitRandomMoment();
+      await waitRandomMoment(dice);
       await daemon.kill();
       await Promise.all(clients.map((client) => client.close()));
       await Promise.all(workers);

@@ -11,11 +11,16 @@ import { proveKey } from '../../src/token/cryptography/mac.js';
 import { findMaskingKeys, createMaskingKeys } from '../../src/token/keys/masking-keys.js';
 import { TokenFixture } from '../support/hsm/token-fixture.js';
 import { listData, listKeys } from '../support/hsm/token-state.js';
+import { killDice } from '../support/faults/kill-moments.js';
 
 const KILLS = 15;
 
-/** Lets a writer acknowledge a few objects, and kills it at a random moment after that. */
-async function writeAndKill(directory: string, acknowledged: Set<string>): Promise<void> {
+/** Lets a writer acknowledge a few objects, and kills it `delayMs` after that. */
+async function writeAndKill(
+  directory: string,
+  acknowledged: Set<string>,
+  delayMs: number,
+): Promise<void> {
   const program = packageFile('test/support/hsm/token-writer.mjs');
   const writer = spawn(process.execPath, [program, directory], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -27,7 +32,7 @@ async function writeAndKill(directory: string, acknowledged: Set<string>): Promi
     // a line that the kill cut short does not count as an acknowledgement
     if (/^(key|data) [0-9a-f]{32} ([0-9a-f]{32}|[0-9a-f]{64})$/.test(line)) acknowledged.add(line);
     lines += 1;
-    if (lines === 4) timer = setTimeout(kill, Math.random() * 20);
+    if (lines === 4) timer = setTimeout(kill, delayMs);
   }
   clearTimeout(timer);
   if (writer.exitCode === null && writer.signalCode === null) await once(writer, 'exit');
@@ -42,7 +47,10 @@ test('kill -9 loses no acknowledged object, and torn files are quarantined', asy
   fixture.token[Symbol.dispose]();
 
   const acknowledged = new Set<string>();
-  for (let kill = 0; kill < KILLS; kill += 1) await writeAndKill(fixture.directory, acknowledged);
+  const dice = killDice();
+  for (let kill = 0; kill < KILLS; kill += 1) {
+    await writeAndKill(fixture.directory, acknowledged, dice.roll() * 20);
+  }
   fixture.reopen();
   // most kills hit a file that is being written; without such a hit the test would prove nothing
   expect(readdirSync(join(fixture.directory, 'torn')).length).toBeGreaterThan(0);

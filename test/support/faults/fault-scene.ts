@@ -7,6 +7,7 @@ import { pause } from '../../../src/core/deadline.js';
 import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
 import type { HsmStatus } from '../../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually, type FixtureOptions } from '../daemon/daemon-fixture.js';
+import { Dice, fuzzSeed } from './mutation.js';
 
 /** An acknowledged key, and a ciphertext that it must always be able to decrypt. */
 export interface AcknowledgedKey {
@@ -43,6 +44,7 @@ export class SteadyLoad {
   readonly #kept: AcknowledgedKey[];
   readonly #options: { retries?: boolean; timeoutMs?: number };
   readonly #workers: Promise<void>[];
+  readonly #dice = new Dice(fuzzSeed());
   #ending = false;
   #rest = new AbortController();
   /** workers do not pause between round trips until the request count reaches this value */
@@ -121,7 +123,7 @@ export class SteadyLoad {
     if (!PLAINTEXT.equals(opened.Plaintext))
       throw new Error('decryption returned a different plaintext');
     if (this.requests < this.#burstUntil) return;
-    await pause(ROUND_TRIP_PAUSE_MAX_MS * Math.random(), this.#rest.signal);
+    await pause(ROUND_TRIP_PAUSE_MAX_MS * this.#dice.roll(), this.#rest.signal);
   }
 
   async #create(): Promise<void> {

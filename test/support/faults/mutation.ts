@@ -1,4 +1,4 @@
-/** The seed of fuzzers and property tests. Set `FUZZ_SEED` to try other inputs. */
+/** The seed of fuzzers, property tests and random kills. Set `FUZZ_SEED` to try other inputs. */
 export const fuzzSeed = (): number => Number(process.env['FUZZ_SEED'] ?? 1);
 
 /** How many messages to send. Set `FUZZ_FRAMES` for a longer run. */
