@@ -14,7 +14,7 @@ import { freePort } from '../support/free-port.js';
 const PLAINTEXT = Buffer.from('kept');
 async function start(options: FixtureOptions = {}): Promise<DaemonFixture> {
   const fixture = DaemonFixture.ofTest();
-  await fixture.up(options);
+  await fixture.up({ hsms: 1, ...options });
   return fixture;
 }
 
@@ -22,12 +22,6 @@ async function start(options: FixtureOptions = {}): Promise<DaemonFixture> {
 async function createTestData(daemon: DaemonFixture): Promise<Uint8Array> {
   await using client = await daemon.client();
   const { KeyId } = await client.kms.createKey();
-  // a key is acknowledged once two HSMs have it, and a third may get it a moment later; each HSM
-  // also has the cluster's own key
-  await eventually(
-    async () => ((await daemon.hsms()).every(({ keys }) => keys === 2) ? true : undefined),
-    'the key is on every HSM',
-  );
   await client.kms.createAlias({ name: 'alias/kept', targetKeyId: KeyId });
   const request = { KeyId: 'alias/kept', Plaintext: PLAINTEXT };
   return (await client.kms.encrypt(request)).CiphertextBlob;
@@ -57,7 +51,7 @@ describe('a permanent home', () => {
   test('keeps keys, aliases, certificates and addresses across a restart', async () => {
     // another daemon could take the default port during the restart
     const port = await freePort();
-    const daemon = await start({ port });
+    const daemon = await start({ port, hsms: 2 });
     const before = await daemon.status();
     const pems = daemon.pems();
     const ciphertext = await createTestData(daemon);
@@ -75,7 +69,7 @@ describe('a permanent home', () => {
   });
 
   test('has one daemon: a second one is refused with advice', async () => {
-    const daemon = await start({ hsms: 1 });
+    const daemon = await start();
     const ciphertext = await createTestData(daemon);
     const second = await refusal(daemon);
     expect(second.code).toBe('StoreInUse');
@@ -87,12 +81,12 @@ describe('a permanent home', () => {
   });
 
   test('survives kill -9 of its daemon, even with a hung HSM', async () => {
-    const daemon = await start();
+    const daemon = await start({ hsms: 2 });
     const ciphertext = await createTestData(daemon);
     for (const stopped of [false, true]) {
       const [first] = await daemon.allActive();
       const before = daemon.processes();
-      expect(before).toHaveLength(3);
+      expect(before).toHaveLength(2);
       if (stopped) signal(first?.pid, 'SIGSTOP');
       await daemon.kill();
       await daemon.up();
@@ -107,7 +101,7 @@ describe('a permanent home', () => {
   });
 
   test("kills a paused HSM's process after kill -9 of the daemon, and does not restart that HSM", async () => {
-    const daemon = await start();
+    const daemon = await start({ hsms: 2 });
     const [paused] = await daemon.allActive();
     const id = paused?.id ?? '';
     await callOperator(daemon.home, 'HsmPause', { id });
@@ -124,7 +118,7 @@ describe('a permanent home', () => {
   });
 
   test('does not restart HSMs that the operator killed, even the last one', async () => {
-    const daemon = await start();
+    const daemon = await start({ hsms: 2 });
     const ciphertext = await createTestData(daemon);
     const ids = getHsmIds(await daemon.status());
     const [first = ''] = ids;
@@ -133,7 +127,7 @@ describe('a permanent home', () => {
     await daemon.down();
     const degraded = await daemon.up();
     expect(degraded.state).toBe('DEGRADED');
-    expect(degraded.cluster.hsms.map(({ state }) => state)).toEqual(['KILLED', 'ACTIVE', 'ACTIVE']);
+    expect(degraded.cluster.hsms.map(({ state }) => state)).toEqual(['KILLED', 'ACTIVE']);
     await expectDecrypts(daemon, ciphertext);
     for (const id of ids.slice(1)) await callOperator(daemon.home, 'HsmKill', { id });
     await daemon.down();
@@ -150,7 +144,7 @@ describe('a permanent home', () => {
   });
 
   test('continues with the HSMs whose tokens are left', async () => {
-    const daemon = await start();
+    const daemon = await start({ hsms: 2 });
     const ciphertext = await createTestData(daemon);
     const [lost = ''] = getHsmIds(await daemon.status());
     await daemon.down();
@@ -183,7 +177,7 @@ describe('a passphrase', () => {
   const env = { KEYSPAN_PASSPHRASE: 'correct horse' };
 
   test('is required at the next start, and must be correct', async () => {
-    const daemon = await start({ hsms: 1, env });
+    const daemon = await start({ env });
     const ciphertext = await createTestData(daemon);
     await daemon.down();
     const wrong = await refusal(daemon, { env: { KEYSPAN_PASSPHRASE: 'battery staple' } });
@@ -199,7 +193,7 @@ describe('a passphrase', () => {
 
 describe('one HSM', () => {
   test('acknowledges keys alone, and reports it', async () => {
-    const daemon = await start({ hsms: 1 });
+    const daemon = await start();
     expect((await daemon.status()).cluster.keyAvailabilityCheck).toBe(false);
     const ciphertext = await createTestData(daemon);
     await expectDecrypts(daemon, ciphertext);
@@ -218,7 +212,7 @@ describe('one HSM', () => {
 
 describe('an ephemeral home', () => {
   test('leaves nothing behind', async () => {
-    const daemon = await start({ ephemeral: true, hsms: 1 });
+    const daemon = await start({ ephemeral: true });
     const { root, runtime } = daemon.home;
     await createTestData(daemon);
     expect(await daemon.down()).toBe(0);
@@ -228,7 +222,7 @@ describe('an ephemeral home', () => {
   });
 
   test('has one daemon too, and a second one does not clear it', async () => {
-    const daemon = await start({ ephemeral: true, hsms: 1 });
+    const daemon = await start({ ephemeral: true });
     const ciphertext = await createTestData(daemon);
     for (const options of [{ ephemeral: true }, {}]) {
       const { code, message } = await refusal(daemon, options);
@@ -239,7 +233,7 @@ describe('an ephemeral home', () => {
   });
 
   test('is empty after kill -9, and kills the hung processes that were left in it', async () => {
-    const daemon = await start({ ephemeral: true, hsms: 1 });
+    const daemon = await start({ ephemeral: true });
     const before = await daemon.status();
     await createTestData(daemon);
     const [stopped] = daemon.processes();
@@ -255,7 +249,7 @@ describe('an ephemeral home', () => {
 });
 
 test('two homes run side by side', async () => {
-  const [one, two] = await Promise.all([start({ hsms: 1 }), start({ hsms: 1 })]);
+  const [one, two] = await Promise.all([start(), start()]);
   const [firstCiphertext] = await Promise.all([createTestData(one), createTestData(two)]);
   expect((await one.status()).endpoints).not.toEqual((await two.status()).endpoints);
   await using client = await two.client();

@@ -3,12 +3,14 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { LIMITS } from '../../src/core/limits.js';
 import { P11_SUBPROTOCOL } from '../../src/protocol/keyspan/client-frames.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';
 import { P11Fixture } from '../support/pkcs11/p11-fixture.js';
+import { packageFile } from '../../src/core/package-file.js';
+import type { FixtureOptions } from '../support/daemon/daemon-fixture.js';
 
 /** The limits that every listener of the daemon has. */
 type Listener = 'aws' | 'xks' | 'metrics' | 'eni' | 'operator' | 'pkcs11';
@@ -17,8 +19,8 @@ let fixture: P11Fixture;
 let addresses: Record<Listener, { host: string; port: number } | { path: string }>;
 let eni: URL;
 
-beforeAll(async () => {
-  fixture = await P11Fixture.start({ hsms: 1, port: 0, xksPort: 0, metrics: 0 });
+async function start(options: FixtureOptions = {}): Promise<void> {
+  fixture = await P11Fixture.start({ hsms: 1, port: 0, xksPort: 0, metrics: 0, ...options });
   const { endpoints } = await fixture.daemon.status();
   const parse = (url = ''): { host: string; port: number } => ({
     host: new URL(url).hostname,
@@ -33,8 +35,7 @@ beforeAll(async () => {
     operator: { path: fixture.daemon.home.operatorSocket },
     pkcs11: { path: fixture.socket },
   };
-});
-afterAll(() => fixture?.[Symbol.asyncDispose]());
+}
 
 const ignoreErrors = <T extends Duplex>(stream: T): T => stream.on('error', () => undefined);
 const openRaw = (name: Listener): Socket => ignoreErrors(connect(addresses[name]));
@@ -57,106 +58,116 @@ async function openApplication(): Promise<{ webSocket: WebSocket; socket: Duplex
   return { webSocket, socket: (upgrade as { socket: Duplex }).socket };
 }
 
-test.each([
-  ['aws', LIMITS.aws_connections_max, ''],
-  ['aws', LIMITS.aws_connections_max, '\x16\x03'],
-  ['xks', LIMITS.xks_connections_max, ''],
-  ['metrics', LIMITS.metrics_connections_max, ''],
-  ['eni', LIMITS.connections_max, ''],
-  ['operator', LIMITS.operator_connections_max, ''],
-  ['pkcs11', LIMITS.p11_connections_max, ''],
-] as const)('%s frees its %i slots when clients close after %j', async (name, max, sent) => {
-  for (let i = 0; i < max + 8; i += 1) {
-    const socket = openRaw(name).resume();
-    await once(socket, 'connect');
-    socket.write(sent, () => socket.destroy());
-    await closed(socket);
-  }
-  const socket = open(name);
-  socket.write(name === 'pkcs11' ? Buffer.of(0) : 'GET /ping HTTP/1.1\r\nhost: a\r\n\r\n');
-  const first = await Promise.race([once(socket, 'data'), closed(socket)]);
-  expect(first).toEqual([expect.any(Buffer)]);
-  socket.destroy();
-});
+describe('under a flood', () => {
+  beforeAll(() => start());
+  afterAll(() => fixture?.[Symbol.asyncDispose]());
 
-test.each([
-  ['aws', 'POST /'],
-  ['metrics', 'GET /metrics'],
-  ['operator', 'POST /v1/Status'],
-] as const)('%s answers a flood of pipelined requests without queueing it', async (name, line) => {
-  const count = 1_000;
-  const socket = open(name);
-  let received = '';
-  socket.on('data', (chunk: Buffer) => (received += chunk.toString()));
-  socket.write(`${line} HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}`.repeat(count));
-  const statuses = (): string[] => received.match(/(?<=HTTP\/1\.1 )\d+/g) ?? [];
-  await expect.poll(() => statuses().length).toBe(count);
-  expect(statuses().slice(0, LIMITS.pipelined_requests_max)).not.toContain('429');
-  expect(statuses()).toContain('429');
-  socket.destroy();
-});
-
-test('the XKS proxy serves pipelined requests up to the limit, and queues no flood', async () => {
-  const socket = open('xks');
-  let received = '';
-  socket.on('data', (chunk: Buffer) => (received += chunk.toString()));
-  const request = 'POST /kms/xks/v1/health HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}';
-  socket.write(request.repeat(LIMITS.pipelined_requests_max));
-  await expect.poll(() => received.match(/errorName/g)).toHaveLength(LIMITS.pipelined_requests_max);
-  expect(received).not.toContain('ThrottlingException');
-  socket.write(request.repeat(1_000));
-  await expect.poll(() => socket.closed || received.includes('ThrottlingException')).toBe(true);
-  socket.destroy();
-});
-
-test('a PKCS #11 session answers more queued calls than may be in progress', async () => {
-  const { client, session } = await fixture.open();
-  client.stream.cork();
-  // the first needs an HSM; the others wait for it and are then answered at once
-  const calls = [
-    client.call('C_GenerateRandom', [session, 8]),
-    ...Array.from({ length: 2 * LIMITS.p11_inflight_max }, () =>
-      client.call('C_GetSessionInfo', [session]),
-    ),
-  ];
-  client.stream.uncork();
-  await Promise.all(calls);
-  expect(await client.slots()).toHaveLength(1);
-});
-
-describe.concurrent('a connection is closed', () => {
-  const HALF_FRAME = Buffer.of(0, 0, 0, 16, 0, 0, 0, 0, 0, 0, 1, 0, 7);
-
-  test.for(['aws', 'xks', 'metrics', 'eni', 'operator', 'pkcs11'] as const)(
-    'by %s if it sends nothing',
-    async (name) => void (await closed(open(name).resume())),
-  );
-
-  test.for(['aws', 'xks', 'metrics', 'eni', 'operator'] as const)(
-    'by %s if it stops in a request',
-    async (name) => {
-      const socket = open(name).resume();
-      socket.write('POST / HTTP/1.1\r\nhost:');
+  test.each([
+    ['aws', LIMITS.aws_connections_max, ''],
+    ['aws', LIMITS.aws_connections_max, '\x16\x03'],
+    ['xks', LIMITS.xks_connections_max, ''],
+    ['metrics', LIMITS.metrics_connections_max, ''],
+    ['eni', LIMITS.connections_max, ''],
+    ['operator', LIMITS.operator_connections_max, ''],
+    ['pkcs11', LIMITS.p11_connections_max, ''],
+  ] as const)('%s frees its %i slots when clients close after %j', async (name, max, sent) => {
+    for (let i = 0; i < max + 8; i += 1) {
+      const socket = openRaw(name).resume();
+      await once(socket, 'connect');
+      socket.write(sent, () => socket.destroy());
       await closed(socket);
+    }
+    const socket = open(name);
+    socket.write(name === 'pkcs11' ? Buffer.of(0) : 'GET /ping HTTP/1.1\r\nhost: a\r\n\r\n');
+    const first = await Promise.race([once(socket, 'data'), closed(socket)]);
+    expect(first).toEqual([expect.any(Buffer)]);
+    socket.destroy();
+  });
+
+  test.each([
+    ['aws', 'POST /'],
+    ['metrics', 'GET /metrics'],
+    ['operator', 'POST /v1/Status'],
+  ] as const)(
+    '%s answers a flood of pipelined requests without queueing it',
+    async (name, line) => {
+      const count = 1_000;
+      const socket = open(name);
+      let received = '';
+      socket.on('data', (chunk: Buffer) => (received += chunk.toString()));
+      socket.write(`${line} HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}`.repeat(count));
+      const statuses = (): string[] => received.match(/(?<=HTTP\/1\.1 )\d+/g) ?? [];
+      await expect.poll(() => statuses().length).toBe(count);
+      expect(statuses().slice(0, LIMITS.pipelined_requests_max)).not.toContain('429');
+      expect(statuses()).toContain('429');
+      socket.destroy();
     },
   );
 
-  test('if it stops in a PKCS #11 frame, but not if it is idle', async () => {
-    const [idle, local] = [await fixture.connect(), await fixture.connect()];
-    const { webSocket } = await openApplication();
-    const remote = await P11Client.over(createWebSocketStream(webSocket));
-    for (const { stream } of [local, remote]) stream.write(HALF_FRAME);
-    await Promise.all([closed(local.stream), closed(webSocket)]);
-    expect(await idle.slots()).toHaveLength(1);
+  test('the XKS proxy serves pipelined requests up to the limit, and queues no flood', async () => {
+    const socket = open('xks');
+    let received = '';
+    socket.on('data', (chunk: Buffer) => (received += chunk.toString()));
+    const request = 'POST /kms/xks/v1/health HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}';
+    socket.write(request.repeat(LIMITS.pipelined_requests_max));
+    await expect
+      .poll(() => received.match(/errorName/g))
+      .toHaveLength(LIMITS.pipelined_requests_max);
+    expect(received).not.toContain('ThrottlingException');
+    socket.write(request.repeat(1_000));
+    await expect.poll(() => socket.closed || received.includes('ThrottlingException')).toBe(true);
+    socket.destroy();
   });
 
-  test('if it stops in a WebSocket frame, but not if it is idle', async () => {
-    const idle = await P11Client.over(createWebSocketStream((await openApplication()).webSocket));
-    const { webSocket, socket } = await openApplication();
-    // a masked binary frame of 60,000 bytes
-    socket.write(Buffer.concat([Buffer.of(0x82, 0xfe, 0xea, 0x60), randomBytes(8)]));
-    await closed(webSocket);
-    expect(await idle.slots()).toHaveLength(1);
-    idle.stream.destroy();
+  test('a PKCS #11 session answers more queued calls than may be in progress', async () => {
+    const { client, session } = await fixture.open();
+    client.stream.cork();
+    // the first needs an HSM; the others wait for it and are then answered at once
+    const calls = [
+      client.call('C_GenerateRandom', [session, 8]),
+      ...Array.from({ length: 2 * LIMITS.p11_inflight_max }, () =>
+        client.call('C_GetSessionInfo', [session]),
+      ),
+    ];
+    client.stream.uncork();
+    await Promise.all(calls);
+    expect(await client.slots()).toHaveLength(1);
   });
+});
+
+test('a connection is closed if it sends nothing or stops halfway, but not if it is idle', async () => {
+  await start({ program: packageFile('test/support/daemon/impatient-daemon-program.cjs') });
+  onTestFinished(() => fixture[Symbol.asyncDispose]());
+  const overWebSocket = (webSocket: WebSocket) => P11Client.over(createWebSocketStream(webSocket));
+  const idle = [await fixture.connect(), await overWebSocket((await openApplication()).webSocket)];
+
+  const left = new Set<string>();
+  const watch = (what: string, stream: Duplex | WebSocket): void => {
+    left.add(what);
+    stream.once('close', () => left.delete(what));
+  };
+  for (const name of ['aws', 'xks', 'metrics', 'eni', 'operator', 'pkcs11'] as const) {
+    watch(`${name}, silent`, open(name).resume());
+    if (name === 'pkcs11') continue;
+    const socket = open(name).resume();
+    socket.write('POST / HTTP/1.1\r\nhost:');
+    watch(`${name}, in a request`, socket);
+  }
+
+  const halfFrame = Buffer.of(0, 0, 0, 16, 0, 0, 0, 0, 0, 0, 1, 0, 7);
+  const [local, remote] = [await fixture.connect(), await openApplication()];
+  for (const { stream } of [local, await overWebSocket(remote.webSocket)]) stream.write(halfFrame);
+  watch('a local application, in a PKCS #11 frame', local.stream);
+  watch('a remote application, in a PKCS #11 frame', remote.webSocket);
+
+  const { webSocket, socket } = await openApplication();
+  // a masked binary frame of 60,000 bytes
+  socket.write(Buffer.concat([Buffer.of(0x82, 0xfe, 0xea, 0x60), randomBytes(8)]));
+  watch('an application, in a WebSocket frame', webSocket);
+
+  await expect.poll(() => [...left]).toEqual([]);
+  for (const client of idle) {
+    expect(await client.slots()).toHaveLength(1);
+    client.stream.destroy();
+  }
 });

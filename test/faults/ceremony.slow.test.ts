@@ -1,3 +1,6 @@
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/cli/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
@@ -5,6 +8,8 @@ import type { ClusterStatus } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
 import { eventually, signal } from '../support/daemon/daemon-fixture.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
+import { killDice } from '../support/faults/kill-moments.js';
+import { MANY_STEPS } from '../support/step.js';
 
 useDefaultPasswordCost();
 
@@ -12,12 +17,28 @@ useDefaultPasswordCost();
 const ROUNDS = Number(process.env['CEREMONY_ROUNDS'] ?? 1);
 const AFTER_MS_MAX = 60;
 
-/** Each test creates its own cluster in this account, and deletes it afterwards. */
 let account: CloudHsmAccount;
+let clusterId: string;
+/** has a copy of the home before each step, under the step's name */
+const copies = mkdtempSync(join(tmpdir(), 'keyspan-ceremony-'));
+
 beforeAll(async () => {
   account = await CloudHsmAccount.open();
+  ({ ClusterId: clusterId = '' } = await account.create());
+  for (const name of NAMES) {
+    await waitUntilSettled();
+    await account.daemon.down();
+    cpSync(account.daemon.home.root, join(copies, name), { recursive: true });
+    if (name === NAMES.at(-1)) break;
+    await account.up();
+    await waitUntilSettled();
+    await STEPS[name]?.(clusterId);
+  }
+}, MANY_STEPS.timeout);
+afterAll(async () => {
+  rmSync(copies, { recursive: true, force: true });
+  await account?.[Symbol.asyncDispose]();
 });
-afterAll(() => account?.[Symbol.asyncDispose]());
 
 const getClusterStatus = async (id: string): Promise<ClusterStatus | undefined> =>
   (await callOperator(account.daemon.home, 'Status')).clusters.find((cluster) => cluster.id === id);
@@ -64,10 +85,7 @@ const STEPS: Record<string, (id: string) => Promise<unknown>> = {
   'CreateHsm, another': (id) => account.createHsm(id, { AvailabilityZone: `${REGION}b` }),
   DeleteHsm: (id) => deleteLast(id, 2),
   'DeleteHsm, the last one': (id) => deleteLast(id, 1),
-  'CreateHsm, from a backup': async (id) => {
-    await account.active(id, 0);
-    await account.createHsm(id);
-  },
+  'CreateHsm, from a backup': (id) => account.createHsm(id),
 };
 
 /** Waits for `count` active HSMs, and deletes the last one. */
@@ -77,28 +95,33 @@ async function deleteLast(id: string, count: number): Promise<void> {
 }
 const NAMES = Object.keys(STEPS);
 
-/** Creates a cluster and takes it through all steps before the named one. */
-async function clusterBefore(name: string): Promise<string> {
-  const { ClusterId: id = '' } = await account.create();
-  for (const before of NAMES.slice(0, NAMES.indexOf(name))) await STEPS[before]?.(id);
-  return id;
+async function waitUntilSettled(): Promise<void> {
+  await eventually(async () => {
+    const { Hsms = [] } = await account.cluster(clusterId);
+    return Hsms.every(({ State }) => State === 'ACTIVE') || undefined;
+  }, 'the HSMs are active');
 }
 
-/** Deletes a cluster with one HSM. */
-async function remove(id: string): Promise<void> {
-  await deleteLast(id, 1);
-  await account.active(id, 0);
-  await account.delete(id);
+/** Starts the daemon on the home as it was before the named step, and returns its cluster. */
+async function clusterBefore(name: string): Promise<string> {
+  const { root } = account.daemon.home;
+  await account.daemon.down();
+  rmSync(root, { recursive: true });
+  cpSync(join(copies, name), root, { recursive: true });
+  await account.up();
+  await waitUntilSettled();
+  return clusterId;
 }
 
 describe('the ceremony can be completed', () => {
   test.each(NAMES)(
     'when the daemon is killed at %s',
     async (name) => {
+      const dice = killDice();
       for (let round = 0; round < ROUNDS; round += 1) {
         const id = await clusterBefore(name);
         const asked = STEPS[name]?.(id).catch(() => undefined);
-        await pause(Math.random() * AFTER_MS_MAX);
+        await pause(dice.roll() * AFTER_MS_MAX);
         await account.daemon.kill();
         await asked;
         await account.up();
@@ -106,35 +129,27 @@ describe('the ceremony can be completed', () => {
         await account.daemon.kill();
         await account.up();
         await account.active(id, 1);
-        await remove(id);
       }
     },
-    20_000 + ROUNDS * 40_000,
+    ROUNDS * 180_000,
   );
 
-  test.each(NAMES)(
-    'when its HSM is killed at %s',
-    async (name) => {
-      const id = await clusterBefore(name);
-      // the last HSM in the list could be one that an earlier step deleted, which exits on its own
-      await waitForDeletions(id);
-      const getLastPid = async (): Promise<number | undefined> =>
-        (await getClusterStatus(id))?.hsms.at(-1)?.pid ?? undefined;
-      const before = name.startsWith('Delete') ? await getLastPid() : undefined;
-      const asked = STEPS[name]?.(id).catch(() => undefined);
-      const pid = before ?? (await eventually(getLastPid, 'an HSM process'));
-      signal(pid, 'SIGKILL');
-      await asked;
-      await eventually(
-        async () =>
-          (await getClusterStatus(id))?.hsms.every(({ state }) => state === 'ACTIVE')
-            ? true
-            : undefined,
-        'the HSMs are active again',
-      );
-      await finishCeremony(id);
-      await remove(id);
-    },
-    60_000,
-  );
+  test.each(NAMES)('when its HSM is killed at %s', async (name) => {
+    const id = await clusterBefore(name);
+    const getLastPid = async (): Promise<number | undefined> =>
+      (await getClusterStatus(id))?.hsms.at(-1)?.pid ?? undefined;
+    const before = name.startsWith('Delete') ? await getLastPid() : undefined;
+    const asked = STEPS[name]?.(id).catch(() => undefined);
+    const pid = before ?? (await eventually(getLastPid, 'an HSM process'));
+    signal(pid, 'SIGKILL');
+    await asked;
+    await eventually(
+      async () =>
+        (await getClusterStatus(id))?.hsms.every(({ state }) => state === 'ACTIVE')
+          ? true
+          : undefined,
+      'the HSMs are active again',
+    );
+    await finishCeremony(id);
+  });
 });

@@ -14,19 +14,20 @@ import { outputIn } from '../support/programs/installed-project.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { MANY_STEPS } from '../support/step.js';
 
 const run = promisify(execFile);
 const SCRIPT = packageFile('docs/operators.sh');
 
-/** Runs the script as an operator would after typing `eval "$(keyspan env)"`. */
-async function operate(home: Home, env: object, ...args: readonly string[]): Promise<string> {
+/** Runs bash with `args` as an operator would after typing `eval "$(keyspan env)"`. */
+async function operate(home: Home, env: object, args: readonly string[]): Promise<string> {
   const { stdout: printed } = await keyspan(['env', '--json'], { home: home.root });
   const variables = JSON.parse(printed.toString()) as Record<string, string>;
   // the script finds Keyspan's programs without help from the PATH
   const PATH = `${await awsCli()}:${process.env['PATH']}`;
   const all = { ...process.env, PATH, ...variables, ...env };
   const options = { cwd: temporaryDirectory(), env: all };
-  const { stdout } = await run('bash', [SCRIPT, ...args], options);
+  const { stdout } = await run('bash', args, options);
   return stdout;
 }
 
@@ -55,26 +56,34 @@ function expectAll(output: string): void {
 }
 
 describe("the operator's walkthrough", () => {
-  test('works on the cluster that `up` created', async () => {
+  test('uses the cluster that `up` created, and its admin, by default', async () => {
     await using daemon = await DaemonFixture.start({ hsms: 2, port: 0 });
-    expectAll(await operate(daemon.home, {}));
-    const { users } = await callOperator(daemon.home, 'UserList', {});
-    const shown = users.map((user) => `${user.username} ${user['cluster-coverage']}`);
-    expect(shown).toContain('erin full');
-  }, 120_000);
+    // the rest is the same for every cluster
+    const [first = ''] = readFileSync(SCRIPT, 'utf8').split(/^say 'Alice creates a key/m);
+    const script = first.replace('${BASH_SOURCE[0]}', SCRIPT);
+    expect(await operate(daemon.home, {}, ['-c', script])).toContain('bob\tcrypto-user\tfull');
+  });
 
-  test('works on a cluster that was created by the ceremony', async () => {
-    await using account = await CloudHsmAccount.open();
-    const { ClusterId = '' } = await account.create();
-    await account.createHsm(ClusterId);
-    await account.initialize(ClusterId);
-    await account.activate(ClusterId, 'changeme-please');
-    await account.active(ClusterId, 1);
-    const env = { ADMIN_PASSWORD: 'changeme-please' };
-    expectAll(await operate(account.daemon.home, env, ClusterId));
-    const { clusters } = await callOperator(account.daemon.home, 'Status');
-    expect(clusters.map(({ hsms }) => hsms.length).sort((a, b) => a - b)).toEqual([2, 3]);
-  }, 120_000);
+  test(
+    'works on a cluster that was created by the ceremony',
+    async () => {
+      await using account = await CloudHsmAccount.open();
+      const { ClusterId = '' } = await account.create();
+      await account.createHsm(ClusterId);
+      await account.initialize(ClusterId);
+      await account.activate(ClusterId, 'changeme-please');
+      await account.active(ClusterId, 1);
+      const env = { ADMIN_PASSWORD: 'changeme-please' };
+      expectAll(await operate(account.daemon.home, env, [SCRIPT, ClusterId]));
+      const { users } = await callOperator(account.daemon.home, 'UserList', { cluster: ClusterId });
+      expect(users.map((user) => `${user.username} ${user['cluster-coverage']}`)).toContain(
+        'erin full',
+      );
+      const { clusters } = await callOperator(account.daemon.home, 'Status');
+      expect(clusters.map(({ hsms }) => hsms.length).sort((a, b) => a - b)).toEqual([2, 3]);
+    },
+    MANY_STEPS.timeout,
+  );
 });
 
 test('the examples in the guide run as printed', async () => {
@@ -83,7 +92,7 @@ test('the examples in the guide run as printed', async () => {
   await expectWalkthrough(['docs/operators.md'], (script) =>
     outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );
-}, 120_000);
+});
 
 test('the guide lists every metric', () => {
   const findNames = (path: string, pattern: RegExp): Set<string> =>

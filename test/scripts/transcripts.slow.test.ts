@@ -1,4 +1,3 @@
-import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { readdirSync } from 'node:fs';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -6,8 +5,10 @@ import { callOperator } from '../../src/cli/operator-client.js';
 import { buildProgram } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
 import { packageFile } from '../../src/core/package-file.js';
-import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
+import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { listCommands, TranscriptPlayer, transcript } from './transcript.js';
+import { cloneCluster } from '../support/cluster/cloned-cluster.js';
+import { MANY_STEPS, step } from '../support/step.js';
 
 let daemon: DaemonFixture;
 let known: Record<string, string>;
@@ -21,7 +22,7 @@ afterAll(() => daemon?.[Symbol.asyncDispose]());
 
 async function play(name: string, more: Record<string, string> = {}): Promise<void> {
   using stage = new TranscriptPlayer(daemon.home.root, { ...known, ...more });
-  await stage.play(name, transcript(name));
+  await step(name, () => stage.play(name, transcript(name)));
 }
 
 /**
@@ -31,43 +32,12 @@ async function play(name: string, more: Record<string, string> = {}): Promise<vo
 const NAMES = ['users', 'factors', 'keys', 'wrap', 'crypto', 'single', 'policy'];
 const LAST = ['key-quorum', 'quorum'];
 
-test.each(NAMES)('%s', async (name) => play(name));
-
-test('replicate', async () => {
+test('the transcripts run as written', MANY_STEPS, async () => {
+  for (const name of NAMES) await play(name);
   const source = (await daemon.status()).cluster.id;
-  const destination = await cloneCluster(source);
-  await play('replicate', { source, destination });
+  await play('replicate', { source, destination: await cloneCluster(daemon, ['a', 'b']) });
+  for (const name of LAST) await play(name);
 });
-
-test.each(LAST)('%s', async (name) => play(name));
-
-/** Creates a cluster from a backup of another one. */
-async function cloneCluster(source: string): Promise<string> {
-  const { region, endpoints } = await daemon.status();
-  const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-  const client = new sdk.CloudHSMV2Client({ endpoint: endpoints.aws, region, credentials });
-  const backup = await eventually(async () => {
-    const { Backups = [] } = await client.send(new sdk.DescribeBackupsCommand({}));
-    return Backups.find(
-      ({ ClusterId, BackupState }) => ClusterId === source && BackupState === 'READY',
-    );
-  }, 'a backup');
-  const SubnetIds = ['subnet-fd54af9b', 'subnet-49a1bc00'];
-  const from = { HsmType: 'hsm2m.medium', SubnetIds, SourceBackupId: backup.BackupId };
-  const { Cluster } = await client.send(new sdk.CreateClusterCommand(from));
-  const ClusterId = Cluster?.ClusterId ?? '';
-  for (const zone of ['a', 'b']) {
-    const where = { ClusterId, AvailabilityZone: `${region}${zone}` };
-    await client.send(new sdk.CreateHsmCommand(where));
-  }
-  await eventually(async () => {
-    const { clusters } = await callOperator(daemon.home, 'Status');
-    const hsms = clusters.find(({ id }) => id === ClusterId)?.hsms ?? [];
-    return hsms.length === 2 && hsms.every(({ state }) => state === 'ACTIVE') ? true : undefined;
-  }, "the cluster's HSMs are active");
-  client.destroy();
-  return ClusterId;
-}
 
 test('each command has a transcript', () => {
   const names = readdirSync(packageFile('test/scripts/transcripts'));
