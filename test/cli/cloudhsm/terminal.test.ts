@@ -1,35 +1,36 @@
-import { readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, test } from 'vitest';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { cloneCluster } from '../../support/cluster/cloned-cluster.js';
+import { useCommands } from '../../support/daemon/everyday.js';
 import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
 
-/** These tests simulate a user at a terminal, against a fake daemon. */
-const installation = useFakeInstallation((action, params) => {
-  if (action === 'UserLogin') return { ...params, session: 'token' };
-  return action === 'UserList' ? { users: [] } : {};
+/** These tests simulate a user at a terminal. */
+const { daemon, home, path, json } = useCommands();
+const login = 'login --username crypto_user --role crypto-user';
+let password: string;
+beforeAll(async () => {
+  ({ password } = (await json('credentials')).cryptoUser);
 });
+beforeEach(() => rmSync(history(), { force: true }));
 
 const prompt = 'aws-cloudhsm > ';
 const UP = '\u001b[A';
 const CTRL_C = '\u0003';
 const PROGRAM = 'dist/cli/cloudhsm-cli.cjs';
 type Steps = readonly (readonly [string, string])[];
-const talk = (...steps: Steps) =>
-  atTerminal(PROGRAM, ['interactive'], { home: installation.home.root, steps });
-const history = (): string => join(installation.home.root, 'cloudhsm-cli-history');
+const talk = (...steps: Steps) => atTerminal(PROGRAM, ['interactive'], { home, steps });
+const history = (): string => path('cloudhsm-cli-history');
 
 test('the history survives a session, without passwords', async () => {
-  const login = 'login --username cu1 --role crypto-user';
   await talk(
     [prompt, 'user list\n'],
-    ['"users": []', ''],
-    [prompt, `${login} --password in-the-line\n`],
+    ['"users": [', ''],
+    [prompt, `${login} --password ${password}\n`],
     ['"error_code": 0', ''],
     [prompt, 'logout\n'],
     ['Logout successful', ''],
     [prompt, `${login}\n`],
-    ['Enter password:', 'at-the-question\n'],
+    ['Enter password:', `${password}\n`],
     ['"error_code": 0', ''],
     [prompt, 'quit\n'],
   );
@@ -38,17 +39,18 @@ test('the history survives a session, without passwords', async () => {
   const { screen } = await talk(
     [prompt, `${UP}${UP}${UP}${UP}`],
     ['user list', '\n'],
-    ['"users": []', ''],
+    ['"users": [', ''],
     [prompt, 'quit\n'],
   );
-  expect(screen).not.toMatch(/in-the-line|at-the-question/);
+  expect(screen).not.toContain(password);
 });
 
 test('a single command with a prompt does not change the history', async () => {
-  const before = readFileSync(history(), 'utf8');
-  const args = ['login', '--username', 'cu1', '--role', 'crypto-user'];
-  const steps: Steps = [['Enter password:', 'at-the-question\n']];
-  const { code } = await atTerminal(PROGRAM, args, { home: installation.home.root, steps });
+  const before = 'user list\n';
+  writeFileSync(history(), before);
+  const args = login.split(' ');
+  const steps: Steps = [['Enter password:', `${password}\n`]];
+  const { code } = await atTerminal(PROGRAM, args, { home, steps });
   expect([code, readFileSync(history(), 'utf8')]).toEqual([0, before]);
 });
 
@@ -58,7 +60,7 @@ test('Ctrl-C discards the typed text, and quits on an empty line', async () => {
     ['bogus', CTRL_C],
     // a new, empty prompt
     [prompt, 'user list\n'],
-    ['"users": []', ''],
+    ['"users": [', ''],
     [prompt, CTRL_C],
   );
   expect(code).toBe(0);
@@ -66,12 +68,13 @@ test('Ctrl-C discards the typed text, and quits on an empty line', async () => {
 });
 
 test('the prompt shows the cluster of the newest login', async () => {
-  const login = 'login --username cu1 --role crypto-user --password password-1';
+  const [own, other] = [(await daemon.status()).cluster.id, await cloneCluster(daemon)];
+  const loginOn = (id: string): string => `${login} --password ${password} --cluster-id ${id}\n`;
   await talk(
-    [prompt, `${login} --cluster-id cluster-bbbbbbbbbbb\n`],
-    ['cu1@cluster-bbbbbbbbbbb > ', `${login} --cluster-id cluster-ccccccccccc\n`],
-    ['cu1@cluster-ccccccccccc > ', 'logout\n'],
-    ['cu1@cluster-bbbbbbbbbbb > ', 'logout\n'],
+    [prompt, loginOn(own)],
+    [`crypto_user@${own} > `, loginOn(other)],
+    [`crypto_user@${other} > `, 'logout\n'],
+    [`crypto_user@${own} > `, 'logout\n'],
     ['Logout successful', ''],
     [prompt, 'quit\n'],
   );

@@ -1,26 +1,22 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { useCommands } from '../../support/daemon/everyday.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const place = useFakeInstallation(() => ({
-  XksProxyAuthenticationCredential: { AccessKeyId: 'CREDENTIAL' },
-  privateKey: 'key',
-  certificate: 'certificate',
-  serverCa: 'ca',
-}));
+const { home, path, text } = useCommands({ xksPort: 0 });
 const run = (script: string): ReturnType<typeof inShell> =>
-  inShell(script, { env: { KEYSPAN_HOME: place.home.root }, cwd: temporaryDirectory() });
+  inShell(script, { env: { KEYSPAN_HOME: home }, cwd: temporaryDirectory() });
 
 beforeAll(async () => {
-  const script = `echo hello | keyspan encrypt - --key k -o ${place.path('encrypted')}`;
-  await inShell(script, { env: { KEYSPAN_HOME: place.home.root } });
+  await text('key create --alias k');
+  const script = `echo hello | keyspan encrypt - --key k -o ${path('encrypted')}`;
+  await inShell(script, { env: { KEYSPAN_HOME: home } });
 });
 
 // one command for the streaming writer, and one for the writer of short outputs
 describe.each([
-  [`decrypt ${place.path('encrypted')} -o`, 'hello'],
+  [`decrypt ${path('encrypted')} -o`, 'hello'],
   ['pkcs11 config module --out', '# Keyspan[^]*sock'],
 ])('%s', (command, content) => {
   const between = (write: string, redirection: string, fd = 1): string =>
@@ -57,12 +53,12 @@ test('descriptors that the shell did not open are refused', async () => {
 test('a secret on standard output is not followed by a message, and changes no mode', async () => {
   const { stdout } = await run(`echo earlier > log; chmod 644 log
     keyspan xks credential create --out /dev/stdout >> log; stat -c %a log; cat log`);
-  expect(stdout).toMatch(/^644\nearlier\n\{[^]*CREDENTIAL[^]*\}\n$/);
+  expect(stdout).toMatch(/^644\nearlier\n\{[^]*RawSecretAccessKey[^]*\}\n$/);
 });
 
 test('cert issue writes through a link, and makes the key private', async () => {
   const key = join('out', 'client.key');
   const { stdout } = await run(`mkdir out; echo old > real; ln -s ../real ${key}
-    keyspan cert issue --principal p --out out > /dev/null; stat -c %a real; cat real`);
-  expect(stdout).toBe('600\nkey');
+    keyspan cert issue --principal arn:aws:iam::123456789012:user/alice --out out > /dev/null; stat -c %a real; cat real`);
+  expect(stdout).toMatch(/^600\n-----BEGIN PRIVATE KEY-----\n/);
 });

@@ -1,66 +1,83 @@
-import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { randomBytes, X509Certificate } from 'node:crypto';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { useCommands } from '../../support/daemon/everyday.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import type { OperatorResults, StatusDocument } from '../../../src/protocol/keyspan/operator.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const installation = useFakeInstallation();
+const { daemon, home, path, text } = useCommands();
+let status: StatusDocument;
+let credentials: OperatorResults['Credentials'];
+beforeAll(async () => {
+  await text('key create --alias a');
+  status = await daemon.status();
+  credentials = await callOperator(daemon.home, 'Credentials');
+});
 
 const run = (args: readonly string[], input?: Uint8Array): Promise<Outcome> =>
-  quickKeyspan(args, { home: installation.home.root, ...(input ? { input } : {}) });
+  quickKeyspan(args, { home, ...(input ? { input } : {}) });
 /** Each command is run to completion at least once in a real process, as users run it. */
 const runProcess = (args: readonly string[], input: Uint8Array = Buffer.alloc(0)) =>
-  keyspan(args, { home: installation.home.root, input });
+  keyspan(args, { home, input });
 const json = ({ stdout }: Outcome): unknown => JSON.parse(stdout.toString());
-
-const CREDENTIALS = {
-  rootAccessKey: { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: "it's" },
-};
 
 describe('a running installation', () => {
   test('status', async () => {
     const document = await run(['status', '--json']);
     expect(document.code).toBe(0);
-    expect(json(document)).toEqual(installation.status());
-    const text = (await runProcess(['status'])).stdout.toString();
-    expect(text).toMatch(/is READY/);
-    expect(text).toMatch(/^hsm-aaaaaaaaaaa +us-east-1a +ACTIVE +127.0.0.1 +7 +3$/m);
+    const current = await daemon.status();
+    expect(json(document)).toEqual(current);
+    const { id, eniIp, pid, keys } = current.cluster.hsms[0] ?? expect.unreachable();
+    const shown = (await runProcess(['status'])).stdout.toString();
+    expect(shown).toMatch(/is READY/);
+    expect(shown).toMatch(RegExp(`^${id} +us-east-1a +ACTIVE +${eniIp} +${pid} +${keys}$`, 'm'));
   });
 
   test('up prints the status', async () => {
     const outcome = await runProcess(['up', '--detach', '--json']);
     expect(outcome.code).toBe(0);
-    expect(json(outcome)).toEqual(installation.status());
+    expect(json(outcome)).toEqual(await daemon.status());
   });
 
   test('env', async () => {
-    installation.admin = () => CREDENTIALS;
     const variables = json(await run(['env', '--json'])) as Record<string, string>;
     expect(variables).toMatchObject({
-      KEYSPAN_HOME: installation.home.root,
-      KEYSPAN_ENDPOINTS: installation.eni.endpoint,
-      AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
-      AWS_ACCESS_KEY_ID: 'AKIDEXAMPLE',
-      AWS_SECRET_ACCESS_KEY: "it's",
+      KEYSPAN_HOME: home,
+      KEYSPAN_ENDPOINTS: status.endpoints.websocket[0],
+      AWS_ENDPOINT_URL: status.endpoints.aws,
+      AWS_ACCESS_KEY_ID: credentials.rootAccessKey.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: credentials.rootAccessKey.secretAccessKey,
       AWS_REGION: 'us-east-1',
       AWS_DEFAULT_REGION: 'us-east-1',
     });
-    const shell = (await runProcess(['env'])).stdout.toString();
-    expect(shell).toContain(`export KEYSPAN_HOME='${installation.home.root}'\n`);
-    expect(shell).toContain(String.raw`export AWS_SECRET_ACCESS_KEY='it'\''s'` + '\n');
+    const link = join(temporaryDirectory(), "it's");
+    symlinkSync(home, link);
+    const shell = (await runProcess(['env', '--home', link])).stdout.toString();
+    expect(shell).toContain(String.raw`export KEYSPAN_HOME='${dirname(link)}/it'\''s'` + '\n');
     const github = (await run(['env', '--github'])).stdout.toString();
-    expect(github).toContain(`\nKEYSPAN_ENDPOINTS=${installation.eni.endpoint}\n`);
+    expect(github).toContain(`\nKEYSPAN_ENDPOINTS=${status.endpoints.websocket[0]}\n`);
   });
 
   test('env clears what an earlier AWS login left, in every format', async () => {
-    installation.admin = () => CREDENTIALS;
     const left = { AWS_SESSION_TOKEN: 'old', AWS_ENDPOINT_URL_KMS: 'old', AWS_PROFILE: 'old' };
-    const env = { ...left, KEYSPAN_HOME: installation.home.root };
+    const env = { ...left, KEYSPAN_HOME: home };
     const shell = await inShell('eval "$(keyspan env)"; env | grep ^AWS_', { env });
-    expect(shell.stdout).toContain('AWS_ACCESS_KEY_ID=AKIDEXAMPLE');
+    expect(shell.stdout).toContain(`AWS_ACCESS_KEY_ID=${credentials.rootAccessKey.accessKeyId}`);
     expect(shell.stdout).not.toMatch(/SESSION_TOKEN|URL_KMS|PROFILE/);
     const github = await quickKeyspan(['env', '--github'], { env });
     expect(github.stdout.toString()).toMatch(/^AWS_SESSION_TOKEN=\nAWS_ENDPOINT_URL_KMS=\n/);
@@ -73,25 +90,18 @@ describe('a running installation', () => {
     }
   });
 
-  test('up says that it cannot compare the options of an older daemon', async () => {
-    const { code, stderr } = await run(['up', '--faults', '--region', 'us-east-1']);
-    expect(code).toBe(0);
-    expect(stderr).toMatch(/^Warning: --faults is ignored: an older version is running.*\n$/);
-  });
-
   test('env --tls', async () => {
-    installation.admin = () => CREDENTIALS;
     const variables = json(await run(['env', '--tls', '--json'])) as Record<string, string>;
     const ca = variables['KEYSPAN_CA'] ?? '';
     expect(variables).toMatchObject({
-      AWS_ENDPOINT_URL: 'https://127.0.0.1:1',
+      AWS_ENDPOINT_URL: status.endpoints.aws.replace('http:', 'https:'),
       AWS_CA_BUNDLE: ca,
       NODE_EXTRA_CA_CERTS: ca,
     });
     // a value that Keyspan did not set is not unset
     const unset = async (bundle: string): Promise<string> => {
       const env = { KEYSPAN_CA: ca, AWS_CA_BUNDLE: bundle };
-      const { stdout } = await keyspan(['env', '--unset'], { home: installation.home.root, env });
+      const { stdout } = await keyspan(['env', '--unset'], { home, env });
       return stdout.toString();
     };
     expect(await unset(ca)).toMatch(/ AWS_CA_BUNDLE$/m);
@@ -99,12 +109,10 @@ describe('a running installation', () => {
   });
 
   test('credentials', async () => {
-    const document = { admin: { username: 'admin', password: 'secret' } };
-    installation.admin = () => document;
-    expect(json(await run(['credentials', '--json']))).toEqual(document);
-    expect((await runProcess(['credentials'])).stdout.toString()).toMatch(
-      /^admin +password +secret$/m,
-    );
+    expect(json(await run(['credentials', '--json']))).toEqual(credentials);
+    const rows = (await runProcess(['credentials'])).stdout.toString().split('\n');
+    const cells = rows.map((row) => row.split(/ +/));
+    expect(cells).toContainEqual(['admin', 'password', credentials.admin?.password]);
   });
 
   test('logs', async () => {
@@ -116,78 +124,94 @@ describe('a running installation', () => {
       msg: 'up',
       hsm: 'hsm-b',
     };
-    writeFileSync(installation.home.daemonLog, `${JSON.stringify(line)}\nplain\n`);
-    const text = (await runProcess(['logs'])).stdout.toString();
-    expect(text).toBe('2030-01-01T00:00:00Z info  d up hsm="hsm-b"\nplain\n');
+    appendFileSync(daemon.home.daemonLog, `${JSON.stringify(line)}\nplain\n`);
+    const shown = (await runProcess(['logs'])).stdout.toString();
+    expect(shown).toContain('\n2030-01-01T00:00:00Z info  d up hsm="hsm-b"\nplain\n');
     const filtered = await run(['logs', '--hsm', 'hsm-b', '--json']);
     expect(json(filtered)).toEqual(line);
   });
 });
 
+describe('a daemon of an older version', () => {
+  const older = useFakeInstallation();
+
+  test('has options that up cannot compare', async () => {
+    const args = ['up', '--faults', '--region', 'us-east-1'];
+    const { code, stderr } = await quickKeyspan(args, { home: older.home.root });
+    expect(code).toBe(0);
+    expect(stderr).toMatch(/^Warning: --faults is ignored: an older version is running.*\n$/);
+  });
+});
+
 describe('hsm', () => {
   test('list', async () => {
-    expect(json(await run(['hsm', 'list', '--json']))).toEqual(installation.status().cluster.hsms);
+    expect(json(await run(['hsm', 'list', '--json']))).toEqual(await daemon.hsms());
   });
 
-  test.each(['start', 'stop', 'kill', 'crash', 'pause', 'resume'])('%s', async (verb) => {
-    const id = 'hsm-aaaaaaaaaaa';
-    installation.admin = () => ({ id, state: 'KILLED' });
-    const outcome = await run(['hsm', verb, id]);
-    expect(outcome.code).toBe(0);
-    expect(outcome.stdout.toString()).toBe(`${id} is KILLED\n`);
-    const action = `Hsm${verb[0]?.toUpperCase()}${verb.slice(1)}`;
-    expect(installation.calls).toEqual([{ action, params: { id } }]);
+  test.each([
+    ['stop', 'STOPPED', 'start'],
+    ['kill', 'KILLED', 'start'],
+    ['pause', 'PAUSED', 'resume'],
+  ] as const)('%s makes an HSM %s until %s', async (verb, state, back) => {
+    const id = status.cluster.hsms[0]?.id ?? '';
+    expect(await text(`hsm ${verb} ${id}`)).toBe(`${id} is ${state}`);
+    expect(await daemon.hsms()).toMatchObject([{ state }]);
+    expect(await text(`hsm ${back} ${id}`)).toMatch(RegExp(`^${id} is [A-Z_]+$`));
+    await daemon.hsm(id);
+  });
+
+  test('crash ends the process of an HSM, which comes back', async () => {
+    const [{ id, pid } = expect.unreachable()] = await daemon.hsms();
+    expect(await text(`hsm crash ${id}`)).toMatch(RegExp(`^${id} is [A-Z_]+$`));
+    await expect.poll(async () => (await daemon.hsm(id)).pid).not.toBe(pid);
   });
 
   test('a refusal by the daemon exits with 254', async () => {
-    installation.admin = () => ({ error: { code: 'KeyspanRefused', message: 'no such HSM' } });
-    const outcome = await runProcess(['hsm', 'kill', 'hsm-x']);
+    const outcome = await runProcess(['hsm', 'remove', status.cluster.hsms[0]?.id ?? '']);
     expect(outcome.code).toBe(254);
     expect(JSON.parse(outcome.stderr)).toEqual({
-      error: { code: 'KeyspanRefused', message: 'no such HSM' },
+      error: { code: 'KeyspanRefused', message: expect.any(String) },
     });
   });
 });
 
+test('fault exits with 254 without `up --faults`', async () => {
+  expect(await run(['fault', 'list'])).toMatchObject({ code: 254 });
+});
+
 describe('call', () => {
   test('prints the result, and with --debug the HSM', async () => {
-    writeFileSync(installation.path('blob'), Buffer.from([0, 255]));
-    const params = { A: [1], Blob: `fileb://${installation.path('blob')}`, KeyId: 'alias/a' };
-    const outcome = await run(['call', 'Echo', JSON.stringify(params), '--debug']);
+    writeFileSync(path('blob'), Buffer.from([0, 255]));
+    const params = { Plaintext: `fileb://${path('blob')}`, KeyId: 'alias/a' };
+    const outcome = await run(['call', 'Encrypt', JSON.stringify(params), '--debug']);
     expect(outcome.code).toBe(0);
-    expect(json(outcome)).toEqual({ A: [1], Blob: 'AP8=', KeyId: 'alias/a' });
-    expect(outcome.stderr).toContain('hsm-aaaaaaaaaaa');
+    expect(outcome.stderr).toContain(status.cluster.hsms[0]?.id);
+    const { CiphertextBlob } = json(outcome) as { CiphertextBlob: string };
+    const decrypted = await run(['call', 'Decrypt', JSON.stringify({ CiphertextBlob })]);
+    expect(json(decrypted)).toMatchObject({ Plaintext: 'AP8=' });
   });
 
   test('reads parameters from a file', async () => {
-    writeFileSync(installation.path('params.json'), '{"N": 7}');
-    expect(json(await run(['call', 'Echo', `file://${installation.path('params.json')}`]))).toEqual(
-      {
-        N: 7,
-      },
-    );
+    writeFileSync(path('params.json'), '{"NumberOfBytes": 6}');
+    const outcome = await run(['call', 'GenerateRandom', `file://${path('params.json')}`]);
+    expect(json(outcome)).toEqual({ Plaintext: expect.stringMatching(/^.{8}$/) });
   });
 
   test('a refusal exits with 254 and is printed on standard error', async () => {
-    const outcome = await runProcess(['call', 'Dance', '{}']);
+    const outcome = await runProcess(['call', 'DescribeKey', '{"KeyId":"alias/none"}']);
     expect(outcome).toMatchObject({ code: 254, stdout: Buffer.alloc(0) });
     expect(JSON.parse(outcome.stderr)).toEqual({
-      error: { code: 'UnknownOperationException', message: 'there is no Dance' },
+      error: { code: 'NotFoundException', message: expect.stringContaining('alias/none') },
     });
   });
 });
 
 describe('encrypt and decrypt', () => {
   const key = ['--key', 'alias/a'];
-  const leftovers = (): string[] =>
-    readdirSync(dirname(installation.home.root)).filter((name) => name.endsWith('.partial'));
+  const leftovers = (): string[] => readdirSync(home).filter((name) => name.endsWith('.partial'));
 
   test.each([0, 1, 65_536, 1_000_000])('%i bytes from file to file', async (length) => {
-    const [plain, encrypted, decrypted] = [
-      installation.path('p'),
-      installation.path('s'),
-      installation.path('o'),
-    ];
+    const [plain, encrypted, decrypted] = [path('p'), path('s'), path('o')];
     writeFileSync(plain, randomBytes(length));
     expect((await run(['encrypt', plain, '-o', encrypted, ...key])).code).toBe(0);
     expect((await run(['decrypt', encrypted, '-o', decrypted])).code).toBe(0);
@@ -223,7 +247,7 @@ describe('encrypt and decrypt', () => {
       Buffer.from('something else altogether'),
       Buffer.alloc(0),
     ];
-    const [output, kept] = [installation.path('gone'), installation.path('kept')];
+    const [output, kept] = [path('gone'), path('kept')];
     writeFileSync(kept, 'before');
     for (const bytes of damaged) {
       const outcome = await run(['decrypt', '-', '-o', output], bytes);
@@ -244,44 +268,43 @@ describe('encrypt and decrypt', () => {
 });
 
 test('cert issue writes a key that only its owner can read', async () => {
-  const issued = { certificate: 'CERT\n', privateKey: 'KEY\n', serverCa: 'CA\n' };
-  installation.admin = () => issued;
-  const principal = 'arn:aws:iam::000000000000:user/alice';
-  const out = installation.path('alice');
+  const principal = 'arn:aws:iam::123456789012:user/alice';
+  const out = path('alice');
   const args = ['cert', 'issue', '--principal', principal, '--days', '7'];
   expect(json(await run([...args, '--out', out, '--json']))).toEqual({
     certificate: `${out}/client.crt`,
     privateKey: `${out}/client.key`,
     serverCa: `${out}/customerCA.crt`,
   });
-  expect(installation.calls).toEqual([
-    { action: 'IssueCertificate', params: { principal, days: 7 } },
-  ]);
-  expect(readFileSync(`${out}/client.crt`, 'utf8')).toBe('CERT\n');
+  const issued = new X509Certificate(readFileSync(`${out}/client.crt`));
+  expect(issued.subjectAltName).toContain(principal);
+  expect(Math.round((Date.parse(issued.validTo) - Date.now()) / 86_400_000)).toBe(7);
   expect(statSync(`${out}/client.key`).mode & 0o777).toBe(0o600);
-  expect((await runProcess(args)).stdout.toString()).toBe('KEY\nCERT\n');
+  expect((await runProcess(args)).stdout.toString()).toMatch(
+    /^-----BEGIN PRIVATE KEY-[^]*-END CERTIFICATE-----\n$/,
+  );
 });
 
 test('down --delete deletes only Keyspan homes', async () => {
-  const unrelatedFolder = installation.path('stranger');
+  const unrelatedFolder = path('stranger');
   mkdirSync(unrelatedFolder);
   writeFileSync(`${unrelatedFolder}/precious`, '');
   const refused = await runProcess(['down', '--delete', '--home', unrelatedFolder]);
   expect(refused.code).toBe(1);
   expect(refused.stderr).toContain('KeyspanRefused');
   expect(existsSync(`${unrelatedFolder}/precious`)).toBe(true);
-  const home = installation.path('other-home');
-  mkdirSync(`${home}/secrets`, { recursive: true });
-  writeFileSync(`${home}/secrets/installation.key`, '');
-  expect((await run(['down', '--delete', '--home', home])).code).toBe(0);
-  expect(existsSync(home)).toBe(false);
+  const other = path('other-home');
+  mkdirSync(`${other}/secrets`, { recursive: true });
+  writeFileSync(`${other}/secrets/installation.key`, '');
+  expect((await run(['down', '--delete', '--home', other])).code).toBe(0);
+  expect(existsSync(other)).toBe(false);
 });
 
 test('up refuses to make a persistent installation ephemeral', async () => {
-  const home = installation.path('kept-home');
-  mkdirSync(`${home}/store`, { recursive: true });
-  const refused = await run(['up', '--ephemeral', '--home', home]);
+  const other = path('kept-home');
+  mkdirSync(`${other}/store`, { recursive: true });
+  const refused = await run(['up', '--ephemeral', '--home', other]);
   expect(refused.code).toBe(1);
   expect(refused.stderr).toContain('KeyspanRefused');
-  expect(readdirSync(home)).toEqual(['store']);
+  expect(readdirSync(other)).toEqual(['store']);
 });

@@ -1,12 +1,17 @@
+import { KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { useCommands } from '../../support/daemon/everyday.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { query } from '../../support/aws/query-client.js';
 
-const rootAccessKey = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };
-const installation = useFakeInstallation(() => ({ rootAccessKey }));
+const { daemon, home, json } = useCommands();
+let endpoint: string;
+beforeAll(async () => {
+  endpoint = (await daemon.status()).endpoints.aws;
+});
 
 /**
  * Runs `keyspan` with `script` standing in for the `aws` program, or with no `aws` on the PATH if
@@ -22,7 +27,7 @@ async function run(script: string | undefined, args: string[], input = ''): Prom
   const foreign = { AWS_PROFILE: 'work', AWS_SESSION_TOKEN: 'token', AWS_REGION: 'eu-west-1' };
   const env = { ...foreign, PATH: `${folder}:/bin` };
   return await keyspan(args, {
-    home: installation.home.root,
+    home,
     input: Buffer.from(input),
     env: script === undefined ? { ...foreign, PATH: folder } : env,
   });
@@ -56,11 +61,11 @@ describe('keyspan aws', () => {
     const outcome = await run(ARGUMENTS, args);
     expect(outcome.code, outcome.stderr).toBe(0);
     const shown = outcome.stdout.toString().split('\n').slice(0, -1);
-    expect(shown).toEqual(['--endpoint-url', 'http://127.0.0.1:1', ...given]);
+    expect(shown).toEqual(['--endpoint-url', endpoint, ...given]);
   });
 
   test('accepts --home before the arguments', async () => {
-    const outcome = await run(ARGUMENTS, ['aws', '--home', installation.home.root, 'kms', 'x']);
+    const outcome = await run(ARGUMENTS, ['aws', '--home', home, 'kms', 'x']);
     expect(splitLines(outcome).slice(2)).toEqual(['kms', 'x']);
   });
 
@@ -74,30 +79,29 @@ describe('keyspan aws', () => {
 
   test("signs as this installation's root, whatever the environment contains", async () => {
     const outcome = await run('/usr/bin/env | /usr/bin/grep ^AWS_ | /usr/bin/sort', ['aws']);
+    const { rootAccessKey } = await json('credentials');
     // the machine's other AWS variables do not affect the caller's identity
     expect(splitLines(outcome).filter((line) => !/^AWS_(?:CA|SDK)_/.test(line))).toEqual([
-      'AWS_ACCESS_KEY_ID=AKIDEXAMPLE',
+      `AWS_ACCESS_KEY_ID=${rootAccessKey.accessKeyId}`,
       'AWS_DEFAULT_REGION=us-east-1',
-      'AWS_ENDPOINT_URL=http://127.0.0.1:1',
+      `AWS_ENDPOINT_URL=${endpoint}`,
       'AWS_REGION=us-east-1',
-      'AWS_SECRET_ACCESS_KEY=secret',
+      `AWS_SECRET_ACCESS_KEY=${rootAccessKey.secretAccessKey}`,
     ]);
   });
 
   test("signs as the caller given by --as, and with the environment's credentials for --as env", async () => {
-    const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
-    installation.admin = (action, params) => (action === 'IssueCredentials' ? issued : { params });
+    await query(endpoint, 'iam', 'CreateUser', { UserName: 'alice' });
     const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
     const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
-    expect(splitLines(named)).toEqual([
-      'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
-      'AWS_SECRET_ACCESS_KEY=own',
-      'AWS_SESSION_TOKEN=sealed',
-    ]);
-    expect(installation.calls.at(-1)).toEqual({
-      action: 'IssueCredentials',
-      params: { principal: 'alice' },
-    });
+    const [accessKeyId = '', secretAccessKey = '', sessionToken, ...more] = splitLines(named).map(
+      (line) => line.slice(line.indexOf('=') + 1),
+    );
+    expect(more).toEqual([]);
+    const credentials = { accessKeyId, secretAccessKey, sessionToken };
+    const kms = new KMSClient({ endpoint, region: 'us-east-1', credentials });
+    onTestFinished(() => kms.destroy());
+    await expect(kms.send(new ListKeysCommand({}))).rejects.toThrow('user/alice is not authorized');
     const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
     expect(splitLines(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
   });

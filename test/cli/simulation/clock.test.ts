@@ -1,8 +1,6 @@
-import { describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { durationMs, durationText } from '../../../src/cli/simulation/clock.js';
-import type { Outcome } from '../../support/daemon/command.js';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
-import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { useCommands } from '../../support/daemon/everyday.js';
 
 const DAY_MS = 86_400_000;
 
@@ -29,43 +27,37 @@ test.each([
 ])('formats %i ms as %s', (ms, text) => expect(durationText(ms)).toBe(text));
 
 describe('the command', () => {
-  const installation = useFakeInstallation(() => ahead);
+  const { run, text, json, failure } = useCommands();
+  afterEach(() => text('clock reset --force'));
 
-  const real = '2030-01-01T00:00:00.000Z';
-  const ahead = { civil: '2030-02-01T00:00:00.000Z', real, offsetMs: 31 * DAY_MS };
-  const run = (...args: readonly string[]): Promise<Outcome> =>
-    quickKeyspan(['clock', ...args], { home: installation.home.root });
-
-  test('shows the simulated time', async () => {
-    const outcome = await run('show');
-    expect([outcome.code, outcome.stdout.toString()]).toEqual([
-      0,
-      `2030-02-01T00:00:00.000Z, 31d ahead of the machine's clock (${real})\n`,
-    ]);
-    expect(JSON.parse((await run('show', '--json')).stdout.toString())).toEqual({
-      ...ahead,
-      simulated: ahead.civil,
+  test('advances and shows the simulated time', async () => {
+    expect(await text('clock show')).toMatch(/^\S+Z, the same as the machine's clock$/);
+    await text('clock advance 31d');
+    const [, simulated = '', real = ''] =
+      /^(\S+Z), 31d ahead of the machine's clock \((\S+Z)\)$/.exec(await text('clock show')) ?? [];
+    expect(Math.round((Date.parse(simulated) - Date.parse(real)) / DAY_MS)).toBe(31);
+    const shown = await json('clock show');
+    const { civil } = shown;
+    expect(shown).toEqual({
+      civil,
+      simulated: civil,
+      real: expect.any(String),
+      offsetMs: 31 * DAY_MS,
     });
-    installation.admin = () => ({ civil: real, real, offsetMs: 0 });
-    expect((await run('show')).stdout.toString()).toBe(
-      `${real}, the same as the machine's clock\n`,
-    );
   });
 
-  test.each<[string[], string, object]>([
-    [['advance', '31d'], 'ClockAdvance', { byMs: 31 * DAY_MS, force: false }],
-    [['advance', '--force', '--', '-1d'], 'ClockAdvance', { byMs: -DAY_MS, force: true }],
-    [['reset'], 'ClockReset', { force: false }],
-    [['reset', '--force'], 'ClockReset', { force: true }],
-  ])('%j calls the daemon', async (args, action, params) => {
-    expect((await run(...args)).code).toBe(0);
-    expect(installation.calls).toEqual([{ action, params }]);
+  test('moves it back only with --force', async () => {
+    await text('clock advance 31d');
+    expect(await failure('clock reset')).toMatch(/^KeyspanRefused/);
+    expect((await run('clock advance -- -1d')).stderr).toContain('KeyspanRefused');
+    expect(await text('clock advance --force -- -1d')).toContain(', 30d ahead');
+    expect(await text('clock reset --force')).toContain(', the same as');
   });
 
   test('refuses a missing or invalid duration', async () => {
-    for (const args of [['advance'], ['advance', 'soon'], ['advance', '1d', '2d']]) {
-      expect((await run(...args)).code).toBe(252);
+    for (const line of ['clock advance', 'clock advance soon', 'clock advance 1d 2d']) {
+      expect((await run(line)).code).toBe(252);
     }
-    expect(installation.calls).toEqual([]);
+    expect(await json('clock show')).toMatchObject({ offsetMs: 0 });
   });
 });

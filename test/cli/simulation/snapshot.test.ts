@@ -1,32 +1,29 @@
 import { expect, test } from 'vitest';
-import type { Outcome } from '../../support/daemon/command.js';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
-import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { useCommands } from '../../support/daemon/everyday.js';
 
-const taken = { id: 'snapshot-1', created: '2030-01-01T00:00:00.000Z' };
+const { run, text, json } = useCommands();
 
-const installation = useFakeInstallation((action) =>
-  action === 'SnapshotList' ? { snapshots: [taken] } : taken,
-);
+test('a snapshot is taken, listed, restored and deleted', async () => {
+  const id = await text('snapshot take');
+  expect(id).toMatch(/^snapshot-\w+$/);
+  const second = await json('snapshot take');
+  expect(second).toEqual({ id: expect.any(String), created: expect.any(String) });
+  const [first, ...others] = await json('snapshot list');
+  expect([first.id, others]).toEqual([id, [second]]);
+  expect(await text('snapshot list')).toBe(
+    `${id}  ${first.created}\n${second.id}  ${second.created}`,
+  );
 
-const run = (...args: readonly string[]): Promise<Outcome> =>
-  quickKeyspan(['snapshot', ...args], { home: installation.home.root });
+  await text('key create --alias later');
+  expect(await text(`snapshot restore ${id}`)).toBe(`Restored ${id}.`);
+  expect((await run('key show later')).code).not.toBe(0);
+  expect(await json(`snapshot restore ${second.id}`)).toEqual(second);
 
-test.each<[string[], string, object, string, unknown]>([
-  [['take'], 'SnapshotTake', {}, 'snapshot-1\n', taken],
-  [['list'], 'SnapshotList', {}, `snapshot-1  ${taken.created}\n`, [taken]],
-  [['restore', 'snapshot-1'], 'SnapshotRestore', { id: taken.id }, 'Restored snapshot-1.\n', taken],
-  [['delete', 'snapshot-1'], 'SnapshotDelete', { id: taken.id }, 'Deleted snapshot-1.\n', taken],
-])('%j', async (args, action, params, text, json) => {
-  const outcome = await run(...args);
-  expect([outcome.code, outcome.stdout.toString()]).toEqual([0, text]);
-  expect(JSON.parse((await run(...args, '--json')).stdout.toString())).toEqual(json);
-  expect(installation.calls).toEqual([1, 2].map(() => ({ action, params })));
+  expect(await text(`snapshot delete ${id}`)).toBe(`Deleted ${id}.`);
+  expect(await json(`snapshot delete ${second.id}`)).toMatchObject({ id: second.id });
+  expect(await json('snapshot list')).toEqual([]);
 });
 
-test('restore and delete require exactly one id', async () => {
-  for (const args of [['restore'], ['delete'], ['restore', 'a', 'b']]) {
-    expect((await run(...args)).code).toBe(252);
-  }
-  expect(installation.calls).toEqual([]);
+test.each(['restore', 'delete', 'restore a b'])('%s requires exactly one id', async (line) => {
+  expect((await run(`snapshot ${line}`)).code).toBe(252);
 });

@@ -1,8 +1,10 @@
-import { writeFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Outcome } from '../../support/daemon/command.js';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
+import { useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 
 const SECRET = 'schöne Grüße';
 const mark = '\ufeff';
@@ -12,30 +14,23 @@ const latin1 = Buffer.from(SECRET, 'latin1');
 const readLegacyPassphrase = (bytes: Buffer): string =>
   bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
 
-/** the passphrase that the backup file was encrypted with */
-let backupPassphrase = '';
-const installation = useFakeInstallation((action, params) => {
-  if (
-    action === 'BackupImport' &&
-    (params as { passphrase: string }).passphrase !== backupPassphrase
-  ) {
-    return { error: { code: 'KeyspanBackupRefused', message: 'encrypted with another' } };
-  }
-  return { id: 'backup-a', cluster: 'c', created: 'then' };
+const { daemon, home, path } = useCommands();
+const FILE = path('exported');
+let id: string;
+beforeAll(async () => {
+  ({ id } = await eventually(async () => {
+    const { backups } = await callOperator(daemon.home, 'BackupList');
+    return backups.find(({ state }) => state === 'READY');
+  }, 'the first backup'));
 });
+afterEach(() => rmSync(FILE, { force: true }));
 
-async function run(command: string, bytes: Buffer, by: 'file' | 'pipe'): Promise<Outcome> {
-  const words = command.split(' ');
-  installation.calls.length = 0;
-  if (by === 'pipe')
-    return await quickKeyspan(['backup', ...words], { home: installation.home.root, input: bytes });
-  const file = installation.path('passphrase');
-  writeFileSync(file, bytes);
-  const all = ['backup', ...words, '--passphrase-file', file];
-  return await quickKeyspan(all, { home: installation.home.root });
+function run(verb: 'export' | 'import', bytes: Buffer, by: 'file' | 'pipe'): Promise<Outcome> {
+  const words = ['backup', verb, ...(verb === 'export' ? [id, '-o'] : []), FILE];
+  if (by === 'pipe') return quickKeyspan(words, { home, input: bytes });
+  writeFileSync(path('passphrase'), bytes);
+  return quickKeyspan([...words, '--passphrase-file', path('passphrase')], { home });
 }
-const given = (): unknown[] =>
-  installation.calls.map(({ params }) => (params as { passphrase?: string }).passphrase);
 
 test.each([
   ['as it is', Buffer.from(SECRET)],
@@ -45,12 +40,10 @@ test.each([
   ['with a byte order mark', Buffer.from(`${mark}${SECRET}\n`)],
   ['in UTF-16', utf16],
 ])('a passphrase %s equals the same one in other encodings', async (_, bytes) => {
-  expect(await run('export backup-a -o x', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
-  expect(given()).toEqual([SECRET]);
-  backupPassphrase = SECRET;
+  expect(await run('export', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
+  await callOperator(daemon.home, 'BackupImport', { path: FILE, passphrase: SECRET });
   for (const by of ['file', 'pipe'] as const) {
-    expect(await run('import x', bytes, by)).toMatchObject({ code: 0, stderr: '' });
-    expect(given()).toEqual([SECRET]);
+    expect(await run('import', bytes, by)).toMatchObject({ code: 0, stderr: '' });
   }
 });
 
@@ -62,22 +55,23 @@ describe('a passphrase file of Keyspan 0.1.0 still works', () => {
     ['in UTF-16', utf16],
     ['in a legacy code page', latin1],
   ])('%s', async (_, bytes) => {
-    backupPassphrase = readLegacyPassphrase(bytes);
-    expect(await run('import x', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
+    const passphrase = readLegacyPassphrase(bytes);
+    await callOperator(daemon.home, 'BackupExport', { id, path: FILE, passphrase });
+    expect(await run('import', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
   });
 });
 
 test('a new backup needs a readable passphrase', async () => {
   for (const by of ['file', 'pipe'] as const) {
-    const { code, stderr } = await run('export backup-a -o x', latin1, by);
-    expect([code, given()]).toEqual([252, []]);
+    const { code, stderr } = await run('export', latin1, by);
+    expect([code, existsSync(FILE)]).toEqual([252, false]);
     expect(stderr).toContain('line 1 is not UTF-8');
   }
 });
 
 test('refuses two lines that differ, without waiting for the pipe to close', async () => {
   const twice = Buffer.from(`${SECRET}\n${SECRET}\n`);
-  expect(await run('export backup-a -o x', twice, 'pipe')).toMatchObject({ code: 0 });
+  expect(await run('export', twice, 'pipe')).toMatchObject({ code: 0 });
   const others = Buffer.from(`${SECRET}\nanother one\n`);
-  expect((await run('export backup-a -o x', others, 'pipe')).stderr).toContain('do not match');
+  expect((await run('export', others, 'pipe')).stderr).toContain('do not match');
 });

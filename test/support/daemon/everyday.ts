@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DaemonFixture, type FixtureOptions } from './daemon-fixture.js';
 import { quickKeyspan } from './quick-command.js';
@@ -36,6 +37,8 @@ export function useCommands(options: FixtureOptions = {}) {
     daemon,
     home,
     settings,
+    /** The path of a file that is removed with the home. */
+    path: (name: string): string => join(home, name),
     run,
     text,
     json: async (line: Line) => JSON.parse(await text([...split(line), '--json'])),

@@ -1,27 +1,22 @@
-import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { findHome, type Home } from '../../../src/core/system/home.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
-import { FakeEni, type Arrival } from './fake-daemon.js';
-import { makeTlsFiles } from '../cryptography/tls-files.js';
 
 /** Produces the responses of the operator socket. A result with `error` becomes a 400. */
 export type OperatorBehaviour = (action: string, params: object) => unknown;
 
 /**
- * A fake installation: a home with certificates, the operator socket, and one ENI with a minimal
- * KMS.
- * It uses none of the daemon's code, so the tools are tested purely as clients.
+ * A home whose operator socket gives the answers that a test dictates. Use it only for answers that
+ * a real daemon does not give on demand: those of another version, hostile text, or damage.
  */
 export class FakeInstallation {
   readonly home: Home;
   readonly calls: { action: string; params: object }[] = [];
   admin: OperatorBehaviour = () => ({});
-  #eni: FakeEni | undefined;
   #server: Server | undefined;
   readonly #folder: string;
 
@@ -35,20 +30,10 @@ export class FakeInstallation {
     return join(this.#folder, name);
   }
 
-  get eni(): FakeEni {
-    if (!this.#eni) throw new Error('not started');
-    return this.#eni;
-  }
-
   async start(): Promise<this> {
-    const files = makeTlsFiles();
     for (const folder of [this.home.secrets, this.home.public, this.home.runtime, this.home.logs]) {
       mkdirSync(folder, { recursive: true, mode: 0o700 });
     }
-    writeFileSync(this.home.customerCa, files.ca);
-    writeFileSync(this.home.clientCertificate, files.client.certificate);
-    writeFileSync(this.home.clientKey, files.client.privateKey);
-    this.#eni = await new FakeEni(files, fakeKms).listen();
     const server = createServer((request, response) => {
       const chunks: Buffer[] = [];
       request.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -87,14 +72,13 @@ export class FakeInstallation {
       },
       endpoints: {
         aws: 'http://127.0.0.1:1',
-        websocket: [this.eni.endpoint],
+        websocket: ['wss://127.0.0.1:1/v1/us-east-1'],
         pkcs11: '/nowhere/pkcs11.sock',
       },
     };
   }
 
   async stop(): Promise<void> {
-    await this.#eni?.stop();
     const server = this.#server;
     if (server) await new Promise((resolve) => server.close(resolve));
     rmSync(this.home.runtime, { recursive: true, force: true });
@@ -115,41 +99,4 @@ export function useFakeInstallation(admin: OperatorBehaviour = () => ({})): Fake
     place.admin = admin;
   });
   return place;
-}
-
-const KEY = Buffer.alloc(32, 1);
-
-/**
- * A minimal KMS: data keys under one AES-GCM key, with the context as AAD. Accepts CBOR and JSON.
- */
-function fakeKms({ request, answer, refuse }: Arrival): void {
-  const { action, params } = request;
-  const aad = Buffer.from(JSON.stringify(params['EncryptionContext'] ?? {}));
-  if (action === 'GenerateDataKey') {
-    const plaintext = randomBytes(32);
-    const iv = randomBytes(12);
-    const cipher = createCipheriv('aes-256-gcm', KEY, iv).setAAD(aad);
-    const sealed = Buffer.concat([
-      iv,
-      cipher.update(plaintext),
-      cipher.final(),
-      cipher.getAuthTag(),
-    ]);
-    answer({ Plaintext: plaintext, CiphertextBlob: sealed, KeyId: params['KeyId'] });
-  } else if (action === 'Decrypt') {
-    const blob = Buffer.from(params['CiphertextBlob'] as Uint8Array);
-    try {
-      const decipher = createDecipheriv('aes-256-gcm', KEY, blob.subarray(0, 12)).setAAD(aad);
-      decipher.setAuthTag(blob.subarray(-16));
-      const plaintext = decipher.update(blob.subarray(12, -16));
-      decipher.final();
-      answer({ Plaintext: plaintext, KeyId: 'key' });
-    } catch {
-      refuse('InvalidCiphertextException', '');
-    }
-  } else if (action === 'Echo') {
-    answer({ ...params }, 'hsm-aaaaaaaaaaa');
-  } else {
-    refuse('UnknownOperationException', `there is no ${action}`);
-  }
 }
