@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { callOperator } from '../../src/cli/operator-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/backup-actions.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
@@ -9,10 +9,10 @@ import { quickKeyspan } from '../support/daemon/quick-command.js';
 const DAY_MS = 86_400_000;
 
 let daemon: DaemonFixture;
-beforeAll(async () => {
+beforeEach(async () => {
   daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
 });
-afterAll(() => daemon?.[Symbol.asyncDispose]());
+afterEach(() => daemon?.[Symbol.asyncDispose]());
 
 /** Runs `keyspan clock` and returns its output. */
 async function clock(...args: readonly string[]): Promise<string> {
@@ -50,7 +50,8 @@ test('moving the simulated clock takes effect immediately, and persists', async 
   expect((await callOperator(daemon.home, 'ClockShow')).offsetMs).toBe(91 * DAY_MS);
 });
 
-test('the clock moves back only with force, which is audited (needs earlier tests)', async () => {
+test('the clock moves back only with force, which is audited', async () => {
+  await clock('advance', '13w');
   const back = await quickKeyspan(['clock', 'reset'], { home: daemon.home.root });
   expect(back).toMatchObject({ code: 254, stderr: expect.stringContaining('KeyspanRefused') });
   expect(await clock('advance', '--force', '--', '-1w')).toContain(', 84d ahead');

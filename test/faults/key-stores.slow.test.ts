@@ -1,5 +1,5 @@
 import * as kms from '@aws-sdk/client-kms';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
 import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
@@ -10,21 +10,31 @@ import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 
-/** The tests run in order and share one cluster of two HSMs, in addition to KMS's own cluster. */
+/** The tests share one cluster of two HSMs, in addition to KMS's own cluster. */
 const OPTIONS = { cluster: true, hsms: 1, faults: true };
 let scene: KeyStoreScene;
 let store = '';
 let ciphertext: Uint8Array;
 beforeAll(async () => {
   scene = await KeyStoreScene.open(OPTIONS);
+  store = await scene.create();
+});
+// each test begins with a disconnected store and two active HSMs
+afterEach(async () => {
+  if ((await scene.state(store)) !== 'DISCONNECTED') await scene.disconnect(store);
+  const { Hsms = [] } = await scene.account.cluster(scene.cluster);
+  for (const { HsmId: id, State } of Hsms) {
+    if (State !== 'ACTIVE') await scene.operate('HsmStart', { id });
+  }
+  await scene.account.active(scene.cluster, 2);
 });
 afterAll(() => scene?.[Symbol.asyncDispose]());
 
 /** Kills the daemon right after a step of this work, and starts it again. */
-async function killAt(step: StepName, work: () => Promise<unknown>): Promise<void> {
-  const { daemon } = scene.account;
+async function killAt(step: StepName, work: () => Promise<unknown>, on = scene): Promise<void> {
+  const { daemon } = on.account;
   const rule = { operation: step, when: 'after', nth: 1, times: 1, action: { do: 'crash' } };
-  await scene.operate('FaultAdd', { hsm: 'daemon', rule });
+  await on.operate('FaultAdd', { hsm: 'daemon', rule });
   await work().catch(() => undefined);
   await eventually(
     () =>
@@ -35,8 +45,14 @@ async function killAt(step: StepName, work: () => Promise<unknown>): Promise<voi
     `the daemon exits at ${step}`,
   );
   await daemon.kill();
-  await scene.account.up(OPTIONS);
-  scene.connectClient();
+  await on.account.up(OPTIONS);
+  on.connectClient();
+}
+
+/** Connects the store, and encrypts with a new key in it. */
+async function connect(): Promise<void> {
+  expect(await scene.connect(store)).toBe('CONNECTED');
+  ciphertext = await scene.encrypt((await scene.createKey(store)).KeyId);
 }
 
 /** Delays the next operation of this kind on an HSM. */
@@ -48,22 +64,22 @@ async function delay(hsm: string | undefined, operation: HsmOperation, ms: numbe
 const beginToConnect = (): Promise<unknown> =>
   scene.client.send(new kms.ConnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
 
-describe('a daemon that is killed (needs earlier tests)', () => {
-  test('after it created the store returns that store when the request is repeated', async () => {
-    await killAt('key-store.created', () => scene.create());
-    await scene.account.active(scene.cluster, 2);
-    store = await scene.create();
-    const { CustomKeyStores } = await scene.client.send(new kms.DescribeCustomKeyStoresCommand({}));
-    expect(CustomKeyStores?.map(({ CustomKeyStoreId }) => CustomKeyStoreId)).toEqual([store]);
-  });
+describe('a daemon that is killed', () => {
+  test('after it created or deleted a store neither repeats nor forgets that', async () => {
+    // a store that has keys cannot be deleted
+    await using own = await KeyStoreScene.open(OPTIONS);
+    const list = async () =>
+      (await own.client.send(new kms.DescribeCustomKeyStoresCommand({}))).CustomKeyStores;
+    await killAt('key-store.created', () => own.create(), own);
+    await own.account.active(own.cluster, 2);
+    const CustomKeyStoreId = await own.create();
+    expect(await list()).toMatchObject([{ CustomKeyStoreId }]);
 
-  test('after it deleted the store does not find it again', async () => {
-    const command = new kms.DeleteCustomKeyStoreCommand({ CustomKeyStoreId: store });
-    await killAt('key-store.deleted', () => scene.client.send(command));
-    const { CustomKeyStores } = await scene.client.send(new kms.DescribeCustomKeyStoresCommand({}));
-    expect(CustomKeyStores).toEqual([]);
-    await scene.account.active(scene.cluster, 2);
-    store = await scene.create();
+    const command = new kms.DeleteCustomKeyStoreCommand({ CustomKeyStoreId });
+    await killAt('key-store.deleted', () => own.client.send(command), own);
+    expect(await list()).toEqual([]);
+    await own.account.active(own.cluster, 2);
+    await own.create();
   });
 
   test.each<StepName>([
@@ -77,7 +93,6 @@ describe('a daemon that is killed (needs earlier tests)', () => {
     await scene.account.active(scene.cluster, 2);
     ciphertext = await scene.encrypt((await scene.createKey(store)).KeyId);
     expect(await scene.decrypt(ciphertext)).toBe('dear bob');
-    await scene.disconnect(store);
   });
 
   test("between two HSMs' password changes completes the change", async () => {
@@ -92,7 +107,6 @@ describe('a daemon that is killed (needs earlier tests)', () => {
     await scene.account.active(scene.cluster, 2);
     const { users } = await scene.operate('UserList', { cluster: scene.cluster });
     expect(users.filter((user) => user['missed-by'])).toEqual([]);
-    await scene.disconnect(store);
   });
 
   test('after it disconnected the store leaves it disconnected', async () => {
@@ -124,7 +138,9 @@ async function underLoad(work: () => Promise<unknown>): Promise<unknown[]> {
 
 const FAULTS: readonly OperatorAction[] = ['HsmKill', 'HsmPause', 'HsmWipe'];
 
-describe('no request fails while one HSM is left (needs earlier tests)', () => {
+describe('no request fails while one HSM is left', () => {
+  beforeEach(connect);
+
   test.each(FAULTS)('%s of each HSM in turn', async (action) => {
     for (const at of [0, 1]) {
       const hsms = await scene.account.active(scene.cluster, 2);
@@ -151,7 +167,9 @@ describe('no request fails while one HSM is left (needs earlier tests)', () => {
   });
 });
 
-describe('an HSM that missed the last password change (needs earlier tests)', () => {
+describe('an HSM that missed the last password change', () => {
+  beforeEach(connect);
+
   /**
    * Makes one HSM miss a password change.
    * @returns that HSM, and the HSM that has the new password
@@ -187,8 +205,7 @@ describe('an HSM that missed the last password change (needs earlier tests)', ()
   });
 });
 
-test('NETWORK_ERRORS: the store fails to connect until the HSMs respond (needs earlier tests)', async () => {
-  await scene.disconnect(store);
+test('NETWORK_ERRORS: the store fails to connect until the HSMs respond', async () => {
   for (const { HsmId: hsm } of await scene.account.active(scene.cluster, 2)) {
     const rule = {
       operation: 'user-list',
@@ -206,7 +223,8 @@ test('NETWORK_ERRORS: the store fails to connect until the HSMs respond (needs e
   expect(await scene.connect(store)).toBe('CONNECTED');
 });
 
-test('without any HSM a key cannot be used, and the store stays connected (needs earlier tests)', async () => {
+test('without any HSM a key cannot be used, and the store stays connected', async () => {
+  await connect();
   const hsms = await scene.account.active(scene.cluster, 2);
   for (const { HsmId: id } of hsms) await scene.operate('HsmKill', { id });
   await expect(scene.decrypt(ciphertext)).rejects.toMatchObject({

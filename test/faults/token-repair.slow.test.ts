@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { Member } from '../../src/cluster/records/member.js';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
 import type { ClusterSession } from '../../src/cluster/sessions/cluster-session.js';
@@ -36,14 +36,11 @@ const create = (name: string): Promise<void> =>
 const userNames = async (hsm: Member): Promise<string[]> =>
   (await hsm.ask('user-list', {}, soon())).users.map(({ username }) => username).sort();
 
-function useCluster(hsms: number): void {
-  beforeAll(async () => {
-    fixture = await ClusterFixture.start(hsms, { repairsPeriodically: false });
-    const { cluster, secrets } = fixture;
-    admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
-    await fixture.makeKeyEverywhere();
-  });
-  afterAll(() => fixture?.[Symbol.asyncDispose]());
+async function startCluster(hsms: number): Promise<void> {
+  fixture = await ClusterFixture.start(hsms, { repairsPeriodically: false });
+  const { cluster, secrets } = fixture;
+  admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
+  await fixture.makeKeyEverywhere();
 }
 
 async function stop({ id, supervisor }: Member): Promise<void> {
@@ -87,13 +84,16 @@ function corrupt(path: string): void {
 }
 
 describe('a token of a cluster with two HSMs', () => {
-  useCluster(2);
+  beforeAll(async () => {
+    await startCluster(2);
+    await fillToken();
+  });
+  afterAll(() => fixture?.[Symbol.asyncDispose]());
 
   test.each(['removed', 'corrupted'])(
     'is repaired whichever file is %s, and the other HSM can be replaced',
     async (how) => {
       const hsm = member(0);
-      if (how === 'removed') await fillToken();
       const expected = await readContents(hsm);
       const sound = join(fixture.home.root, how);
       await stop(hsm);
@@ -224,20 +224,25 @@ describe('a token of a cluster with two HSMs', () => {
 
   test('gets a user whom the HSM that provided the stored users had missed', async () => {
     const [hsm, other] = [member(0), member(1)];
+    await create('fred');
     await stop(other);
     const file = await createWithFile(hsm, 'grace');
     await start(other);
-    const newPassword = { ...cryptoUser('frank'), password: 'password-2' };
+    const newPassword = { ...cryptoUser('fred'), password: 'password-2' };
     await whileStopped(hsm, async () => {
       await changePassword(admin, newPassword);
       rmSync(file);
     });
     expect(await userNames(hsm)).toContain('grace');
+    // the other tests expect both HSMs to agree
+    await create('grace');
+    await changePassword(admin, newPassword);
   });
 });
 
 describe('a token of a cluster with one HSM', () => {
-  useCluster(1);
+  beforeEach(() => startCluster(1));
+  afterEach(() => fixture?.[Symbol.asyncDispose]());
 
   test('gets its users and certificates from the store', async () => {
     const hsm = member(0);
@@ -260,6 +265,7 @@ describe('a token of a cluster with one HSM', () => {
 
   test('is passed over as the source of a join when it has lost its masking keys', async () => {
     const { cluster } = fixture;
+    await cluster.membership.add();
     filesOfClass(member(0), CKO.SECRET_KEY).forEach((path) => rmSync(path));
     const added = await cluster.membership.add();
     expect(await userNames(added)).toEqual(await userNames(member(1)));

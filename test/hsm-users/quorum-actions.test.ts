@@ -1,9 +1,10 @@
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { QuorumClient, type WrittenApproval } from '../support/cluster/quorum-client.js';
 import { TokenSigner } from '../support/hsm/token-signer.js';
 import { refused } from '../support/refusal.js';
-import { needsOneMachine, NO_FAULTS } from '../support/machines/follower.js';
+import { THROUGH_FOLLOWER } from '../support/machines/follower.js';
+import { MANY_STEPS, step } from '../support/step.js';
 
 const PASSWORD = 'password-1';
 const ENABLED = [{ strategy: 'token-sign', status: 'enabled' }];
@@ -24,7 +25,7 @@ const [one, two] = [new TokenSigner(), new TokenSigner()];
 const approvers = { admin: one, second: two };
 const alice = { username: 'alice', role: 'crypto-user', password: PASSWORD } as const;
 
-beforeAll(async () => {
+beforeEach(async () => {
   daemon = await DaemonFixture.start({ hsms: 3, faults: true });
   desk = new QuorumClient(daemon);
   ids = (await daemon.hsms()).map(({ id }) => id);
@@ -35,9 +36,9 @@ beforeAll(async () => {
   await desk.ask('UserCreate', { session: admin, ...alice });
   second = await desk.logIn(other);
 });
-afterAll(async () => {
+afterEach(() => daemon?.[Symbol.asyncDispose]());
+afterAll(() => {
   for (const signer of [one, two]) signer[Symbol.dispose]();
-  await daemon?.[Symbol.asyncDispose]();
 });
 
 const approval = (service: 'user' | 'quorum' = 'user'): Promise<WrittenApproval> =>
@@ -59,10 +60,31 @@ async function factors(signer: TokenSigner): Promise<object[]> {
   return desk.signEach(await desk.challenges(alice.username, alice.role), signer);
 }
 
-describe('a second factor (needs earlier tests)', () => {
+const inTime = (seconds: number): boolean => seconds > 500 && seconds <= 600;
+
+/**
+ * Waits until the audit log has its last record, and checks that no log has a secret.
+ * @returns a function that lists the error codes of the records with a field's value
+ */
+async function readAudit(last: RegExp): Promise<(value: string, field?: string) => unknown[]> {
+  await expect.poll(() => daemon.auditLog()).toMatch(last);
+  const text = daemon.auditLog();
+  for (const secret of [PASSWORD, 'password-2', 'BEGIN PUBLIC KEY']) {
+    expect(text).not.toContain(secret);
+    expect(daemon.log()).not.toContain(secret);
+  }
+  const lines = text
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Record<string, unknown>);
+  return (value, field = 'action') =>
+    lines.filter((line) => line[field] === value).map(({ code }) => code);
+}
+
+test('a second factor protects a login on every HSM', MANY_STEPS, async () => {
   let session = '';
 
-  test('is a key pair that signs a token from each HSM', async () => {
+  await step('is a key pair that signs a token from each HSM', async () => {
     session = await desk.logIn(alice);
     const tokens = await desk.tokens(session, 'registration');
     expect(tokens.map(({ hsm }) => hsm).sort()).toEqual([...ids].sort());
@@ -83,18 +105,21 @@ describe('a second factor (needs earlier tests)', () => {
     expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, quorum: [] });
   });
 
-  test('is required at login, and the error does not reveal whether the password is correct', async () => {
-    for (const password of [PASSWORD, 'wrong-password']) {
-      await expect(desk.logIn({ ...alice, password })).rejects.toEqual(refused('HsmMfaRequired'));
-    }
-    session = await desk.logIn(alice, await factors(one));
-    expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
-    await expect(desk.challenges('nobody', 'admin')).rejects.toEqual(
-      refused('HsmCredentialsRefused'),
-    );
-  });
+  await step(
+    'is required at login, and the error does not reveal whether the password is correct',
+    async () => {
+      for (const password of [PASSWORD, 'wrong-password']) {
+        await expect(desk.logIn({ ...alice, password })).rejects.toEqual(refused('HsmMfaRequired'));
+      }
+      session = await desk.logIn(alice, await factors(one));
+      expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
+      await expect(desk.challenges('nobody', 'admin')).rejects.toEqual(
+        refused('HsmCredentialsRefused'),
+      );
+    },
+  );
 
-  test('cannot be replayed: the login does not extend to an HSM that rejoins', async () => {
+  await step('cannot be replayed: the login does not extend to an HSM that rejoins', async () => {
     await desk.without(ids.slice(0, 1), async () => undefined);
     expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
     // only the HSMs that the user is logged in to return tokens
@@ -107,7 +132,7 @@ describe('a second factor (needs earlier tests)', () => {
     await expect(desk.logIn(alice, signed)).rejects.toEqual(refused('HsmCredentialsRefused'));
   });
 
-  test('locks the user when it is wrong, as a wrong password does', async () => {
+  await step('locks the user when it is wrong, as a wrong password does', async () => {
     const signed = await factors(two);
     for (let time = 0; time < 4; time += 1) {
       await expect(desk.logIn(alice, signed)).rejects.toEqual(refused('HsmCredentialsRefused'));
@@ -116,22 +141,24 @@ describe('a second factor (needs earlier tests)', () => {
     await expect(desk.logIn(alice, await factors(one))).rejects.toEqual(refused('HsmUserLocked'));
   });
 
-  test('is shown as inconsistent when one HSM missed the change, and can be repaired as documented', async () => {
-    await desk.without(ids.slice(0, 1), () => changeMfa(admin));
-    expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
-    // disable, change the password, enable again
-    await changeMfa(admin);
-    expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
-    await desk.ask('UserChangePassword', { ...alice, session: admin });
-    session = await desk.logIn(alice);
-    await changeMfa(session, {}, two);
-    expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, locked: 'false' });
-  });
+  await step(
+    'is shown as inconsistent when one HSM missed the change, and can be repaired as documented',
+    async () => {
+      await desk.without(ids.slice(0, 1), () => changeMfa(admin));
+      expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
+      // disable, change the password, enable again
+      await changeMfa(admin);
+      expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
+      await desk.ask('UserChangePassword', { ...alice, session: admin });
+      session = await desk.logIn(alice);
+      await changeMfa(session, {}, two);
+      expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, locked: 'false' });
+    },
+  );
 
-  test('can be repaired the same way when an HSM died during the change', async () => {
-    // the later tests log alice in without a second factor
-    onTestFinished(() => changeMfa(admin));
-    needsOneMachine(NO_FAULTS);
+  await step('can be repaired the same way when an HSM died during the change', async () => {
+    // several machines have no injected faults
+    if (THROUGH_FOLLOWER) return;
     const action = { do: 'crash' };
     const rule = { operation: 'user-change-mfa', when: 'before', nth: 1, times: 1, action };
     await desk.ask('FaultAdd', { hsm: ids[1], rule });
@@ -150,7 +177,8 @@ describe('a second factor (needs earlier tests)', () => {
     expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
   });
 
-  test('can be changed together with the password', async () => {
+  await step('can be changed together with the password', async () => {
+    await changeMfa(admin);
     session = await desk.logIn(alice);
     await changeMfa(session, { changeQuorum: true, password: 'password-2' }, one);
     expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, quorum: ENABLED });
@@ -162,14 +190,20 @@ describe('a second factor (needs earlier tests)', () => {
     await desk.logIn(alice);
   });
 
-  test('is refused for kmsuser', async () => {
+  await step('is refused for kmsuser', async () => {
     const kms = { session: admin, username: 'kmsuser', role: 'crypto-user' };
     await expect(desk.ask('UserChangeMfa', kms)).rejects.toEqual(refused('KeyspanRefused'));
   });
+
+  await step('is audited, allowed or refused, without secrets', async () => {
+    const about = await readAudit(/user change-mfa.*kmsuser.*KeyspanRefused/);
+    expect(about('user change-mfa')).toEqual(expect.arrayContaining([undefined, 'KeyspanRefused']));
+    expect(about('alice', 'user')).toContain('HsmMfaRequired');
+  });
 });
 
-describe('quorum approval (needs earlier tests)', () => {
-  test('requires the approvers to register their keys', async () => {
+test('quorum approval protects changes on every HSM', MANY_STEPS, async () => {
+  await step('requires the approvers to register their keys', async () => {
     expect(await desk.register(admin, one)).toEqual({ username: 'admin', role: 'admin' });
     expect(await desk.register(second, two)).toEqual({ username: 'second', role: 'admin' });
     for (const name of ['admin', 'second']) {
@@ -177,7 +211,7 @@ describe('quorum approval (needs earlier tests)', () => {
     }
   });
 
-  test('is required once a quorum value is set', async () => {
+  await step('is required once a quorum value is set', async () => {
     const set = (service: string, value: number, more: object = {}): Promise<unknown> =>
       desk.ask('QuorumSetValue', { session: admin, service, value, ...more });
     expect(await desk.ask('QuorumListValues')).toEqual({ user: 1, quorum: 1, cluster: 1 });
@@ -192,7 +226,7 @@ describe('quorum approval (needs earlier tests)', () => {
     expect(await desk.ask('QuorumListValues')).toEqual({ user: 2, quorum: 2, cluster: 1 });
   });
 
-  test('allows one action on every HSM, once', async () => {
+  await step('allows one action on every HSM, once', async () => {
     await expect(create('bob')).rejects.toEqual(REQUIRED);
     const tokens = await desk.tokens(admin, 'user');
     const listed = {
@@ -225,7 +259,7 @@ describe('quorum approval (needs earlier tests)', () => {
     expect((await desk.ask('QuorumList')).tokens).toEqual([]);
   });
 
-  test('is bound to the service and the login', async () => {
+  await step('is bound to the service and the login', async () => {
     const [quorum, user] = [await approval('quorum'), await approval()];
     await expect(create('carol', { approval: quorum })).rejects.toEqual(
       refused('HsmQuorumRefused', 'Quorum Failed'),
@@ -239,27 +273,31 @@ describe('quorum approval (needs earlier tests)', () => {
     expect((await desk.ask('QuorumList')).tokens).toEqual([]);
   });
 
-  test('fails on an HSM that has no token, and a second approval repairs that HSM', async () => {
-    const tokens = await desk.tokens(admin, 'user');
-    const two3 = tokens.slice(1).map(({ token }) => Buffer.from(token, 'base64'));
-    const partly = desk.approve(Buffer.concat(two3), approvers);
-    await expect(create('dave', { approval: partly })).rejects.toEqual(
-      refused('KeyspanRefused', 'User create failed on 1 of 3 connections'),
-    );
-    expect(await desk.listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
-    // the unused token still exists
-    await expect(approval()).rejects.toEqual(
-      refused('HsmAlreadyExists', 'The user already has an active user token. Delete it first'),
-    );
-    await desk.ask('QuorumDelete', { session: admin, scope: 'all' });
-    await create('dave', { approval: await approval() });
-    expect(await desk.listed('dave')).toMatchObject({ 'cluster-coverage': 'full' });
-    // the unused tokens on the other HSMs are gone as well
-    expect((await desk.ask('QuorumList')).tokens).toEqual([]);
-  });
+  await step(
+    'fails on an HSM that has no token, and a second approval repairs that HSM',
+    async () => {
+      const tokens = await desk.tokens(admin, 'user');
+      const two3 = tokens.slice(1).map(({ token }) => Buffer.from(token, 'base64'));
+      const partly = desk.approve(Buffer.concat(two3), approvers);
+      await expect(create('dave', { approval: partly })).rejects.toEqual(
+        refused('KeyspanRefused', 'User create failed on 1 of 3 connections'),
+      );
+      expect(await desk.listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
+      // the unused token still exists
+      await expect(approval()).rejects.toEqual(
+        refused('HsmAlreadyExists', 'The user already has an active user token. Delete it first'),
+      );
+      await desk.ask('QuorumDelete', { session: admin, scope: 'all' });
+      await create('dave', { approval: await approval() });
+      expect(await desk.listed('dave')).toMatchObject({ 'cluster-coverage': 'full' });
+      // the unused tokens on the other HSMs are gone as well
+      expect((await desk.ask('QuorumList')).tokens).toEqual([]);
+    },
+  );
 
-  test('can be repeated to repair an HSM that died during the approved action', async () => {
-    needsOneMachine(NO_FAULTS);
+  await step('can be repeated to repair an HSM that died during the approved action', async () => {
+    // several machines have no injected faults
+    if (THROUGH_FOLLOWER) return;
     const action = { do: 'crash' };
     const rule = { operation: 'user-create', when: 'before', nth: 1, times: 1, action };
     await desk.ask('FaultAdd', { hsm: ids[2], rule });
@@ -276,7 +314,7 @@ describe('quorum approval (needs earlier tests)', () => {
     expect(await desk.listed('erin')).toMatchObject({ 'cluster-coverage': 'full' });
   });
 
-  test('applies to a new HSM with the same values', async () => {
+  await step('applies to a new HSM with the same values', async () => {
     const hsm = await desk.ask('HsmAdd');
     expect(await desk.ask('QuorumListValues')).toEqual({ user: 2, quorum: 2, cluster: 1 });
     expect(await desk.listed('second')).toMatchObject({ quorum: ENABLED });
@@ -286,7 +324,7 @@ describe('quorum approval (needs earlier tests)', () => {
     await desk.ask('HsmRemove', { id: hsm.id });
   });
 
-  test('is refused to crypto-users', async () => {
+  await step('is refused to crypto-users', async () => {
     const session = await desk.logIn(alice);
     await expect(desk.tokens(session, 'user')).rejects.toEqual(refused('HsmRoleRefused'));
     await expect(
@@ -296,30 +334,13 @@ describe('quorum approval (needs earlier tests)', () => {
       refused('HsmRoleRefused'),
     );
   });
-});
 
-const inTime = (seconds: number): boolean => seconds > 500 && seconds <= 600;
-
-test('the audit log records each step, allowed or refused, without secrets (needs earlier tests)', async () => {
-  const read = (): string => daemon.auditLog();
-  await expect.poll(read).toMatch(/quorum delete all.*HsmRoleRefused/);
-  const text = read();
-  const lines = text
-    .trimEnd()
-    .split('\n')
-    .map((line) => JSON.parse(line) as Record<string, unknown>);
-  const about = (action: string): unknown[] =>
-    lines.filter((line) => line['action'] === action).map(({ code }) => code);
-  expect(about('user change-mfa')).toEqual(expect.arrayContaining([undefined, 'KeyspanRefused']));
-  expect(about('user change-quorum')).toEqual([undefined, undefined]);
-  expect(about('quorum generate user')).toContain('HsmAlreadyExists');
-  expect(about('quorum set-quorum-value user 2')).toEqual(
-    expect.arrayContaining([undefined, 'HsmQuorumRequired']),
-  );
-  const logins = lines.filter((line) => line['user'] === 'alice');
-  expect(logins.map(({ code }) => code)).toContain('HsmMfaRequired');
-  for (const secret of [PASSWORD, 'password-2', 'BEGIN PUBLIC KEY']) {
-    expect(text).not.toContain(secret);
-    expect(daemon.log()).not.toContain(secret);
-  }
+  await step('is audited, allowed or refused, without secrets', async () => {
+    const about = await readAudit(/quorum delete all.*HsmRoleRefused/);
+    expect(about('user change-quorum')).toEqual([undefined, undefined]);
+    expect(about('quorum generate user')).toContain('HsmAlreadyExists');
+    expect(about('quorum set-quorum-value user 2')).toEqual(
+      expect.arrayContaining([undefined, 'HsmQuorumRequired']),
+    );
+  });
 });

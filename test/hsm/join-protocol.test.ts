@@ -1,5 +1,5 @@
 import { constants, generateKeyPairSync, privateDecrypt, randomBytes, sign } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import {
   certifyHsm,
   certifyBackupKey,
@@ -22,11 +22,16 @@ let newcomer: TestHsm;
 let joiner: FrameClient;
 let certificates: string[];
 
+async function startNewcomer(): Promise<void> {
+  newcomer = await host.newHsm().start();
+  joiner = await newcomer.connect();
+  const { publicKey } = await joiner.ask<'identity'>('identity', {});
+  certificates = await host.certify(newcomer.id, publicKey);
+}
+
 beforeAll(async () => {
   host = await HsmHost.open();
-  const first = host.newHsm();
-  newcomer = host.newHsm();
-  await Promise.all([first.start(), newcomer.start()]);
+  const [first] = await Promise.all([host.newHsm().start(), startNewcomer()]);
   member = await first.connect();
   const admin = await host.found(first, member);
   const user = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user };
@@ -34,9 +39,6 @@ beforeAll(async () => {
   await member.ask('user-create', { ...user, username: 'bob' }, { session: admin, epoch: 5 });
   for (let time = 0; time < 5; time += 1) await member.login('bob', 'wrong').catch(() => undefined);
   appliance = await member.login('app_user', PASSWORDS.appUser);
-  joiner = await newcomer.connect();
-  const { publicKey } = await joiner.ask<'identity'>('identity', {});
-  certificates = await host.certify(newcomer.id, publicKey);
 });
 afterAll(() => host[Symbol.asyncDispose]());
 
@@ -211,7 +213,10 @@ describe('a member creates a backup', () => {
   });
 });
 
-describe('joining (needs earlier tests)', () => {
+describe('joining', () => {
+  // an HSM can join only once
+  afterEach(startNewcomer);
+
   const join = (given: HsmResults['handover'], changes: object = {}): Promise<unknown> =>
     joiner.ask('join', {
       ...given,
@@ -249,6 +254,7 @@ describe('joining (needs earlier tests)', () => {
   });
 
   test('copies users with their passwords and lockout state', async () => {
+    await join(await handover());
     expect(await joiner.ask('user-list', {})).toEqual(await member.ask('user-list', {}));
     await expect(joiner.login('bob', PASSWORDS.user)).rejects.toEqual(refused('HsmUserLocked'));
     await expect(joiner.login('alice', 'wrong')).rejects.toEqual(refused('HsmCredentialsRefused'));
@@ -256,6 +262,7 @@ describe('joining (needs earlier tests)', () => {
   });
 
   test("lets each HSM decrypt the other's ciphertext", async () => {
+    await join(await handover());
     const [here, there] = [
       await member.login('alice', PASSWORDS.user),
       await joiner.login('alice', PASSWORDS.user),
@@ -283,6 +290,7 @@ describe('joining (needs earlier tests)', () => {
   });
 
   test("shares the cluster's key, which only the appliance user can read", async () => {
+    await join(await handover());
     const keyId = newHsmKeyId();
     const fields = { keyId, kind: 'cluster-key', label: 'cluster' };
     const as = { session: appliance, epoch: 5 };
@@ -304,6 +312,7 @@ describe('joining (needs earlier tests)', () => {
   });
 
   test('survives kill -9, and the new HSM can hand over to another', async () => {
+    await join(await handover());
     joiner = await newcomer.restart();
     expect(joiner.peer).toMatchObject({ phase: 'member', epoch: 5 });
     const session = await joiner.login('app_user', PASSWORDS.appUser);

@@ -10,7 +10,7 @@ import { useRecordedRequests } from '../../support/cluster/recorded-requests.js'
 import { useCommands } from '../../support/daemon/everyday.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 
-// test/scripts/transcripts has each command's output; these tests have what a transcript cannot show
+// test/scripts/transcripts has each command's output; these tests check the rest
 const { daemon, home, path, json } = useCommands();
 const requests = useRecordedRequests();
 
@@ -118,11 +118,12 @@ describe('key list', () => {
     const reference = `0x${BigInt(made?.key['key-reference'] ?? '')
       .toString(16)
       .toUpperCase()}`;
+    const byId = `key-reference=${reference}`;
     const pages = await succeed<Page>(
       'key list --filter attr.label=filtered attr.class=secret-key --max-items 3',
       'key list --filter attr.label=filtered attr.class=private-key',
       'key list --filter attr.label="two words" --filter attr.sign=true',
-      `key list --filter='attr.sign=true attr.class=secret-key' --filter key-reference=${reference}`,
+      `key list --filter='attr.sign=true attr.label=filtered' --filter ${byId}`,
     );
     expect(pages.map(labels)).toEqual([['filtered'], [], ['two words'], ['filtered']]);
   });

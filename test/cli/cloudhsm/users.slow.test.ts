@@ -13,9 +13,10 @@ let daemon: DaemonFixture;
 let ids: string[];
 let admin = '';
 beforeAll(async () => {
-  daemon = await DaemonFixture.start({ hsms: 3 });
+  daemon = await DaemonFixture.start({ hsms: 2 });
   ids = (await daemon.hsms()).map(({ id }) => id);
   admin = (await callOperator(daemon.home, 'Credentials')).admin?.password ?? '';
+  await createUser('alice');
 });
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
@@ -37,6 +38,11 @@ const done = (data: unknown): Printed => ({ error_code: 0, data });
 const failed = (data: unknown): Printed => ({ error_code: 1, data });
 const named = (name: string, role = 'crypto-user'): string => `--username ${name} --role ${role}`;
 
+async function createUser(name: string): Promise<void> {
+  const created = await run(`user create ${named(name)} --password ${PASSWORD}`);
+  expect(created).toMatchObject({ error_code: 0 });
+}
+
 async function listed(name: string): Promise<ListedUser | undefined> {
   const { users } = await callOperator(daemon.home, 'UserList');
   return users.find(({ username }) => username === name);
@@ -51,14 +57,14 @@ async function whileStopped(away: readonly string[], work: () => Promise<void>):
   await daemon.allActive();
 }
 
-describe('an admin (needs earlier tests)', () => {
+describe('an admin', () => {
   test('creates a user on every HSM, once', async () => {
-    const create = `user create ${named('Alice')} --password ${PASSWORD}`;
-    expect(await run(create)).toEqual(done({ username: 'alice', role: 'crypto-user' }));
-    expect(await listed('alice')).toMatchObject({ 'cluster-coverage': 'full' });
+    const create = `user create ${named('Amy')} --password ${PASSWORD}`;
+    expect(await run(create)).toEqual(done({ username: 'amy', role: 'crypto-user' }));
+    expect(await listed('amy')).toMatchObject({ 'cluster-coverage': 'full' });
     expect(await run(create)).toEqual(failed('User already exists'));
-    const alice = pin('ALICE', PASSWORD, 'crypto-user');
-    expect(await run('user list', alice)).toMatchObject({ error_code: 0 });
+    const amy = pin('AMY', PASSWORD, 'crypto-user');
+    expect(await run('user list', amy)).toMatchObject({ error_code: 0 });
   });
 
   test('is prompted twice if the password is omitted', async () => {
@@ -73,22 +79,24 @@ describe('an admin (needs earlier tests)', () => {
   });
 
   test("changes a user's password, which invalidates the old one", async () => {
-    const change = `user change-password ${named('bob')} --password bobs-second`;
-    expect(await run(change)).toEqual(done({ username: 'bob', role: 'crypto-user' }));
-    const old = pin('bob', 'bobs-password', 'crypto-user');
+    await createUser('ben');
+    const change = `user change-password ${named('ben')} --password bens-second`;
+    expect(await run(change)).toEqual(done({ username: 'ben', role: 'crypto-user' }));
+    const old = pin('ben', PASSWORD, 'crypto-user');
     expect(await run('user list', old)).toEqual(failed('Incorrect authentication credentials'));
-    const fresh = pin('bob', 'bobs-second', 'crypto-user');
+    const fresh = pin('ben', 'bens-second', 'crypto-user');
     expect(await run('user list', fresh)).toMatchObject({ error_code: 0 });
   });
 
   test('deletes a user only if the role matches', async () => {
+    await createUser('bill');
     const wrong = failed('Specified user does not exist');
-    expect(await run(`user delete ${named('bob', 'admin')}`)).toEqual(wrong);
-    expect(await run(`user delete ${named('bob')}`)).toEqual(
-      done({ username: 'bob', role: 'crypto-user' }),
+    expect(await run(`user delete ${named('bill', 'admin')}`)).toEqual(wrong);
+    expect(await run(`user delete ${named('bill')}`)).toEqual(
+      done({ username: 'bill', role: 'crypto-user' }),
     );
-    expect(await run(`user delete ${named('bob')}`)).toEqual(wrong);
-    expect(await listed('bob')).toBeUndefined();
+    expect(await run(`user delete ${named('bill')}`)).toEqual(wrong);
+    expect(await listed('bill')).toBeUndefined();
   });
 
   test.each([
@@ -122,7 +130,7 @@ describe('an admin (needs earlier tests)', () => {
   });
 });
 
-describe('a crypto-user (needs earlier tests)', () => {
+describe('a crypto-user', () => {
   const alice = pin('alice', PASSWORD, 'crypto-user');
 
   test.each([
@@ -160,7 +168,7 @@ describe('errors that are detected without contacting the HSMs', () => {
     expect(await run(line)).toEqual(failed(expect.stringContaining(message)));
   });
 
-  test('the user is not logged in to the given cluster (needs earlier tests)', async () => {
+  test('the user is not logged in to the given cluster', async () => {
     const lines = [
       `login ${named('admin', 'admin')}`,
       admin,
@@ -187,7 +195,7 @@ describe('errors that are detected without contacting the HSMs', () => {
  * The cases of inconsistent values from CloudHSM's troubleshooting guide. Each is caused here by an
  * HSM that was down.
  */
-describe('a user that differs between HSMs (needs earlier tests)', () => {
+describe('a user that differs between HSMs', () => {
   test('is repaired by repeating the command if an HSM missed its creation', async () => {
     const create = `user create ${named('dave')} --password ${PASSWORD}`;
     await whileStopped(ids.slice(0, 1), async () => {
@@ -217,34 +225,46 @@ describe('a user that differs between HSMs (needs earlier tests)', () => {
   });
 
   test('is unlocked by a new password if only some HSMs locked it', async () => {
-    const wrong = pin('dave', 'wrong-password', 'crypto-user');
+    await createUser('fay');
+    const wrong = pin('fay', 'wrong-password', 'crypto-user');
     await whileStopped(ids.slice(0, 1), async () => {
       for (let time = 0; time < 5; time += 1) await run('user list', wrong);
     });
-    expect(await listed('dave')).toMatchObject({ locked: 'inconsistent' });
-    const change = `user change-password ${named('dave')} --password ${PASSWORD}`;
+    expect(await listed('fay')).toMatchObject({ locked: 'inconsistent' });
+    const change = `user change-password ${named('fay')} --password ${PASSWORD}`;
     expect(await run(change)).toMatchObject({ error_code: 0 });
-    expect(await listed('dave')).toMatchObject({ locked: 'false' });
+    expect(await listed('fay')).toMatchObject({ locked: 'false' });
   });
 
   test('is deleted again if an HSM missed its deletion', async () => {
-    const remove = `user delete ${named('dave')}`;
-    await whileStopped(ids.slice(2), async () => {
+    await createUser('gus');
+    const remove = `user delete ${named('gus')}`;
+    await whileStopped(ids.slice(1), async () => {
       expect(await run(remove)).toMatchObject({ error_code: 0 });
     });
-    expect(await listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
+    expect(await listed('gus')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
     expect(await run(remove)).toMatchObject({ error_code: 0 });
-    expect(await listed('dave')).toBeUndefined();
+    expect(await listed('gus')).toBeUndefined();
   });
 });
 
-test('a new HSM gets all current users (needs earlier tests)', async () => {
+test('a new HSM gets all current users', async () => {
   const hsm = await callOperator(daemon.home, 'HsmAdd', {}, 60_000);
   expect(await listed('alice')).toMatchObject({ 'cluster-coverage': 'full' });
   await callOperator(daemon.home, 'HsmRemove', { id: hsm.id }, 60_000);
 });
 
-test('the audit log contains each attempted change, and no password (needs earlier tests)', () => {
+test('the audit log contains each attempted change, and no password', async () => {
+  const hal = pin('hal', PASSWORD, 'crypto-user');
+  const create = `user create ${named('hal')} --password ${PASSWORD}`;
+  await run(create);
+  await run(create);
+  await run(create, hal);
+  await run(`user change-password ${named('hal')} --password hals-second`, hal);
+  await run(`user change-password ${named('hal')} --password hals-third`);
+  await run(`user change-password ${named('kmsuser')} --password ${PASSWORD}`);
+  await run(`user delete ${named('hal', 'admin')}`);
+  await expect.poll(() => daemon.auditLog()).toMatch(/hal.*HsmUserNotFound/);
   const text = daemon.auditLog();
   const lines = text
     .trimEnd()
@@ -258,7 +278,7 @@ test('the audit log contains each attempted change, and no password (needs earli
   expect(about('user delete')).toContain('HsmUserNotFound');
   expect(about('user change-password')).toContain('KeyspanRefused');
   const log = daemon.log();
-  for (const secret of [PASSWORD, admin, 'bobs-second', 'alices-second']) {
+  for (const secret of [PASSWORD, admin, 'hals-second', 'hals-third']) {
     expect(text).not.toContain(secret);
     expect(log).not.toContain(secret);
   }

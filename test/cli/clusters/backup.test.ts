@@ -41,17 +41,24 @@ const file = (name: string, content: string): string => {
   return path;
 };
 
+const list = async (home = here.home): Promise<BackupStatus[]> =>
+  JSON.parse(text(await run(['list', '--json'], home))) as BackupStatus[];
+
+/** The first backup that was not imported. */
 async function firstBackup(): Promise<BackupStatus> {
   return await eventually(async () => {
-    const [backup] = JSON.parse(text(await run(['list', '--json']))) as BackupStatus[];
+    const backup = (await list()).find(({ region }) => region === 'us-east-1');
     return backup?.state === 'READY' ? backup : undefined;
   }, 'the first backup');
 }
 
-describe('backup (needs earlier tests)', () => {
-  let ciphertext: Buffer;
-  let exported: string;
+/** The backups that the second installation has imported. It also takes some of its own. */
+async function listImported(): Promise<BackupStatus[]> {
+  const { id } = (await here.status()).cluster;
+  return (await list(there.daemon.home)).filter(({ cluster }) => cluster === id);
+}
 
+describe('backup', () => {
   test('list shows the backups', async () => {
     const { id } = (await here.status()).cluster;
     const backup = await firstBackup();
@@ -59,37 +66,36 @@ describe('backup (needs earlier tests)', () => {
     const lines = text(await run(['list']))
       .trimEnd()
       .split('\n');
-    expect(lines).toHaveLength(2);
-    expect(lines[1]).toContain(`${backup.id}  READY`);
+    expect(lines).toHaveLength(1 + (await list()).length);
+    expect(lines).toContainEqual(expect.stringContaining(`${backup.id}  READY`));
   });
 
-  test('export writes a file that only the passphrase can decrypt', async () => {
-    const home = here.home.root;
-    const made = await quickKeyspan(['call', 'CreateKey', '{}'], { home });
+  test('export writes a file that another installation imports with the passphrase, and uses', async () => {
+    await firstBackup();
+    const older = new Set((await list()).map(({ id }) => id));
+    const made = await quickKeyspan(['call', 'CreateKey', '{}'], { home: here.home.root });
     const KeyId = (JSON.parse(text(made)) as { KeyMetadata: { KeyId: string } }).KeyMetadata.KeyId;
     const params = JSON.stringify({ KeyId, Plaintext: PLAINTEXT.toString('base64') });
-    const answer = JSON.parse(text(await quickKeyspan(['call', 'Encrypt', params], { home })));
-    ciphertext = Buffer.from((answer as { CiphertextBlob: string }).CiphertextBlob, 'base64');
+    const answer = JSON.parse(
+      text(await quickKeyspan(['call', 'Encrypt', params], { home: here.home.root })),
+    );
+    const ciphertext = Buffer.from((answer as { CiphertextBlob: string }).CiphertextBlob, 'base64');
     // a membership change triggers a backup that contains the key
     const hsm = await callOperator(here.home, 'HsmAdd', {}, 60_000);
-    const backups = await eventually(async () => {
-      const all = (await callOperator(here.home, 'BackupList')).backups;
-      const isReady = all.length === 2 && all.every(({ state }) => state === 'READY');
-      return isReady ? all : undefined;
-    }, 'another backup');
+    const newer = await eventually(
+      async () => (await list()).find(({ id, state }) => !older.has(id) && state === 'READY'),
+      'another backup',
+    );
     expect(hsm.state).toBe('ACTIVE');
-    const { id } = backups[1] ?? expect.unreachable();
-    exported = join(folder, 'exported');
+    const exported = join(folder, 'exported');
     const key = file('passphrase', `${PASSPHRASE}\nand a remark\n`);
-    const outcome = await run(['export', id, '-o', exported, '--passphrase-file', key]);
-    expect([outcome.code, outcome.stderr]).toEqual([0, '']);
-    expect(text(outcome)).toBe(
-      `${id} was written to ${exported}. Anyone with the passphrase can use its keys.\n`,
+    const written = await run(['export', newer.id, '-o', exported, '--passphrase-file', key]);
+    expect([written.code, written.stderr]).toEqual([0, '']);
+    expect(text(written)).toBe(
+      `${newer.id} was written to ${exported}. Anyone with the passphrase can use its keys.\n`,
     );
     expect(readFileSync(exported).includes('app_user')).toBe(false);
-  });
 
-  test('another installation imports it, and decrypts with its keys', async () => {
     const { home } = there.daemon;
     const wrong = await run(['import', exported], home, 'another passphrase\n');
     expect(wrong).toMatchObject({
@@ -102,6 +108,7 @@ describe('backup (needs earlier tests)', () => {
       cluster: (await here.status()).cluster.id,
       region: REGION,
     });
+    expect(await listImported()).toHaveLength(1);
     const { ClusterId } = await there.create({ SourceBackupId: id });
     const { HsmId = '' } = await there.createHsm(ClusterId);
     await there.active(ClusterId, 1);
@@ -114,31 +121,26 @@ describe('backup (needs earlier tests)', () => {
     const session = await client.login('kmsuser', user.password);
     const page = { after: '', limit: 10 };
     const { keys } = await client.ask<'find'>('find', page, { session });
-    const [key] = keys;
+    const [found] = keys;
     expect(keys).toHaveLength(1);
     const { header, iv, tag, ...parts } = parseCiphertext(ciphertext) ?? expect.unreachable();
     const data = Buffer.concat([parts.ciphertext, tag]);
-    const fields = { keyId: key?.id, iv, aad: authenticatedData(header), data };
+    const fields = { keyId: found?.id, iv, aad: authenticatedData(header), data };
     const opened = await client.ask<'decrypt'>('decrypt', fields, { session });
     expect(Buffer.from(opened.data)).toEqual(PLAINTEXT);
   });
 
   test('import refuses a damaged file', async () => {
     const damaged = join(folder, 'damaged');
-    writeFileSync(damaged, readFileSync(exported).subarray(0, -1));
+    const key = file('passphrase', PASSPHRASE);
+    await run(['export', (await firstBackup()).id, '-o', damaged, '--passphrase-file', key]);
+    writeFileSync(damaged, readFileSync(damaged).subarray(0, -1));
     const { home } = there.daemon;
-    // this cluster's automatic backups continue in the meantime
-    const { id } = (await here.status()).cluster;
-    const imported = async (): Promise<BackupStatus[]> =>
-      (JSON.parse(text(await run(['list', '--json'], home))) as BackupStatus[]).filter(
-        ({ cluster }) => cluster === id,
-      );
-    const before = await imported();
-    expect(before).toHaveLength(1);
+    const before = await listImported();
     const outcome = await run(['import', damaged], home, `${PASSPHRASE}\n`);
     expect(outcome.code).toBe(254);
     expect(outcome.stderr).toContain('KeyspanBackupRefused');
-    expect(await imported()).toEqual(before);
+    expect(await listImported()).toEqual(before);
   });
 
   test.each([

@@ -59,6 +59,7 @@ test('a secret on standard output is not followed by a message, and changes no m
 test('cert issue writes through a link, and makes the key private', async () => {
   const key = join('out', 'client.key');
   const { stdout } = await run(`mkdir out; echo old > real; ln -s ../real ${key}
-    keyspan cert issue --principal arn:aws:iam::123456789012:user/alice --out out > /dev/null; stat -c %a real; cat real`);
+    keyspan cert issue --principal arn:aws:iam::123456789012:user/alice --out out > /dev/null
+    stat -c %a real; cat real`);
   expect(stdout).toMatch(/^600\n-----BEGIN PRIVATE KEY-----\n/);
 });

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import { ERRORS } from '../../../src/core/errors.js';
@@ -9,6 +9,7 @@ import type { Sealed } from '../../../src/core/vault.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
 import { SYMMETRIC } from '../../../src/core/vault.js';
+import { step } from '../../support/step.js';
 
 const REGION = 'us-east-1';
 const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
@@ -78,10 +79,10 @@ async function related(mode?: 'NON_FIPS'): Promise<RunningCluster> {
   });
 }
 
-describe('a cluster from a backup (needs earlier tests)', () => {
+test('a cluster from a backup is a working, independent copy', async () => {
   let relative: RunningCluster;
 
-  test('is a new cluster of the same family, without HSMs', async () => {
+  await step('is a new cluster of the same family, without HSMs', async () => {
     relative = await related();
     const { record: first } = fixture.own;
     expect(relative.record).toMatchObject({
@@ -96,7 +97,7 @@ describe('a cluster from a backup (needs earlier tests)', () => {
     expect(relative.record.restoreFrom).toBe(relative.record.sourceBackupId);
   });
 
-  test('has the keys and users when it has HSMs', async () => {
+  await step('has the keys and users when it has HSMs', async () => {
     const { control } = fixture.parts;
     await Promise.all(['a', 'b'].map((zone) => control.createHsm(relative, `${REGION}${zone}`)));
     await fixture.serving(relative, 2);
@@ -108,7 +109,7 @@ describe('a cluster from a backup (needs earlier tests)', () => {
     );
   });
 
-  test('creates and destroys keys independently of the original', async () => {
+  await step('creates and destroys keys independently of the original', async () => {
     const [key] = [...ciphertexts.keys()];
     if (!key) expect.unreachable();
     await fixture.store.commit(relative.ledger.tombstone(key));
@@ -119,7 +120,7 @@ describe('a cluster from a backup (needs earlier tests)', () => {
     expect(await countWorkingKeys(fixture.own)).toBe(KEYS);
   });
 
-  test('works after a restart', async () => {
+  await step('works after a restart', async () => {
     const { id } = relative;
     await fixture.close();
     await fixture.open();
@@ -129,10 +130,10 @@ describe('a cluster from a backup (needs earlier tests)', () => {
   });
 });
 
-describe('a cluster whose HSMs were all deleted (needs earlier tests)', () => {
+test('a cluster whose HSMs were all deleted comes back from its latest backup', async () => {
   let relative: RunningCluster;
 
-  test('is active, and its next HSM gets the keys of the latest backup', async () => {
+  await step('is active, and its next HSM gets the keys of the latest backup', async () => {
     const { control } = fixture.parts;
     relative = await related('NON_FIPS');
     await control.createHsm(relative, `${REGION}a`);
@@ -156,7 +157,7 @@ describe('a cluster whose HSMs were all deleted (needs earlier tests)', () => {
     expect(log.trim().split('\n').at(-1)).toContain('END_MARKER_OPCODE');
   });
 
-  test('allows deleting a broken last HSM if a backup has all keys', async () => {
+  await step('allows deleting a broken last HSM if a backup has all keys', async () => {
     const { control, jobs } = fixture.parts;
     const [member] = relative.members;
     if (!member) expect.unreachable();
@@ -169,7 +170,7 @@ describe('a cluster whose HSMs were all deleted (needs earlier tests)', () => {
     expect(relative.record.restoreFrom).toBe(kept);
   });
 
-  test('refuses new HSMs while that backup is damaged', async () => {
+  await step('refuses new HSMs while that backup is damaged', async () => {
     const { control, backups } = fixture.parts;
     const id = relative.record.restoreFrom ?? expect.unreachable();
     const path = join(fixture.config.home.backups, `${id}.backup`);

@@ -9,13 +9,13 @@ import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { Ec2Client } from '../../support/aws/ec2-client.js';
 import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { step } from '../../support/step.js';
 
-// The tests share one cluster, and depend on their order.
 let scene: KeyStoreScene;
 let account: CloudHsmAccount;
 let ec2: Ec2Client;
 let VpcId: string;
-/** in the zones a, b and c; the last one has no HSM */
+/** in the zones a, b and c; the last one has no HSM, and one test deletes it */
 let SubnetIds: string[];
 let GroupId: string;
 
@@ -44,7 +44,7 @@ async function expectInterfaces(count: number): Promise<void> {
   ).toEqual(hsms.map(({ EniId, EniIp, SubnetId }) => [EniId, EniIp, SubnetId].join()).sort());
 }
 
-describe('a cluster in the subnets of EC2 (needs earlier tests)', () => {
+describe('a cluster in the subnets of EC2', () => {
   test('takes its VPC and zones from them, and has a security group', async () => {
     const cluster = await account.cluster(scene.cluster);
     const [a, b, c] = SubnetIds;
@@ -61,7 +61,9 @@ describe('a cluster in the subnets of EC2 (needs earlier tests)', () => {
   });
 
   test('keeps what it uses from being deleted', async () => {
-    const [{ NetworkInterfaceId } = {}] = await ec2.list('NetworkInterfaces');
+    const [{ NetworkInterfaceId } = {}] = await ec2.list('NetworkInterfaces', {
+      'group-id': [GroupId],
+    });
     expect(await ec2.code('DeleteSubnet', { SubnetId: SubnetIds[0] })).toBe('DependencyViolation');
     expect(await ec2.code('DeleteSecurityGroup', { GroupId })).toBe('DependencyViolation');
     expect(await ec2.code('DeleteNetworkInterface', { NetworkInterfaceId })).toBe(
@@ -86,7 +88,7 @@ describe('a cluster in the subnets of EC2 (needs earlier tests)', () => {
       [{ SubnetIds: [a, twin] }, /only one per zone/],
       [{ SubnetIds: [a, ...other.SubnetIds] }, /different VPCs/],
       [{ SubnetIds: [a, 'subnet-0123abcd'] }, /'subnet-0123abcd' does not exist/],
-      [{ SubnetIds, NetworkType: 'DUALSTACK' }, /IPv6/],
+      [{ SubnetIds: [a], NetworkType: 'DUALSTACK' }, /IPv6/],
     ] as [object, RegExp][]) {
       await expect(account.create(wanted)).rejects.toMatchObject(refusal(message));
     }
@@ -133,7 +135,7 @@ describe('a cluster in the subnets of EC2 (needs earlier tests)', () => {
   });
 });
 
-describe('a key store (needs earlier tests)', () => {
+test("a key store depends on its cluster's network", async () => {
   let store: string;
   const rule = (): object => ({
     GroupId,
@@ -142,7 +144,7 @@ describe('a key store (needs earlier tests)', () => {
     ],
   });
 
-  test("needs the rules of the cluster's group in both directions", async () => {
+  await step("needs the rules of the cluster's group in both directions", async () => {
     const invalid = {
       name: 'CloudHsmClusterInvalidConfigurationException',
       message: expect.stringContaining(GroupId) as string,
@@ -156,7 +158,7 @@ describe('a key store (needs earlier tests)', () => {
     await ec2.call('AuthorizeSecurityGroupEgress', rule());
   });
 
-  test('needs a free address in each subnet', async () => {
+  await step('needs a free address in each subnet', async () => {
     const filler = { SubnetId: SubnetIds[2], SecondaryPrivateIpAddressCount: 10 };
     const NetworkInterfaceId = await ec2.create('NetworkInterface', filler);
     expect(await scene.connect(store)).toBe('FAILED INSUFFICIENT_FREE_ADDRESSES_IN_SUBNET');
@@ -165,7 +167,7 @@ describe('a key store (needs earlier tests)', () => {
     expect(await scene.connect(store)).toBe('CONNECTED');
   });
 
-  test('works while an HSM is killed', async () => {
+  await step('works while an HSM is killed', async () => {
     const ciphertext = await scene.encrypt((await scene.createKey(store)).KeyId);
     const [{ HsmId: id } = { HsmId: '' }] = await account.active(scene.cluster, 2);
     await scene.operate('HsmKill', { id });
@@ -174,7 +176,7 @@ describe('a key store (needs earlier tests)', () => {
     await expectInterfaces(2);
   });
 
-  test('needs every subnet, even one without an HSM', async () => {
+  await step('needs every subnet, even one without an HSM', async () => {
     await scene.disconnect(store);
     await ec2.call('DeleteSubnet', { SubnetId: SubnetIds[2] });
     expect(await scene.connect(store)).toBe('FAILED SUBNET_NOT_FOUND');
@@ -186,7 +188,7 @@ describe('a key store (needs earlier tests)', () => {
   });
 });
 
-describe('a daemon that is killed leaves no interface behind (needs earlier tests)', () => {
+describe('a daemon that is killed leaves no interface behind', () => {
   async function killAt(operation: string, work: () => Promise<unknown>): Promise<void> {
     const rule = { operation, when: 'after', nth: 1, times: 1, action: { do: 'crash' } };
     await scene.operate('FaultAdd', { cluster: scene.cluster, hsm: 'daemon', rule });
@@ -203,6 +205,7 @@ describe('a daemon that is killed leaves no interface behind (needs earlier test
       .toBe('down');
     await account.daemon.kill();
     await account.up({ faults: true });
+    scene.connectClient();
   }
   // the other HSM in this zone has an address in the upper half
   const IpAddress = '10.42.0.4';
@@ -221,7 +224,7 @@ describe('a daemon that is killed leaves no interface behind (needs earlier test
   });
 });
 
-test('a backup is restored into other subnets, and deleted clusters leave their VPCs (needs earlier tests)', async () => {
+test('a backup is restored into other subnets, and deleted clusters leave their VPCs', async () => {
   const BackupId = await eventually(async () => {
     const { Backups = [] } = await account.client.send(new DescribeBackupsCommand({}));
     return Backups.find(({ BackupState }) => BackupState === 'READY')?.BackupId;
@@ -244,7 +247,7 @@ test('a backup is restored into other subnets, and deleted clusters leave their 
   await ec2.call('DeleteVpc', { VpcId: network.VpcId });
 });
 
-test('a group that is still in use outlives its cluster as an ordinary one (needs earlier tests)', async () => {
+test('a group that is still in use outlives its cluster as an ordinary one', async () => {
   const { SubnetIds: subnets } = await ec2.createNetwork('a');
   const { ClusterId, SecurityGroup: id } = await account.create({ SubnetIds: subnets });
   const NetworkInterfaceId = await ec2.create('NetworkInterface', {

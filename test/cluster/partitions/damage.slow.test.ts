@@ -13,6 +13,7 @@ import {
   SoftHsmFixture,
 } from '../../support/pkcs11/softhsm-fixture.js';
 import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
+import { MANY_STEPS, step } from '../../support/step.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {
@@ -168,64 +169,78 @@ async function forgetChange(change: () => Promise<unknown>): Promise<void> {
   await daemon.up(options);
 }
 
-test('an object that no HSM has leaves the others working', async () => {
-  const { client, session, slot } = await prepare();
-  await client.create(session, dataObject('scratch'));
-  await forgetChange(async () => {
-    const user = await fixture.open(slot);
-    const [scratch = 0] = await user.client.find(
-      user.session,
-      template({ [CKA.LABEL]: 'scratch' }),
+test(
+  'what an old store has lost does not harm the rest, and can be discarded',
+  MANY_STEPS,
+  async () => {
+    await step('an object that no HSM has leaves the others working', async () => {
+      const { client, session, slot } = await prepare();
+      await client.create(session, dataObject('scratch'));
+      await forgetChange(async () => {
+        const user = await fixture.open(slot);
+        const [scratch = 0] = await user.client.find(
+          user.session,
+          template({ [CKA.LABEL]: 'scratch' }),
+        );
+        await user.client.call('C_DestroyObject', [user.session, scratch]);
+      });
+
+      const later = await fixture.open(slot);
+      expect(await listLabels(later)).toEqual(['kept']);
+      await fixture.operate('StoreAdopt');
+      await later.client.create(later.session, dataObject('new'));
+      expect(await fixture.operate('ClusterCheck')).toMatchObject({ clean: false, lost: 1 });
+      const id = (await fixture.findToken(slot))?.hsm;
+      await fixture.operate('HsmStop', { id });
+      expect(await listLabels(later)).toEqual(['kept', 'new']);
+      await fixture.operate('HsmStart', { id });
+    });
+
+    await step(
+      'it blocks the removal of an HSM only while an HSM that may have it is down',
+      async () => {
+        const [first, second] = await fixture.daemon.allActive();
+        await fixture.operate('HsmStop', { id: first?.id });
+        await expect(fixture.operate('HsmReplace', { id: first?.id })).rejects.toThrow(
+          'too few copies',
+        );
+        await expect(fixture.operate('ClusterDiscardLost')).rejects.toThrow('not in service');
+        await fixture.operate('HsmStart', { id: first?.id });
+        await fixture.daemon.allActive();
+        await fixture.operate('HsmReplace', { id: second?.id });
+      },
     );
-    await user.client.call('C_DestroyObject', [user.session, scratch]);
-  });
 
-  const later = await fixture.open(slot);
-  expect(await listLabels(later)).toEqual(['kept']);
-  await fixture.operate('StoreAdopt');
-  await later.client.create(later.session, dataObject('new'));
-  expect(await fixture.operate('ClusterCheck')).toMatchObject({ clean: false, lost: 1 });
-  const id = (await fixture.findToken(slot))?.hsm;
-  await fixture.operate('HsmStop', { id });
-  expect(await listLabels(later)).toEqual(['kept', 'new']);
-  await fixture.operate('HsmStart', { id });
-});
+    await step('a store from before a PIN change loses only that token', async () => {
+      const [changed, other] = [await fixture.createToken('changed'), await prepare()];
+      await forgetChange(async () => {
+        const { client, session } = await fixture.open(changed.slot);
+        await client.call('C_SetPIN', [session, Buffer.from(PIN), Buffer.from('4321')]);
+      });
+      await expect(fixture.open(changed.slot)).rejects.toThrow('DEVICE_REMOVED');
+      await fixture.operate('StoreAdopt');
+      expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
 
-test('it blocks the removal of an HSM only while an HSM that may have it is down', async () => {
-  needsOneMachine('the previous test loses the object');
-  const [first, second] = await fixture.daemon.allActive();
-  await fixture.operate('HsmStop', { id: first?.id });
-  await expect(fixture.operate('HsmReplace', { id: first?.id })).rejects.toThrow('too few copies');
-  await expect(fixture.operate('ClusterDiscardLost')).rejects.toThrow('not in service');
-  await fixture.operate('HsmStart', { id: first?.id });
-  await fixture.daemon.allActive();
-  await fixture.operate('HsmReplace', { id: second?.id });
-});
-
-test('a store from before a PIN change loses only that token', async () => {
-  const [changed, other] = [await fixture.createToken('changed'), await prepare()];
-  await forgetChange(async () => {
-    const { client, session } = await fixture.open(changed.slot);
-    await client.call('C_SetPIN', [session, Buffer.from(PIN), Buffer.from('4321')]);
-  });
-  await expect(fixture.open(changed.slot)).rejects.toThrow('DEVICE_REMOVED');
-  await fixture.operate('StoreAdopt');
-  expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
-
-  const { label = '', serial } = (await fixture.findToken(changed.slot)) ?? {};
-  const tokens = [{ label, pin: PIN }];
-  expect(await fixture.operate('TokenSeed', { tokens })).toMatchObject({ unavailable: [label] });
-  await fixture.daemon.allActive();
-  const { lostKeys } = await fixture.operate('ClusterCheck');
-  expect(lostKeys).toContainEqual(
-    expect.objectContaining({ kind: 'token', token: { label, serial } }),
-  );
-  expect(await fixture.operate('ClusterDiscardLost')).toEqual({ discarded: lostKeys });
-  await fixture.operate('ClusterDiscardUnknown');
-  expect(await fixture.operate('ClusterCheck', { repair: true })).toMatchObject({ clean: true });
-  expect(await fixture.operate('TokenSeed', { tokens })).toMatchObject({ made: 1 });
-  expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
-});
+      const { label = '', serial } = (await fixture.findToken(changed.slot)) ?? {};
+      const tokens = [{ label, pin: PIN }];
+      expect(await fixture.operate('TokenSeed', { tokens })).toMatchObject({
+        unavailable: [label],
+      });
+      await fixture.daemon.allActive();
+      const { lostKeys } = await fixture.operate('ClusterCheck');
+      expect(lostKeys).toContainEqual(
+        expect.objectContaining({ kind: 'token', token: { label, serial } }),
+      );
+      expect(await fixture.operate('ClusterDiscardLost')).toEqual({ discarded: lostKeys });
+      await fixture.operate('ClusterDiscardUnknown');
+      expect(await fixture.operate('ClusterCheck', { repair: true })).toMatchObject({
+        clean: true,
+      });
+      expect(await fixture.operate('TokenSeed', { tokens })).toMatchObject({ made: 1 });
+      expect(await listLabels(await fixture.open(other.slot))).toEqual(['kept']);
+    });
+  },
+);
 
 describe('a working directory is wiped', () => {
   const waitUntilWiped = ({ file }: Scene): Promise<boolean> =>
@@ -237,6 +252,7 @@ describe('a working directory is wiped', () => {
     await fixture.operate('HsmKill', { id });
     expect(await waitUntilWiped(scene)).toBe(true);
     await fixture.operate('HsmStart', { id });
+    await fixture.daemon.allActive();
   });
 
   test('when its HSM and the daemon are killed together', async () => {
@@ -246,5 +262,6 @@ describe('a working directory is wiped', () => {
     for (const { pid } of hsms) process.kill(pid ?? expect.unreachable(), 'SIGKILL');
     await fixture.daemon.kill();
     expect(await waitUntilWiped(scene)).toBe(true);
+    await fixture.daemon.up(fixture.options);
   });
 });

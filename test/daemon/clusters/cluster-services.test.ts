@@ -1,6 +1,6 @@
-// These tests follow one home that begins without the default cluster.
+// Each test has a home that begins without the default cluster.
 import { CreateKeyCommand, KMSClient } from '@aws-sdk/client-kms';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   ClusterRecords,
   listClusterRecords,
@@ -9,11 +9,11 @@ import { openStore } from '../../../src/store/open.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 
 let account: CloudHsmAccount;
-beforeAll(async () => {
+beforeEach(async () => {
   // here all HSMs get their ports from the installation's block, even in made-up subnets
   account = await CloudHsmAccount.open({ eniMode: 'ports' });
 });
-afterAll(() => account?.[Symbol.asyncDispose]());
+afterEach(() => account?.[Symbol.asyncDispose]());
 
 /** Stops the daemon, and runs `work` on the records of the default cluster and the other one. */
 async function withRecords<T>(
@@ -41,16 +41,14 @@ test('KMS says that the default cluster is missing, with an error that is not re
   });
 });
 
-test('a default cluster that is added later gets addresses of its own', async () => {
+test('a default cluster that is added later gets addresses of its own, and gives way in a conflict', async () => {
   const { ClusterId } = await account.create();
   await account.createHsm(ClusterId);
   await account.claimable(ClusterId);
   await account.daemon.down();
   await account.up({ cluster: true, hsms: 1 });
   expect(new Set(await withRecords(listPorts)).size).toBe(2);
-});
 
-test("an HSM of the default cluster gives way if it has another HSM's address (needs earlier tests)", async () => {
   const shared = await withRecords(async (own, other) => {
     const [[{ id } = expect.fail()], [eniPort = 0]] = [await own.hsms(), await listPorts(other)];
     await own.changeHsm(id, (hsm) => ({ ...hsm, eniPort }));

@@ -86,8 +86,9 @@ const decrypted = async (CiphertextBlob: Uint8Array | undefined): Promise<string
   return Buffer.from(plaintext ?? []).toString();
 };
 
-describe('KMS of one installation (needs earlier tests)', () => {
-  test("accepts the credential file created by the other installation's XKS proxy", async () => {
+describe('KMS of one installation', () => {
+  // the store is created from the credential file of the other installation's XKS proxy
+  beforeAll(async () => {
     const made = JSON.parse(readFileSync(credential, 'utf8')) as Pick<
       CreateCustomKeyStoreRequest,
       'XksProxyUriPath' | 'XksProxyAuthenticationCredential'
@@ -106,18 +107,18 @@ describe('KMS of one installation (needs earlier tests)', () => {
       expect(ConnectionErrorCode).toBeUndefined();
       return ConnectionState === 'CONNECTED' ? true : undefined;
     }, 'the store is connected');
-  });
-
-  test("encrypts with a key on the other installation's HSMs, even when one of them is killed", async () => {
-    const wanted = {
+    const key = {
       Origin: 'EXTERNAL_KEY_STORE',
       CustomKeyStoreId,
       XksKeyId: 'orders',
     } as const;
-    ({ KeyId } = (await kms.send(new CreateKeyCommand(wanted))).KeyMetadata ?? {});
+    ({ KeyId } = (await kms.send(new CreateKeyCommand(key))).KeyMetadata ?? {});
+  });
+
+  test("encrypts with a key on the other installation's HSMs, even when one of them is killed", async () => {
     const blob = await encrypt();
     expect(await decrypted(blob)).toBe('a plaintext');
-    const [first] = await theirs.hsms();
+    const [first] = await theirs.allActive();
     process.kill(first?.pid ?? expect.unreachable(), 'SIGKILL');
     expect(await decrypted(blob)).toBe('a plaintext');
     const own = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.KeyId;

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { createStoreKey } from '../../support/machines/machine-key-store.js';
 import { Machines, ROOT_KEY, type Machine } from '../../support/machines/machines.js';
+import { MANY_STEPS, step } from '../../support/step.js';
 
 const Plaintext = Uint8Array.of(1);
 
@@ -46,40 +47,53 @@ beforeAll(async () => {
 
 afterAll(() => machines[Symbol.asyncDispose]());
 
-test('a machine leads although no HSM is in service, and refuses to give up the keys', async () => {
-  await persist(() => b.operate('ClockAdvance', { byMs: 1 }));
-  await expect(b.operate('MachineRemove', { name: 'a', force: true })).rejects.toThrow(
-    /^Machine a cannot be removed, because cluster-\w+ still needs hsm-\w+\. No other HSM/,
+test('the other machine takes over from one that is lost', MANY_STEPS, async () => {
+  await step(
+    'a machine leads although no HSM is in service, and refuses to give up the keys',
+    async () => {
+      await persist(() => b.operate('ClockAdvance', { byMs: 1 }));
+      await expect(b.operate('MachineRemove', { name: 'a', force: true })).rejects.toThrow(
+        /^Machine a cannot be removed, because cluster-\w+ still needs hsm-\w+\. No other HSM/,
+      );
+      await b.operate('HsmStart', { id: own });
+      expect(await persist(decrypt)).toEqual(Plaintext);
+    },
   );
-  await b.operate('HsmStart', { id: own });
-  expect(await persist(decrypt)).toEqual(Plaintext);
-});
 
-test('a machine is removed with all its HSMs, after which keys can be created again (needs earlier tests)', async () => {
-  await expect(b.kms.send(new kms.CreateKeyCommand({}))).rejects.toThrow('enough HSMs');
-  const refused = await b.run('machine', 'remove', 'a');
-  expect(refused.stderr).toMatch(/\d of its keys are not in its latest backup. Use --force/);
-  expect((await b.operate('Status')).cluster?.hsms).toHaveLength(3);
-  expect((await b.run('machine', 'remove', 'a', '--force')).code).toBe(0);
-  await b.kms.send(new kms.CreateKeyCommand({}));
-  expect(await decrypt()).toEqual(Plaintext);
-  expect((await b.operate('Status')).cluster?.hsms.map(({ id }) => id)).toEqual([own]);
-});
+  await step(
+    'a machine is removed with all its HSMs, after which keys can be created again',
+    async () => {
+      await expect(b.kms.send(new kms.CreateKeyCommand({}))).rejects.toThrow('enough HSMs');
+      const refused = await b.run('machine', 'remove', 'a');
+      expect(refused.stderr).toMatch(/\d of its keys are not in its latest backup. Use --force/);
+      expect((await b.operate('Status')).cluster?.hsms).toHaveLength(3);
+      expect((await b.run('machine', 'remove', 'a', '--force')).code).toBe(0);
+      await b.kms.send(new kms.CreateKeyCommand({}));
+      expect(await decrypt()).toEqual(Plaintext);
+      expect((await b.operate('Status')).cluster?.hsms.map(({ id }) => id)).toEqual([own]);
+    },
+  );
 
-test('a cluster without HSMs comes back from its backup, without the newer keys (needs earlier tests)', async () => {
-  const [{ id: ClusterId, hsms }] = (await b.operate('Status')).clusters;
-  expect(hsms).toEqual([]);
-  const client = new cloudhsm.CloudHSMV2Client({
-    endpoint: b.url,
-    region: 'us-east-1',
-    credentials: ROOT_KEY,
-  });
-  onTestFinished(() => client.destroy());
-  await client.send(new cloudhsm.CreateHsmCommand({ ClusterId, AvailabilityZone: 'us-east-1b' }));
-  const { users } = await persist(() => b.operate('UserList', { cluster: ClusterId }));
-  expect(users.map(({ username }) => username)).toContain('kmsuser');
-  expect(await b.operate('ClusterCheck', { cluster: ClusterId })).toMatchObject({ lost: 0 });
-  await expect(
-    b.kms.send(new kms.EncryptCommand({ KeyId: storeKey, Plaintext })),
-  ).rejects.toMatchObject({ name: 'KMSInvalidStateException' });
-}, 120_000);
+  await step(
+    'a cluster without HSMs comes back from its backup, without the newer keys',
+    async () => {
+      const [{ id: ClusterId, hsms }] = (await b.operate('Status')).clusters;
+      expect(hsms).toEqual([]);
+      const client = new cloudhsm.CloudHSMV2Client({
+        endpoint: b.url,
+        region: 'us-east-1',
+        credentials: ROOT_KEY,
+      });
+      onTestFinished(() => client.destroy());
+      await client.send(
+        new cloudhsm.CreateHsmCommand({ ClusterId, AvailabilityZone: 'us-east-1b' }),
+      );
+      const { users } = await persist(() => b.operate('UserList', { cluster: ClusterId }));
+      expect(users.map(({ username }) => username)).toContain('kmsuser');
+      expect(await b.operate('ClusterCheck', { cluster: ClusterId })).toMatchObject({ lost: 0 });
+      await expect(
+        b.kms.send(new kms.EncryptCommand({ KeyId: storeKey, Plaintext })),
+      ).rejects.toMatchObject({ name: 'KMSInvalidStateException' });
+    },
+  );
+});

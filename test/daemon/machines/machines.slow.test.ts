@@ -1,29 +1,24 @@
-// Three daemons over one etcd. The tests build on each other, and the last ones end machines.
+// Three daemons over one etcd.
 import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import type { SecureVersion } from 'node:tls';
 import * as kms from '@aws-sdk/client-kms';
 import * as s3 from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { pause } from '../../../src/core/deadline.js';
-import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
+import { CKA, CKR } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
-import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
-import { DirectApplication } from '../../support/pkcs11/direct-application.js';
 import { createExternalKey, createStoreKey } from '../../support/machines/machine-key-store.js';
 import { Machines, ROOT_KEY, type Machine } from '../../support/machines/machines.js';
-import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
 import { query } from '../../support/aws/query-client.js';
 import { METADATA, XksCaller } from '../../support/xks/xks-caller.js';
-
-const TEXT = Buffer.from('sixteen bytes!!!');
-const ECB = { type: CKM.AES_ECB };
+import { MANY_STEPS, step } from '../../support/step.js';
+import { openApplication, TEXT } from '../../support/machines/machine-application.js';
 
 let machines: Machines;
 let [a, b, c] = [] as unknown as [Machine, Machine, Machine];
@@ -46,35 +41,6 @@ const outcome = (work: Promise<unknown>): Promise<string> =>
     (error) => error.name,
   );
 
-async function openApplication(on: Machine, pin?: string) {
-  const { cryptoUser } = await on.operate('Credentials');
-  const client = await P11Client.connect(on.started.endpoints.pkcs11, { offer: P11_DIALECT });
-  onTestFinished(() => client.close());
-  const [slot = 0] = await client.slots();
-  const session = await client.open(slot);
-  await client.login(session, pin ?? `${cryptoUser?.username}:${cryptoUser?.password}`);
-  const find = (label: string) => client.find(session, template({ [CKA.LABEL]: label }));
-  const generate = (label: string, isToken = true) => {
-    const given = { [CKA.LABEL]: label, [CKA.TOKEN]: isToken, [CKA.VALUE_LEN]: 32 };
-    const usage = { [CKA.ENCRYPT]: true, [CKA.DECRYPT]: true };
-    return client.generateKey(session, { type: CKM.AES_KEY_GEN }, template({ ...given, ...usage }));
-  };
-  const use = async (key = 0) => Buffer.from(await client.encrypt(session, ECB, key, TEXT));
-  /** Asks for a direct connection to an HSM, as Keyspan's module does. */
-  const bypass = async (handle = 0) => {
-    const init = P11_CALLS.C_EncryptInit.id;
-    const permit = await client.call('C_DirectUse', [session, init, ECB.type, handle]);
-    const [socket = '', ticket = ''] = permit.map((value) => value.trim());
-    const direct = new DirectApplication(socket, ticket);
-    onTestFinished(() => direct[Symbol.dispose]());
-    return {
-      hsm: basename(socket, '.app'),
-      use: () => direct.run('C_Encrypt', ECB, TEXT, { handle }),
-    };
-  };
-  return { client, session, find, generate, use, bypass };
-}
-
 /** Repeats a request as SDKs do, for example while there is no leader. */
 const persist = <T>(request: () => Promise<T>): Promise<T> =>
   eventually(() => request().catch(() => undefined), 'a request succeeds');
@@ -85,56 +51,21 @@ const allActive = (asked: Machine, count: number): Promise<true> =>
     return hsms.filter(({ state }) => state === 'ACTIVE').length === count || undefined;
   }, `${count} HSMs are active`);
 
-beforeAll(async () => {
+async function startFirstMachine(): Promise<void> {
   machines = await Machines.open({ xksPort: 0, keyStoreTimeoutMs: 10_000 });
   [a, b, c] = [machines.add('a'), machines.add('b'), machines.add('c')];
   await a.up(...machines.options(a));
   early = await encrypt(a, await createKey(a));
-}, 120_000);
+}
 
-afterAll(() => machines[Symbol.asyncDispose]());
+describe('every daemon serves every endpoint', () => {
+  beforeAll(async () => {
+    await startFirstMachine();
+    for (const one of [b, c])
+      await one.up(...machines.options(one), '--join', await machines.invite(a));
+  }, MANY_STEPS.timeout);
+  afterAll(() => machines[Symbol.asyncDispose]());
 
-describe('joining (needs earlier tests)', () => {
-  const attempt = (machine: Machine, file: string, options = machines.options(machine)) =>
-    machine.up(...options, '--join', file);
-
-  test('the first machine warns that it has all the keys', () => {
-    expect(a.started).toMatchObject({ state: 'READY', machine: 'a' });
-    expect(a.started.warnings).toEqual([expect.stringContaining('until a second one joins')]);
-  });
-
-  test('a refusal leaves the invitation usable, and it then works once', async () => {
-    const file = await machines.invite(a);
-    expect(lstatSync(file).mode & 0o777).toBe(0o600);
-    const copy = join(machines.folder, 'copy');
-    cpSync(machines.shared, copy, { recursive: true });
-    const options = machines.options(b, { shared: copy });
-    await expect(attempt(b, file, options)).rejects.toThrow('must mount the same directory');
-    expect(existsSync(findHome(b.home).installationKey)).toBe(false);
-    await attempt(b, file);
-    await expect(attempt(c, file)).rejects.toThrow('The invitation has been used');
-  }, 120_000);
-
-  test('a changed invitation is refused', async () => {
-    const file = await machines.invite(b);
-    writeFileSync(`${file}.cut`, readFileSync(file).subarray(0, 900));
-    await expect(attempt(c, `${file}.cut`)).rejects.toThrow('is not an invitation');
-    await attempt(c, file);
-  }, 120_000);
-
-  test('each machine ends up with the HSM of its zone, and the earlier keys', async () => {
-    const { state, cluster, warnings } = await c.operate('Status');
-    expect({ state, warnings }).toEqual({ state: 'READY', warnings: [] });
-    const places = cluster?.hsms.map(({ az, machine }) => `${az} ${machine}`).sort();
-    expect(places).toEqual(['us-east-1a a', 'us-east-1b b', 'us-east-1c c']);
-    expect(readdirSync(findHome(a.home).hsms)).toHaveLength(1);
-    const listed = (await b.run('machine', 'list')).stdout.toString();
-    expect(listed).toMatch(/^a +a +UP +leader .* 1\nb +b +UP +follower .* 1\nc +c +UP +follower/m);
-    for (const machine of machines.all) expect(await decrypt(machine, early)).toEqual(TEXT);
-  });
-});
-
-describe('every daemon serves every endpoint (needs earlier tests)', () => {
   test('a change to a key binds on all machines when it is acknowledged', async () => {
     const KeyId = await createKey(b);
     const everywhere = () => Promise.all(machines.all.map((on) => outcome(encrypt(on, KeyId))));
@@ -245,6 +176,7 @@ describe('every daemon serves every endpoint (needs earlier tests)', () => {
     expect(await again.use((await again.find('of-bob'))[0])).toEqual(await changing.use(key));
     const { users } = await a.operate('UserList');
     expect(JSON.stringify(users)).not.toContain('"locked":true');
+    expect((await b.run('hsm', 'audit', 'c')).stdout.toString()).toContain('bob');
   });
 
   test('one machine’s XKS proxy serves the others’ KMS until it is revoked', async () => {
@@ -339,7 +271,6 @@ describe('every daemon serves every endpoint (needs earlier tests)', () => {
       'c c',
     ]);
     expect((await c.run('audit', 'verify')).code).toBe(0);
-    expect((await b.run('hsm', 'audit', 'c')).stdout.toString()).toContain('bob');
   });
 
   test('what cannot work across machines is refused', async () => {
@@ -352,7 +283,47 @@ describe('every daemon serves every endpoint (needs earlier tests)', () => {
   });
 });
 
-describe('failures (needs earlier tests)', () => {
+test('three machines join, and outlast failures', MANY_STEPS, async () => {
+  onTestFinished(() => machines[Symbol.asyncDispose]());
+  await startFirstMachine();
+  const attempt = (machine: Machine, file: string, options = machines.options(machine)) =>
+    machine.up(...options, '--join', file);
+
+  await step('the first machine warns that it has all the keys', () => {
+    expect(a.started).toMatchObject({ state: 'READY', machine: 'a' });
+    expect(a.started.warnings).toEqual([expect.stringContaining('until a second one joins')]);
+  });
+
+  await step('a refusal leaves the invitation usable, and it then works once', async () => {
+    const file = await machines.invite(a);
+    expect(lstatSync(file).mode & 0o777).toBe(0o600);
+    const copy = join(machines.folder, 'copy');
+    cpSync(machines.shared, copy, { recursive: true });
+    const options = machines.options(b, { shared: copy });
+    await expect(attempt(b, file, options)).rejects.toThrow('must mount the same directory');
+    expect(existsSync(findHome(b.home).installationKey)).toBe(false);
+    await attempt(b, file);
+    await expect(attempt(c, file)).rejects.toThrow('The invitation has been used');
+  });
+
+  await step('a changed invitation is refused', async () => {
+    const file = await machines.invite(b);
+    writeFileSync(`${file}.cut`, readFileSync(file).subarray(0, 900));
+    await expect(attempt(c, `${file}.cut`)).rejects.toThrow('is not an invitation');
+    await attempt(c, file);
+  });
+
+  await step('each machine ends up with the HSM of its zone, and the earlier keys', async () => {
+    const { state, cluster, warnings } = await c.operate('Status');
+    expect({ state, warnings }).toEqual({ state: 'READY', warnings: [] });
+    const places = cluster?.hsms.map(({ az, machine }) => `${az} ${machine}`).sort();
+    expect(places).toEqual(['us-east-1a a', 'us-east-1b b', 'us-east-1c c']);
+    expect(readdirSync(findHome(a.home).hsms)).toHaveLength(1);
+    const listed = (await b.run('machine', 'list')).stdout.toString();
+    expect(listed).toMatch(/^a +a +UP +leader .* 1\nb +b +UP +follower .* 1\nc +c +UP +follower/m);
+    for (const machine of machines.all) expect(await decrypt(machine, early)).toEqual(TEXT);
+  });
+
   /** Encrypts and decrypts until the returned function is called, which reports all errors. */
   function keepBusy(...works: readonly (() => Promise<unknown>)[]): () => Promise<string[]> {
     const over = new AbortController();
@@ -368,7 +339,7 @@ describe('failures (needs earlier tests)', () => {
     };
   }
 
-  test('a machine whose HSM is killed uses the others', async () => {
+  await step('a machine whose HSM is killed uses the others', async () => {
     const id = (await a.operate('Status')).machines?.find(({ name }) => name === 'c')?.hsms[0];
     const finish = keepBusy(() => decrypt(c, early));
     await b.operate('HsmKill', { id });
@@ -381,40 +352,45 @@ describe('failures (needs earlier tests)', () => {
     expect(await a.operate('ClusterCheck')).toMatchObject({ clean: true, scarce: 0 });
   });
 
-  test('a leader that was paused beyond its lease allows nothing that was revoked', async () => {
-    const KeyId = await createKey(a);
-    const application = await openApplication(c);
-    const key = await application.generate('lasting');
-    const local = await openApplication(a);
-    const direct = await persist(async () => await local.bypass((await local.find('lasting'))[0]));
-    expect(await direct.use()).toEqual(await application.use(key));
-    const finish = keepBusy(
-      () => decrypt(b, early),
-      () => application.use(key),
-    );
-    process.kill(a.started.pid, 'SIGSTOP');
-    try {
-      await persist(() => b.kms.send(new kms.DisableKeyCommand({ KeyId })));
-      await application.generate('made-meanwhile');
-      // its HSM still runs, and can have heard of no change
-      expect(await direct.use()).toBe(CKR.FUNCTION_REJECTED);
-      // these wait in the kernel, and are the first that the daemon reads
-      const waiting = Array.from({ length: 4 }, () => outcome(encrypt(a, KeyId)));
-      await pause(200);
-      process.kill(a.started.pid, 'SIGCONT');
-      expect(await Promise.all(waiting)).not.toContain('ok');
-    } finally {
-      process.kill(a.started.pid, 'SIGCONT');
-    }
-    await eventually(async () => (await a.ping()) === 200 || undefined, 'it serves again');
-    expect(await outcome(encrypt(a, KeyId))).toBe('DisabledException');
-    await allActive(a, 3);
-    expect(await finish()).toEqual([]);
-    expect(await machines.leader(a)).not.toBe(a);
-    expect((await a.operate('Status')).cluster).not.toHaveProperty('storeBehind');
-  }, 120_000);
+  await step(
+    'a leader that was paused beyond its lease allows nothing that was revoked',
+    async () => {
+      const KeyId = await createKey(a);
+      const application = await openApplication(c);
+      const key = await application.generate('lasting');
+      const local = await openApplication(a);
+      const direct = await persist(
+        async () => await local.bypass((await local.find('lasting'))[0]),
+      );
+      expect(await direct.use()).toEqual(await application.use(key));
+      const finish = keepBusy(
+        () => decrypt(b, early),
+        () => application.use(key),
+      );
+      process.kill(a.started.pid, 'SIGSTOP');
+      try {
+        await persist(() => b.kms.send(new kms.DisableKeyCommand({ KeyId })));
+        await application.generate('made-meanwhile');
+        // its HSM still runs, and can have heard of no change
+        expect(await direct.use()).toBe(CKR.FUNCTION_REJECTED);
+        // these wait in the kernel, and are the first that the daemon reads
+        const waiting = Array.from({ length: 4 }, () => outcome(encrypt(a, KeyId)));
+        await pause(200);
+        process.kill(a.started.pid, 'SIGCONT');
+        expect(await Promise.all(waiting)).not.toContain('ok');
+      } finally {
+        process.kill(a.started.pid, 'SIGCONT');
+      }
+      await eventually(async () => (await a.ping()) === 200 || undefined, 'it serves again');
+      expect(await outcome(encrypt(a, KeyId))).toBe('DisabledException');
+      await allActive(a, 3);
+      expect(await finish()).toEqual([]);
+      expect(await machines.leader(a)).not.toBe(a);
+      expect((await a.operate('Status')).cluster).not.toHaveProperty('storeBehind');
+    },
+  );
 
-  test('a key store and cryptography outlast the death of the leader', async () => {
+  await step('a key store and cryptography outlast the death of the leader', async () => {
     const leader = await machines.leader(a);
     const other = leader === b ? c : b;
     const stored = await encrypt(a, await createStoreKey(other));
@@ -427,39 +403,47 @@ describe('failures (needs earlier tests)', () => {
     expect(await other.operate('Status')).toMatchObject({ state: 'DEGRADED' });
     await leader.up();
     for (const one of [later, stored]) expect(await decrypt(leader, one)).toEqual(TEXT);
-  }, 120_000);
+  });
 
-  test('a daemon that is cut off from etcd fails its health check, and recovers', async () => {
-    process.kill(machines.etcd.pid, 'SIGSTOP');
-    try {
-      await eventually(async () => (await b.ping()) === 503 || undefined, '/ping fails');
-      await expect(decrypt(b, early)).rejects.toThrow('cut off');
-      // it cannot know whether another machine has just created this access key
-      const credentials = { accessKeyId: 'AKIAIOSFODNN7EXAMPLE', secretAccessKey: 'new' };
-      const stranger = new kms.KMSClient({ endpoint: b.url, region: 'us-east-1', credentials });
-      onTestFinished(() => stranger.destroy());
-      await expect(stranger.send(new kms.ListKeysCommand({}))).rejects.toThrow('cut off');
-      expect(await b.operate('Status')).toMatchObject({ state: 'UNAVAILABLE' });
-    } finally {
-      process.kill(machines.etcd.pid, 'SIGCONT');
-    }
-    await persist(async () => await decrypt(b, await encrypt(b, await createKey(b))));
-  }, 120_000);
+  await step(
+    'a daemon that is cut off from etcd fails its health check, and recovers',
+    async () => {
+      process.kill(machines.etcd.pid, 'SIGSTOP');
+      try {
+        await eventually(async () => (await b.ping()) === 503 || undefined, '/ping fails');
+        await expect(decrypt(b, early)).rejects.toThrow('cut off');
+        // it cannot know whether another machine has just created this access key
+        const credentials = { accessKeyId: 'AKIAIOSFODNN7EXAMPLE', secretAccessKey: 'new' };
+        const stranger = new kms.KMSClient({ endpoint: b.url, region: 'us-east-1', credentials });
+        onTestFinished(() => stranger.destroy());
+        await expect(stranger.send(new kms.ListKeysCommand({}))).rejects.toThrow('cut off');
+        expect(await b.operate('Status')).toMatchObject({ state: 'UNAVAILABLE' });
+      } finally {
+        process.kill(machines.etcd.pid, 'SIGCONT');
+      }
+      await persist(async () => await decrypt(b, await encrypt(b, await createKey(b))));
+    },
+  );
 
-  test('a removed machine cannot come back, and keys then need both of the others', async () => {
-    await c.run('down');
-    await persist(() => a.operate('MachineRemove', { name: 'c' }));
-    await expect(c.up()).rejects.toThrow('was removed from it');
-    const backups = readdirSync(join(machines.shared, 'backups'));
-    await c.run('down', '--delete');
-    expect(readdirSync(c.home)).toEqual(['keyspan.yaml']);
-    expect(readdirSync(join(machines.shared, 'backups'))).toEqual(expect.arrayContaining(backups));
-    await a.operate('HsmAdd', { az: 'us-east-1a' });
-    await createKey(a);
-    await b.run('down');
-    await machines.leader(a, b);
-    await allActive(a, 2);
-    await expect(createKey(a)).rejects.toThrow('could not be stored on enough HSMs');
-    expect(await decrypt(a, early)).toEqual(TEXT);
-  }, 120_000);
+  await step(
+    'a removed machine cannot come back, and keys then need both of the others',
+    async () => {
+      await c.run('down');
+      await persist(() => a.operate('MachineRemove', { name: 'c' }));
+      await expect(c.up()).rejects.toThrow('was removed from it');
+      const backups = readdirSync(join(machines.shared, 'backups'));
+      await c.run('down', '--delete');
+      expect(readdirSync(c.home)).toEqual(['keyspan.yaml']);
+      expect(readdirSync(join(machines.shared, 'backups'))).toEqual(
+        expect.arrayContaining(backups),
+      );
+      await a.operate('HsmAdd', { az: 'us-east-1a' });
+      await createKey(a);
+      await b.run('down');
+      await machines.leader(a, b);
+      await allActive(a, 2);
+      await expect(createKey(a)).rejects.toThrow('could not be stored on enough HSMs');
+      expect(await decrypt(a, early)).toEqual(TEXT);
+    },
+  );
 });

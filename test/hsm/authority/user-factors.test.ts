@@ -68,7 +68,7 @@ async function listed(name: string): Promise<unknown> {
   return users.find(({ username }) => username === name);
 }
 
-describe('a login with a second factor (needs earlier tests)', () => {
+describe('a login with a second factor', () => {
   test('needs both factors, and does not reveal whether the password is correct', async () => {
     const session = await newUser('amy');
     const before = await logIn('amy');
@@ -88,20 +88,21 @@ describe('a login with a second factor (needs earlier tests)', () => {
   });
 
   test('accepts each token once, before it expires, in the same boot', async () => {
-    const once = await factor('amy');
-    await logIn('amy', once);
-    await expect(logIn('amy', once)).rejects.toEqual(WRONG);
-    const late = await factor('amy');
+    await enable(await newUser('ann'), 'ann');
+    const once = await factor('ann');
+    await logIn('ann', once);
+    await expect(logIn('ann', once)).rejects.toEqual(WRONG);
+    const late = await factor('ann');
     fixture.aheadMs = LIMITS.quorum_token_ttl_ms + 1_000;
-    await expect(logIn('amy', late)).rejects.toEqual(WRONG);
+    await expect(logIn('ann', late)).rejects.toEqual(WRONG);
     fixture.aheadMs = 0;
-    const old = await factor('amy');
+    const old = await factor('ann');
     fixture.restart();
     admin = await fixture.login('admin', PASSWORD);
-    await expect(logIn('amy', old)).rejects.toEqual(WRONG);
-    expect(fixture.machine.user('amy')?.failures).toBe(3);
-    await logIn('amy', await factor('amy'));
-    expect(fixture.machine.user('amy')?.failures).toBe(0);
+    await expect(logIn('ann', old)).rejects.toEqual(WRONG);
+    expect(fixture.machine.user('ann')?.failures).toBe(3);
+    await logIn('ann', await factor('ann'));
+    expect(fixture.machine.user('ann')?.failures).toBe(0);
   });
 
   test('counts a wrong factor like a wrong password, and locks the user', async () => {
@@ -130,7 +131,8 @@ describe('a login with a second factor (needs earlier tests)', () => {
   });
 
   test('ignores the second factor if the user has not registered one', async () => {
-    expect(await logIn('max', await factor('max'))).toBeGreaterThan(0);
+    await newUser('ned');
+    expect(await logIn('ned', await factor('ned'))).toBeGreaterThan(0);
   });
 });
 
@@ -174,10 +176,10 @@ describe('registering a key', () => {
   test('is allowed for oneself, and for others by an admin', async () => {
     const session = await newUser('sue');
     const theirs = { ...named('sue'), publicKey: signer.der };
-    const max = await logIn('max');
-    const proof = await proofBy(max);
+    const sam = await newUser('sam');
+    const proof = await proofBy(sam);
     await expect(
-      fixture.ask('user-change-mfa', { ...theirs, proof }, { session: max }),
+      fixture.ask('user-change-mfa', { ...theirs, proof }, { session: sam }),
     ).rejects.toEqual(refused('HsmRoleRefused'));
     await enable(admin, 'sue', { password: 'password-3' });
     expect(fixture.machine.session(session)).toBeUndefined();

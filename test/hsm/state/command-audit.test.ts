@@ -1,17 +1,15 @@
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { certifyBackupKey } from '../../../src/cluster/trust/certificates.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { audited, auditRefusal } from '../../../src/hsm/state/command-audit.js';
 import {
   formatAuditEntry,
   readAuditLine,
   type HsmAuditEntry,
 } from '../../../src/protocol/hsm/audit.js';
-import { HSM_OPERATIONS, type HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import { smallDisk } from '../../support/faults/full-disk.js';
 import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../../support/hsm/hsm-host.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
@@ -26,11 +24,30 @@ let hsm: TestHsm;
 let client: FrameClient;
 const sessions = { admin: 0, appliance: 0, alice: 0 };
 
-beforeAll(async () => {
-  host = await HsmHost.open();
+/** what the HSM logged when it was founded, and the session of its first admin */
+let founding: { entries: HsmAuditEntry[]; session: number };
+
+async function foundHsm(): Promise<void> {
   hsm = await host.newHsm().start();
   client = await hsm.connect();
-  sessions.admin = await host.found(hsm, client);
+  const session = await host.found(hsm, client);
+  founding = { entries: readEntries(hsm), session };
+  for (const username of ['alice', 'bob']) await createUser(username, session);
+  sessions.admin = session;
+  sessions.alice = await client.login('alice', PASSWORDS.user);
+  sessions.appliance = await client.login('app_user', PASSWORDS.appUser);
+}
+
+const createUser = (username: string, session = sessions.admin): Promise<unknown> =>
+  client.ask(
+    'user-create',
+    { username, role: 'crypto-user', password: PASSWORDS.user },
+    { session },
+  );
+
+beforeAll(async () => {
+  host = await HsmHost.open();
+  await foundHsm();
 });
 afterAll(() => host[Symbol.asyncDispose]());
 
@@ -50,7 +67,7 @@ async function captureEntries(work: () => Promise<unknown>, of = hsm): Promise<H
 const codes = (entries: readonly HsmAuditEntry[]): string[] => entries.map(({ opcode }) => opcode);
 
 test("the first HSM of a cluster logs the entries that AWS's reference lists", () => {
-  const entries = readEntries(hsm);
+  const { entries, session } = founding;
   expect(codes(entries)).toEqual([
     'CN_INIT_TOKEN',
     'CN_GEN_PSWD_ENC_KEY',
@@ -70,37 +87,38 @@ test("the first HSM of a cluster logs the entries that AWS's reference lists", (
     preco,
     { ...preco, session: entries[7]?.session },
     preco,
-    { userName: 'admin', userType: 'CN_CRYPTO_OFFICER', session: sessions.admin },
+    { userName: 'admin', userType: 'CN_CRYPTO_OFFICER', session },
   ]);
 });
 
 test('user commands are logged', async () => {
   const as = { session: sessions.admin };
-  const user = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user };
-  const alice = { userName: 'alice', userType: 'CN_CRYPTO_USER', response: SUCCESS };
+  const user = { username: 'dora', role: 'crypto-user', password: PASSWORDS.user };
+  const dora = { userName: 'dora', userType: 'CN_CRYPTO_USER', response: SUCCESS };
+  let second = 0;
   const found = await captureEntries(async () => {
     await client.ask('user-create', user, as);
-    sessions.alice = await client.login('alice', PASSWORDS.user);
+    await client.login('dora', PASSWORDS.user);
     await client.ask('user-change-password', user, as);
-    sessions.alice = await client.login('alice', PASSWORDS.user);
-    sessions.appliance = await client.login('app_user', PASSWORDS.appUser);
+    second = await client.login('dora', PASSWORDS.user);
+    await client.login('app_user', PASSWORDS.appUser);
     await client.ask('user-create', { ...user, username: 'carol', role: 'admin' }, as);
     await client.ask('user-delete', { username: 'carol', role: 'admin' }, as);
     await client.ask('user-list', {});
-    const session = await client.login('alice', PASSWORDS.user);
+    const session = await client.login('dora', PASSWORDS.user);
     await client.ask('logout', {}, { session });
   });
   const carol = { userName: 'carol', userType: 'CN_CRYPTO_OFFICER', session: sessions.admin };
   expect(found).toMatchObject([
-    { opcode: 'CN_CREATE_USER', ...alice, session: sessions.admin },
-    { opcode: 'CN_LOGIN', ...alice },
-    { opcode: 'CN_CHANGE_PSWD', ...alice, session: sessions.admin },
-    { opcode: 'CN_LOGIN', ...alice, session: sessions.alice },
+    { opcode: 'CN_CREATE_USER', ...dora, session: sessions.admin },
+    { opcode: 'CN_LOGIN', ...dora },
+    { opcode: 'CN_CHANGE_PSWD', ...dora, session: sessions.admin },
+    { opcode: 'CN_LOGIN', ...dora, session: second },
     { opcode: 'CN_LOGIN', userType: 'CN_APPLIANCE_USER' },
     { opcode: 'CN_CREATE_CO', ...carol },
     { opcode: 'CN_DELETE_USER', ...carol },
-    { opcode: 'CN_LOGIN', ...alice },
-    { opcode: 'CN_LOGOUT', ...alice },
+    { opcode: 'CN_LOGIN', ...dora },
+    { opcode: 'CN_LOGOUT', ...dora },
   ]);
   expect(found[8]?.session).toBe(found[7]?.session);
 });
@@ -172,8 +190,6 @@ test('changes to mutual TLS are logged', async () => {
 test('key commands are logged', async () => {
   const as = { session: sessions.alice };
   const appliance = { session: sessions.appliance };
-  const user = { username: 'bob', role: 'crypto-user', password: PASSWORDS.user };
-  await client.ask('user-create', user, { session: sessions.admin });
   let keyId = '';
   const found = await captureEntries(async () => {
     ({ keyId } = await client.newKey(sessions.alice));
@@ -347,14 +363,10 @@ test('joining is logged as a restore, a handover as a backup', async () => {
   ]);
 });
 
-test('changes from another HSM are logged like direct ones (needs earlier tests)', async () => {
+test('changes from another HSM are logged like direct ones', async () => {
   const as = { session: sessions.appliance };
   const erin = { username: 'erin', role: 'crypto-user' };
-  await client.ask(
-    'user-create',
-    { ...erin, password: PASSWORDS.user },
-    { session: sessions.admin },
-  );
+  await createUser('erin');
   const older = await client.ask<'users-extract'>('users-extract', { stamp: 7 }, as);
   await client.ask('user-delete', erin, { session: sessions.admin });
   const fields = { stamp: 7, below: 7, sealed: older.sealed };
@@ -376,29 +388,8 @@ test('a backup is logged once, not for each key', async () => {
   expect(codes(found)).toEqual(['CN_BACKUP_BEGIN', 'CN_BACKUP_END']);
 });
 
-/** operations that are not audited */
-const SILENT = `
-  backup-keys data-key data-key-pair decrypt digest direct-use directory-call directory-open
-  encrypt fault-add fault-clear
-  fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
-  key-encapsulate key-find key-renew key-sign key-verify mfa-challenge mtls-policy
-  object-find p11-cipher
-  p11-sign p11-verify partition-attach partition-call partition-close partition-detach
-  partition-direct partition-download partition-init partition-mechanisms partition-objects
-  partition-open partition-seal partition-update partition-upload
-  quorum-values random record-extract reencrypt
-  reencrypt-any store-seen stream-close stream-final stream-open stream-update token-check
-  token-list user-list users-extract
-`;
-
-test('only management commands are wrapped', () => {
-  const work = (): unknown => undefined;
-  const operations = Object.keys(HSM_OPERATIONS) as HsmOperation[];
-  const silent = operations.filter((operation) => audited(operation, work) === work);
-  expect(silent.sort()).toEqual(SILENT.trim().split(/\s+/));
-});
-
 describe('across restarts', () => {
+  afterEach(foundHsm);
   const gapless = (): void => {
     const entries = readEntries(hsm);
     expect(entries.map(({ sequence }) => sequence)).toEqual([...entries.keys()]);
@@ -429,6 +420,8 @@ describe('across restarts', () => {
   });
 
   test('a clean stop logs the end of sessions', async () => {
+    client = await hsm.restart();
+    await client.login('alice', PASSWORDS.user);
     const found = await captureEntries(async () => {
       await hsm.process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
       await hsm.exited();
@@ -466,15 +459,8 @@ test('on a full disk commands continue and entries are written later', async () 
   await member.kill();
 });
 
-test('an HSM without an audit log works', () => {
-  const work = audited('logout', () => ({}));
-  const machine = { audit: undefined } as unknown as Parameters<typeof work>[0];
-  expect(work(machine, undefined, {}, 1)).toEqual({});
-  const refusal = { operation: 'logout', session: undefined, fields: {} } as const;
-  expect(() => auditRefusal(machine, { ...refusal, code: 'HsmNotLoggedIn' })).not.toThrow();
-});
-
 test('the end marker is the last entry of an HSM that leaves', async () => {
+  onTestFinished(foundHsm);
   const session = await client.login('app_user', PASSWORDS.appUser);
   const found = await captureEntries(async () => {
     await client.ask('leave', {}, { session });

@@ -2,7 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { callOperator } from '../../../src/cli/operator-client.js';
 import { eventually, type DaemonFixture } from '../daemon/daemon-fixture.js';
 
-/** Creates a cluster from a backup of the default one, with an HSM in each zone, and returns its id. */
+/** Creates a cluster from a backup of the default one, with an HSM in each zone. */
 export async function cloneCluster(daemon: DaemonFixture, zones = ['a']): Promise<string> {
   const { cluster, region, endpoints } = await daemon.status();
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };

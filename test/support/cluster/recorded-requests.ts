@@ -20,7 +20,7 @@ export function useRecordedRequests() {
       const result = await send.call(this, action, params);
       const hook = hooks.get(action);
       hooks.delete(action);
-      await hook?.(result as Fields);
+      await hook?.(result);
       return result;
     });
   });
@@ -30,7 +30,8 @@ export function useRecordedRequests() {
   return {
     actions: (): string[] => sent.map(({ action }) => action),
     /** The parameters of each request for `action`, without the session token. */
-    params: (action: string): Fields[] => all(action).map(({ session: _, ...rest }) => rest),
+    params: (action: string): Fields[] =>
+      all(action).map((one) => ({ ...one, session: undefined })),
     sessions: (action: string): unknown[] => all(action).map(({ session }) => session),
     /** Runs `hook` once, when the daemon next answers `action`, before the command continues. */
     after: (action: string, hook: (result: Fields) => Promise<void>) =>

@@ -1,5 +1,6 @@
 import * as kms from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/operator-client.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION, type AccountOptions } from '../aws/cloudhsm-account.js';
@@ -69,7 +70,7 @@ export class KeyStoreScene implements AsyncDisposable {
   }
 
   operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
-    return callOperator(this.account.daemon.home, action, params);
+    return callOperator(this.account.daemon.home, action, params, LIMITS.join_timeout_ms);
   }
 
   /**

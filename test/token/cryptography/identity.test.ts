@@ -1,5 +1,5 @@
 import { createPublicKey, verify, type KeyObject } from 'node:crypto';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { findObjects, readAttributes } from '../../../src/token/objects.js';
 import {
@@ -11,11 +11,13 @@ import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { listKeys } from '../../support/hsm/token-state.js';
 
 let fixture: TokenFixture;
-let publicKey: KeyObject;
-beforeAll(() => {
+beforeEach(() => {
   fixture = TokenFixture.ready();
 });
-afterAll(() => fixture[Symbol.dispose]());
+afterEach(() => fixture[Symbol.dispose]());
+
+const parse = ({ publicKey }: { publicKey: Uint8Array }): KeyObject =>
+  createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' });
 
 test('a token without an identity cannot sign', () => {
   expect(findIdentity(fixture.token)).toBeUndefined();
@@ -29,12 +31,12 @@ test('an identity survives a restart', () => {
   fixture.restart();
   const found = findIdentity(fixture.token);
   expect(Buffer.from(made.publicKey).equals(Buffer.from(found?.publicKey ?? []))).toBe(true);
-  const key = Buffer.from(made.publicKey);
-  publicKey = createPublicKey({ key, format: 'der', type: 'spki' });
-  expect(publicKey.asymmetricKeyDetails?.namedCurve).toBe('prime256v1');
+  expect(parse(made).asymmetricKeyDetails?.namedCurve).toBe('prime256v1');
 });
 
-test('its signatures verify for all lengths of r and s (needs earlier tests)', () => {
+test('its signatures verify for all lengths of r and s', () => {
+  const publicKey = parse(createIdentity(fixture.token));
+  fixture.restart();
   for (let at = 0; at < 600; at += 1) {
     const message = Buffer.from(`message ${at}`);
     expect(verify('sha256', message, publicKey, signAsIdentity(fixture.token, message))).toBe(true);
@@ -43,7 +45,8 @@ test('its signatures verify for all lengths of r and s (needs earlier tests)', (
   expect(verify('sha256', Buffer.from('b'), publicKey, signature)).toBe(false);
 });
 
-test('it is one private object, not listed and not extractable (needs earlier tests)', () => {
+test('it is one private object, not listed and not extractable', () => {
+  createIdentity(fixture.token);
   expect(findObjects(fixture.token, [])).toHaveLength(1);
   expect(listKeys(fixture.token)).toEqual([]);
   const handle = findIdentity(fixture.token)?.handle;
@@ -55,7 +58,8 @@ test('it is one private object, not listed and not extractable (needs earlier te
   expect(() => readAttributes(fixture.token, handle, [CKA.VALUE])).toThrow();
 });
 
-test('two identities cause an error (needs earlier tests)', () => {
+test('two identities cause an error', () => {
+  createIdentity(fixture.token);
   createIdentity(fixture.token);
   fixture.restart();
   expect(() => findIdentity(fixture.token)).toThrow(
