@@ -25,6 +25,7 @@ import type { Session } from '../../authority/authority.js';
 import { newUser } from './user-operations.js';
 import type { Machine } from '../../state/machine.js';
 import { witnessMasking } from '../../state/masking.js';
+import { changePolicies } from '../../state/policies.js';
 import { openUsers, sealUsers, replaceUsers } from './user-table.js';
 
 /**
@@ -69,6 +70,8 @@ export async function found(
   );
   machine.putUser(appUser);
   machine.putUser(admin);
+  // without this record, a repair would take a missed change to the policies for a lost one
+  changePolicies(machine, {});
   storeMembership(machine, fields.root, fields.certificates);
   return {};
 }
