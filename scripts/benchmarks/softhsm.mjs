@@ -21,7 +21,7 @@ const OBJECTS = 20;
 const IDLE_SIGNATURES = 200_000;
 
 /** Runs the benchmark's application in one mode, with the module and PIN of `variables`. */
-async function ask(variables, mode, amount = ROUND_MS) {
+export async function ask(variables, mode, amount = ROUND_MS) {
   const { KEYSPAN_PKCS11_MODULE: module, KEYSPAN_P11_PIN: pin } = variables;
   const env = { ...process.env, ...variables };
   const application = run(process.execPath, [CLIENT, module, pin, mode, String(amount)], { env });
@@ -65,7 +65,7 @@ export function compare(name, unit, rounds, [measured, against]) {
   return middle(name, unit, pairs);
 }
 
-const rate = (variables, mode) => async () => (await ask(variables, mode)).perSecond;
+export const rate = (variables, mode) => async () => (await ask(variables, mode)).perSecond;
 
 async function operation(name, mode, { token, standard, bare }) {
   for (const one of [token, standard]) await ask(one, mode, WARM_MS);

@@ -100,14 +100,20 @@ test('the files for Compose and Kubernetes use what the image has', () => {
   };
   expect(compose.services.keyspan).toMatchObject({
     ports: ['127.0.0.1:4599:4599'],
-    volumes: ['data:/data'],
+    volumes: ['data:/data', './signer/seed.yaml:/seed.yaml:ro'],
   });
   const kinds = parseAllDocuments(read('kubernetes.yaml')).map(
     (document) => document.toJS() as { kind: string; spec?: { template?: unknown } },
   );
-  expect(kinds.map(({ kind }) => kind)).toEqual(['Secret', 'Service', 'StatefulSet']);
+  expect(kinds.map(({ kind }) => kind)).toEqual([
+    'Secret',
+    'ConfigMap',
+    'Service',
+    'StatefulSet',
+    'Job',
+  ]);
   const [, user = ''] = /^USER (\d+)$/m.exec(containerfile) ?? [];
-  expect(kinds[2]?.spec?.template).toMatchObject({
+  expect(kinds[3]?.spec?.template).toMatchObject({
     spec: { securityContext: { runAsUser: Number(user), fsGroup: Number(user) } },
   });
 });

@@ -1,16 +1,18 @@
 // The module on the daemon's TCP port, over loopback.
+// @module-tag linux
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { readVersion } from '../../../src/core/package-file.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import { listen } from '../../../src/core/system/server.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { SOFTHSM_HANDSHAKE } from '../../../src/protocol/p11/softhsm-configuration.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { aesKey, P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { ModulePrograms, RunningProgram, type Ended } from '../../support/pkcs11/p11-module.js';
@@ -21,6 +23,15 @@ const module = join(programs.folder, 'module.so');
 /** what the scenario `calls` prints if both calls return CKR_DEVICE_ERROR */
 const BOTH_FAIL = '30 30\n';
 
+/** Lets the daemon's idle limit expire at each SIGUSR2. */
+const EXPIRE_IDLE_LIMIT = `
+  const { prototype } = require('node:net').Socket;
+  const { setTimeout } = prototype;
+  prototype.setTimeout = function (ms, ...rest) {
+    if (ms === ${LIMITS.p11_port_idle_ms}) process.once('SIGUSR2', () => this.emit('timeout'));
+    return setTimeout.call(this, ms, ...rest);
+  };`;
+
 let fixture: P11Fixture;
 let driver: string;
 let aws: string;
@@ -28,7 +39,9 @@ let address: string;
 let port: number;
 
 beforeAll(async () => {
-  const env = { KEYSPAN_PKCS11_SECRET: SECRET };
+  const preload = join(programs.folder, 'preload.cjs');
+  writeFileSync(preload, EXPIRE_IDLE_LIMIT);
+  const env = { KEYSPAN_PKCS11_SECRET: SECRET, NODE_OPTIONS: `--require ${preload}` };
   fixture = await P11Fixture.start({ hsms: 1, pkcs11Port: 0, softhsm: true, env });
   ({ aws, pkcs11Address: address = '' } = (await fixture.daemon.status()).endpoints);
   port = Number(address.split(':')[1]);
@@ -123,6 +136,16 @@ test("the port gives out neither an HSM's socket nor a token directory", async (
   expect(await remote.code('C_Initialize', [handshake, 0, Buffer.of(0)])).toBe(CKR.GENERAL_ERROR);
   const refusals = JSON.stringify(await callOperator(fixture.daemon.home, 'Pkcs11Refusals'));
   expect(refusals).toContain('only local applications can name a token directory');
+});
+
+test('the idle limit spares an application that has a session', async () => {
+  const open = async (): Promise<P11Client> => await P11Client.over((await greetPort(port)).socket);
+  const [busy, empty] = [await open(), await open()];
+  const session = await busy.open((await busy.slots())[0] ?? 0);
+  await busy.login(session, fixture.pin);
+  signal(fixture.daemon.pid, 'SIGUSR2');
+  await expect.poll(() => empty.ended).toBe(true);
+  await busy.call('C_Logout', [session]);
 });
 
 test('a start that would expose the port without a secret is refused', async () => {

@@ -43,7 +43,8 @@ CK_RV peer_refusal(CK_RV otherwise) {
 static bool receive_is_full(int socket, int64_t deadline) {
   static const unsigned char FULL[] = {'u', 0, 0, 0, 0, 0, 0, 0, CKR_DEVICE_MEMORY};
   unsigned char rest[sizeof FULL];
-  return socket_receive(socket, rest, sizeof rest, deadline) && memcmp(rest, FULL, sizeof rest) == 0;
+  return socket_receive(socket, rest, sizeof rest, deadline) &&
+         memcmp(rest, FULL, sizeof rest) == 0;
 }
 
 /*

@@ -1,0 +1,3 @@
+# a token whose PIN the application knows in advance
+tokens:
+  - { label: signer, pin: '1234' }
