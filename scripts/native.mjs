@@ -5,6 +5,7 @@
 //
 // The names are those in src/core/native/artifacts.ts; the default is all. --strict also fails if
 // an optional file cannot be built.
+import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { ARTIFACTS } from '../dist/core/native/artifacts.js';
 import { existsForPlatform, packagedRoot, provideArtifact } from '../dist/core/native/lookup.js';
@@ -28,6 +29,9 @@ async function build(name) {
   }
 }
 
-await Promise.all(
-  (positionals.length > 0 ? positionals : all.filter(existsForPlatform)).map(build),
-);
+// each compiler has a time limit, so they must not compete for the processors
+const waiting = positionals.length > 0 ? positionals : all.filter(existsForPlatform);
+const work = async () => {
+  while (waiting.length > 0) await build(waiting.shift());
+};
+await Promise.all(Array.from({ length: availableParallelism() }, work));
