@@ -63,15 +63,32 @@ async function pack({ dir, input, chunks, prologue }, external) {
   };
 }
 
+const ISC = `Permission to use, copy, modify, and/or distribute this software for any purpose with
+or without fee is hereby granted, provided that the above copyright notice and this permission
+notice appear in all copies.
+
+THE SOFTWARE IS PROVIDED "AS IS" AND THE AUTHOR DISCLAIMS ALL WARRANTIES WITH REGARD TO THIS
+SOFTWARE INCLUDING ALL IMPLIED WARRANTIES OF MERCHANTABILITY AND FITNESS. IN NO EVENT SHALL THE
+AUTHOR BE LIABLE FOR ANY SPECIAL, DIRECT, INDIRECT, OR CONSEQUENTIAL DAMAGES OR ANY DAMAGES
+WHATSOEVER RESULTING FROM LOSS OF USE, DATA OR PROFITS, WHETHER IN AN ACTION OF CONTRACT, NEGLIGENCE
+OR OTHER TORTIOUS ACTION, ARISING OUT OF OR IN CONNECTION WITH THE USE OR PERFORMANCE OF THIS
+SOFTWARE.`;
+
+/** For a package that names its licence, but does not contain the text. */
+function supplyLicence({ name, license, author }) {
+  if (license !== 'ISC') throw new Error(`${name} lacks the text of its licence, ${license}.`);
+  return `Copyright (c) ${author} and contributors\n\n${ISC}`;
+}
+
 /** Collects the licences of the bundled packages. */
 function collectLicences(modules) {
   const found = modules.map((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0]);
   const folders = new Set(found.filter(Boolean));
   return [...folders].map((folder) => {
-    const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json')));
+    const about = JSON.parse(readFileSync(join(folder, 'package.json')));
     const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry));
-    const text = file ? readFileSync(join(folder, file), 'utf8').trim() : '';
-    return `${name} ${version} (${license})\n\n${text}\n`;
+    const text = file ? readFileSync(join(folder, file), 'utf8').trim() : supplyLicence(about);
+    return `${about.name} ${about.version} (${about.license})\n\n${text}\n`;
   });
 }
 
