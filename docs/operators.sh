@@ -12,8 +12,9 @@ set -euo pipefail
 # Use the programs from the package that contains this script, wherever it is installed.
 package=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 if [ -f "$package/dist/cli/keyspan.cjs" ]; then
-  keyspan() { node "$package/dist/cli/keyspan.cjs" "$@"; }
-  cloudhsm-cli() { node "$package/dist/cli/cloudhsm-cli.cjs" "$@"; }
+  node=$(command -v "$package/runtime/start-node" || echo node)
+  keyspan() { "$node" "$package/dist/cli/keyspan.cjs" "$@"; }
+  cloudhsm-cli() { "$node" "$package/dist/cli/cloudhsm-cli.cjs" "$@"; }
 fi
 
 for program in aws jq openssl; do

@@ -201,13 +201,18 @@ __attribute__((constructor)) static void read_variables(int count, char **words,
   }
 }
 
-/* Whether `path` would be SoftHSM2 if the unpacked packages were installed. */
+/*
+ * Whether `path` would be SoftHSM2 if the unpacked copy were installed. The archive has no links,
+ * so it marks the library's other usual paths with small files.
+ */
 static bool is_unpacked_softhsm(const char *path) {
   /* the loader's lock protects it, and a thread's stack may be small */
   static char moved[PATH_BYTES];
   if (root[0] == '\0' || path[0] != '/' || measure(root) + measure(path) >= PATH_BYTES) return false;
   copy(copy(moved, root), path);
-  return is_same_file(moved, library);
+  struct stat unused;
+  return is_same_file(moved, library) ||
+         (find((char *)path, "/libsofthsm2.so") != NULL && read_status(moved, &unused));
 }
 
 EXPORTED unsigned la_version(unsigned version) { return version; }

@@ -2,8 +2,10 @@
 // The `cloudhsm-cli` executable, for scripts that invoke CloudHSM's CLI by that name.
 import { argv } from 'node:process';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
+import { restoreCallerVariables } from '../core/system/distribution.js';
 
 async function main(args: readonly string[]): Promise<number> {
+  restoreCallerVariables();
   cacheCompiledCode();
   const { runCloudhsmCli } = await import('./cloudhsm/run.js');
   return await runCloudhsmCli(args);

@@ -10,6 +10,7 @@ import { isErrorCode, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { isPermanent } from '../core/system/home-contents.js';
 import { LIMITS } from '../core/limits.js';
+import { ownNode } from '../core/system/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
 import { DaemonFile } from './files/daemon-file.js';
@@ -69,7 +70,7 @@ export function startDaemon(
   const log = openSync(home.daemonLog, 'a', 0o600);
   try {
     const entry = packageFile('dist/daemon/program.cjs');
-    const program = [process.execPath, ...DAEMON_FLAGS, entry, ...daemonArgs(home, options)];
+    const program = [ownNode(), ...DAEMON_FLAGS, entry, ...daemonArgs(home, options)];
     program.push(...(settings.args ?? []));
     if (settings.lifeline) program.push('--lifeline-fd', String(LIFELINE_FD));
     else if (settings.detached) program.push('--detached');

@@ -3,12 +3,14 @@
 import { argv } from 'node:process';
 import { readVersion } from '../core/package-file.js';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
+import { restoreCallerVariables } from '../core/system/distribution.js';
 
 async function main(args: readonly string[]): Promise<number> {
   if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
     process.stdout.write(`${readVersion()}\n`);
     return 0;
   }
+  restoreCallerVariables();
   cacheCompiledCode();
   const { runProgram } = await import('./program.js');
   return await runProgram(args);

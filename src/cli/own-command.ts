@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, dirname, join, sep } from 'node:path';
 import { packageFile } from '../core/package-file.js';
 import { isOnPath, readVariable, type Environment } from '../core/system/environment.js';
+import { commandFile, isArchive } from '../core/system/distribution.js';
 
 const PROGRAM = 'keyspan';
 const BINARIES = join('node_modules', '.bin');
@@ -12,12 +13,13 @@ const BINARIES = join('node_modules', '.bin');
  * package has that name in the registry.
  */
 export function ownCommand(folder: string = process.cwd(), env: Environment = process.env): string {
-  if (isInProject(folder)) return `npx ${PROGRAM}`;
-  // npx adds a project's programs to the PATH, but only for the process that it starts
   const folders = (readVariable('PATH', env) ?? '').split(delimiter);
+  if (folders.includes(packageFile('bin'))) return PROGRAM;
+  if (!isArchive() && isInProject(folder)) return `npx ${PROGRAM}`;
+  // npx adds a project's programs to the PATH, but only for the process that it starts
   const own = folders.filter((one) => !one.endsWith(`${sep}${BINARIES}`));
   if (isOnPath(PROGRAM, { PATH: own.join(delimiter) })) return PROGRAM;
-  return `node ${shellWord(packageFile('dist/cli/keyspan.cjs'))}`;
+  return `${isArchive() ? '' : 'node '}${shellWord(commandFile(PROGRAM))}`;
 }
 
 /** Quotes a word for a POSIX shell. */

@@ -107,8 +107,9 @@ test.each([
 });
 
 test('version prints the version', async () => {
-  expect(await piped('version')).toBe(`${readVersion()}\n`);
-  expect(JSON.parse(await piped('version --json'))).toEqual({ version: readVersion() });
+  expect(await piped('version')).toContain(`${readVersion()} (clone in /`);
+  const fields = JSON.parse(await piped('version --json')) as unknown;
+  expect(fields).toMatchObject({ version: readVersion(), kind: 'clone' });
 });
 
 test('the manual page has the key commands and the other names of commands', async () => {

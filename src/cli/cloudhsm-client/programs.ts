@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { isKeyspanError } from '../../core/errors.js';
 import { provideArtifact } from '../../core/native/lookup.js';
 import { packageFile } from '../../core/package-file.js';
+import { ownNode } from '../../core/system/distribution.js';
 import { shellWord } from '../own-command.js';
 import { COMPONENTS } from './components.js';
 import type { InstallOptions } from './install-options.js';
@@ -46,7 +47,7 @@ const readModule = async (): Promise<Uint8Array> => readFileSync(await provideAr
 
 /** The command that runs a tool of this client, if the tool's name is appended. */
 const listCommand = ({ prefix }: Layout): string[] => [
-  process.execPath,
+  ownNode(),
   packageFile('dist/cli/keyspan.cjs'),
   'cloudhsm-client',
   'exec',

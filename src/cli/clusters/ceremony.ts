@@ -6,6 +6,7 @@ import { packageFile } from '../../core/package-file.js';
 import { isOnPath } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
+import { commandFile } from '../../core/system/distribution.js';
 import { awsEnvironment, runChild } from '../child.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
@@ -47,7 +48,7 @@ async function rehearse(options: CeremonyOptions): Promise<number> {
   note(line`Keys and certificates are written to ${folder}.`);
   const programs = mkdtempSync(join(tmpdir(), 'keyspan-programs-'));
   try {
-    symlinkSync(packageFile('dist/cli/cloudhsm-cli.cjs'), join(programs, 'cloudhsm-cli'));
+    symlinkSync(commandFile('cloudhsm-cli'), join(programs, 'cloudhsm-cli'));
     return await runChild('bash', [packageFile('docs/ceremony.sh')], {
       cwd: folder,
       env: {

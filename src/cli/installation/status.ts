@@ -1,4 +1,3 @@
-import { readVersion } from '../../core/package-file.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { findStatus } from '../operator-client.js';
@@ -7,12 +6,13 @@ import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { statusText } from '../status-text.js';
 import { EXIT, print, printJson, printResult } from '../terminal/output.js';
+import { describeVersion } from '../version-text.js';
 
 export function define(program: Command): void {
   program.add('status', 'show what is running; exit code 3 if nothing is').handle(status);
   program.add('version', 'print the version').handle((options: SharedOptions) => {
-    const version = readVersion();
-    return printResult(options, { version }, version);
+    const { fields, text } = describeVersion();
+    return printResult(options, fields, text);
   });
 }
 

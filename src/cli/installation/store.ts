@@ -7,6 +7,7 @@ import { isHome, isPermanent } from '../../core/system/home-contents.js';
 import { findHome } from '../../core/system/home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
 import { callLongRunning } from '../operator-client.js';
+import { ownNode } from '../../core/system/distribution.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../global-options.js';
 import { clusterOption } from '../shared-options.js';
@@ -45,7 +46,7 @@ async function moveStore(options: SharedOptions & { readonly to: string }): Prom
     throw new KeyspanError('KeyspanRefused', message);
   }
   const args = [packageFile('dist/daemon/home/move-store.cjs'), home.root, options.to];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
+  const { stdout } = await promisify(execFile)(ownNode(), args);
   const result = JSON.parse(stdout) as MoveResult;
   if ('failed' in result) throw new KeyspanError(result.failed.code, result.failed.message);
   const { store, records } = result.moved;

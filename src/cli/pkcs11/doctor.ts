@@ -7,6 +7,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { findCacheInUse, findModuleLibrary } from '../../core/system/module-profile.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
+import { describeVersion } from '../version-text.js';
 import { callOperator } from '../operator-client.js';
 import { fine, wrong, type Finding } from './finding.js';
 import {
@@ -72,6 +73,7 @@ async function machine(): Promise<Finding[]> {
   const cache = findCacheInUse();
   const onPath = 'keyspan run adds it to the PATH of its command.';
   return [
+    fine(`Keyspan ${describeVersion().text}`),
     await look(() => `the HSMs' PKCS #11 module is ${findModuleLibrary()}`),
     ...(cache ? [fine(`softhsm2-util is in ${cache.programs}`, onPath)] : []),
     await look(async () => {

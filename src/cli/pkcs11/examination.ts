@@ -7,6 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/timeouts.js';
 import { provideArtifact } from '../../core/native/lookup.js';
 import { packageFile } from '../../core/package-file.js';
+import { ownNode } from '../../core/system/distribution.js';
 import type {
   ModuleMessage,
   ModuleQuestion,
@@ -15,8 +16,15 @@ import type {
   ProbeReport,
   ShowQuestion,
 } from '../../core/system/module-report.js';
+import { locateSoftHsmCache } from '../../core/system/softhsm-cache.js';
 
 type Variables = Readonly<Record<string, string>>;
+
+/** A copy of SoftHSM2 that is not installed brings its own libraries. */
+function findDependencies(library: string): Variables {
+  const copy = locateSoftHsmCache();
+  return library === copy?.library ? { LD_LIBRARY_PATH: copy.dependencies } : {};
+}
 
 /**
  * Examines a PKCS #11 module in a separate process, because the module may crash.
@@ -30,8 +38,8 @@ export async function examine(
   variables: Variables = {},
 ): Promise<unknown> {
   await provideArtifact('binding');
-  const child = spawn(process.execPath, [packageFile('dist/token/examination.cjs')], {
-    env: { ...process.env, ...variables },
+  const child = spawn(ownNode(), [packageFile('dist/token/examination.cjs')], {
+    env: { ...process.env, ...findDependencies(question.library), ...variables },
     // keep anything that the module prints out of our stdout
     stdio: ['pipe', process.stderr, process.stderr, 'pipe'],
     timeout: LIMITS.p11_examination_timeout_ms,

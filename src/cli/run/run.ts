@@ -224,7 +224,7 @@ async function drill(
   return await runDrill({ ...options, command, open, failed, signal: stopping.signal });
 }
 
-/** Adds the `softhsm2-util` of `doctor --fix` to the PATH of this process and its children. */
+/** Adds the `softhsm2-util` of an uninstalled copy to the PATH of this process and its children. */
 function offerCachedUtil(): void {
   const cache = findCacheInUse();
   const path = readVariable('PATH');

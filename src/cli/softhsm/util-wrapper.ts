@@ -3,6 +3,7 @@ import { delimiter, join, resolve } from 'node:path';
 import { packageFile } from '../../core/package-file.js';
 import { isOnPath, readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
+import { ownNode } from '../../core/system/distribution.js';
 import { shellWord } from '../own-command.js';
 import { applicationSocket, formatSocketAddress } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
@@ -28,7 +29,7 @@ export async function wrapSofthsmUtil(home: Home): Promise<string> {
     socket,
     address: formatSocketAddress(socket),
     configuration: join(home.runtime, 'softhsm2.conf'),
-    node: process.execPath,
+    node: ownNode(),
     delete_token: packageFile('dist/cli/delete-token.cjs'),
     home: home.root,
   };

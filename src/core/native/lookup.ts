@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../errors.js';
 import { packageFile, readVersion } from '../package-file.js';
+import { isArchive } from '../system/distribution.js';
 import { readVariable } from '../system/environment.js';
 import { homeDirectory } from '../system/home.js';
 import { ARTIFACTS, MODULE_FOLDER, type Artifact, type ArtifactName } from './artifacts.js';
@@ -87,6 +88,8 @@ function findProblem(artifact: Artifact, path: string): string | undefined {
   if (!existsSync(path)) return `${path} is missing.`;
   if (!hasValidDigest(artifact, path)) return `${path} is damaged or out of date.`;
   if (artifact.isPortable || artifact.isForeign) return undefined;
+  // the archive has checked the system, and the user's program may bring its own OpenSSL
+  if (artifact.isOptional && isArchive()) return undefined;
   try {
     // a library for another processor or a newer libc fails here, and not in the user's program
     if (path.endsWith('.node')) createRequire(path)(path);

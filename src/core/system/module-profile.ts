@@ -98,7 +98,7 @@ export function findLibraryPath(file: ModuleProfileFile): string {
   throw new KeyspanError('KeyspanConfig', message);
 }
 
-/** The first of the profile's paths that exists. SoftHSM2 may also be in the user's cache. */
+/** The first of the profile's paths that exists. SoftHSM2 may also be an uninstalled copy. */
 export function findUsualLibrary({ name, libraries }: ModuleProfileFile): string | undefined {
   const installed = libraries[process.platform]?.find((path) => existsSync(path));
   if (installed !== undefined || name !== DEFAULT_MODULE) return installed;
@@ -106,7 +106,7 @@ export function findUsualLibrary({ name, libraries }: ModuleProfileFile): string
   return cached !== undefined && existsSync(cached) ? cached : undefined;
 }
 
-/** The user's cached copy of SoftHSM2, if the HSMs use it. */
+/** The archive's or the user's copy of SoftHSM2, if the HSMs use it. */
 export function findCacheInUse(): SoftHsmCache | undefined {
   const cache = locateSoftHsmCache();
   if (!cache || !existsSync(cache.library)) return undefined;

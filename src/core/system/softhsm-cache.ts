@@ -1,10 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { tryOr } from '../fallback.js';
+import { packageFile } from '../package-file.js';
+import { isArchive } from './distribution.js';
 import { readVariable } from './environment.js';
 import { homeDirectory } from './home.js';
 
-/** The copy of SoftHSM2 that `keyspan doctor --fix` unpacks for a user who cannot install it. */
+/**
+ * A copy of SoftHSM2 that is not installed: the archive's, or the one that `keyspan doctor --fix`
+ * unpacks for a user who cannot install it.
+ */
 export interface SoftHsmCache {
   readonly folder: string;
   /** the packages' files, laid out as they would be under `/` */
@@ -24,8 +29,9 @@ export const nameCacheFiles = (folder: string): SoftHsmCache => ({
   programs: join(folder, 'bin'),
 });
 
-/** Where this user's copy is or would be. A user without a home directory has none. */
+/** Where the copy is or would be. Outside the archive, a user without a home directory has none. */
 export function locateSoftHsmCache(): SoftHsmCache | undefined {
+  if (isArchive()) return nameCacheFiles(packageFile('runtime/softhsm2'));
   const given = readVariable('XDG_CACHE_HOME');
   const home = homeDirectory();
   const caches = given !== undefined && isAbsolute(given) ? given : home && join(home, '.cache');

@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { HSM_FLAGS } from '../../core/node-flags.js';
 import { packageFile } from '../../core/package-file.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
+import { ownNode } from '../../core/system/distribution.js';
 
 /**
  * Prestarted HSM processes that have not received a launch line yet. Starting Node and loading the
@@ -30,7 +31,7 @@ function start(): ChildProcess {
   const env = Object.fromEntries(FORWARDED.map((name) => [name, process.env[name]]));
   // the bundle of program.ts, from scripts/pack.mjs
   const program = packageFile('dist/hsm/program.cjs');
-  return spawn(process.execPath, [...HSM_FLAGS, program], {
+  return spawn(ownNode(), [...HSM_FLAGS, program], {
     // stdin carries the launch line, and descriptor 3 the heartbeats
     stdio: ['pipe', 'pipe', 'inherit', 'pipe'],
     env: { ...env, GLIBC_TUNABLES: ALLOCATOR, LD_LIBRARY_PATH: findCacheInUse()?.dependencies },
