@@ -9,39 +9,19 @@ inputs:
       Commands to run against Keyspan. Keyspan stops afterwards, and its log is shown if they failed. If you
       give no commands, Keyspan keeps running for the steps that follow.
     default: ''
+  archive:
+    description: The path of an archive of Keyspan, to use instead of downloading the release's
+    default: ''
 runs:
   using: composite
   steps:
-    - id: cache
-      shell: bash
-      working-directory: ${{ github.action_path }}
-      run: |
-        sources=$(find src scripts java native-config package*.json tsconfig.json -type f | LC_ALL=C sort | xargs cat | sha256sum | cut -c 1-32)
-        # the path of a local action contains "./", which actions/cache rejects
-        echo "root=$(pwd -P)" >> "$GITHUB_OUTPUT"
-        echo "key=keyspan-$RUNNER_OS-$RUNNER_ARCH-$(node --version)-$sources" >> "$GITHUB_OUTPUT"
-    - id: compiled
-      uses: actions/cache@v4
-      with:
-        path: |
-          ${{ steps.cache.outputs.root }}/node_modules
-          ${{ steps.cache.outputs.root }}/dist
-        key: ${{ steps.cache.outputs.key }}
     - name: Install Keyspan
       shell: bash
-      working-directory: ${{ github.action_path }}
       env:
-        IS_COMPILED: ${{ steps.compiled.outputs.cache-hit }}
-      run: |
-        source scripts/lib.sh
-        # the cached build matches these sources, but has older timestamps than the fresh checkout
-        [[ $IS_COMPILED != true ]] || touch node_modules/.package-lock.json "$BUILT"
-        ensure_ready --build-only
-        # do not add node_modules/.bin to the PATH: its tsc and vitest would shadow the job's own
-        commands=$RUNNER_TEMP/keyspan-bin
-        mkdir -p "$commands"
-        for name in keyspan cloudhsm-cli; do ln -sf "$PWD/dist/cli/$name.cjs" "$commands/$name"; done
-        echo "$commands" >> "$GITHUB_PATH"
+        ACTION_PATH: ${{ github.action_path }}
+        ARCHIVE: ${{ inputs.archive }}
+        REPOSITORY: ${{ github.action_repository }}
+      run: '"$ACTION_PATH/scripts/install-action" >> "$GITHUB_PATH"'
     - name: Start Keyspan
       shell: bash
       env:

@@ -12,6 +12,7 @@ die() {
   exit 1
 }
 have() { command -v "$1" >/dev/null 2>&1; }
+sha256() { if have sha256sum; then sha256sum "$@"; else shasum -a 256 "$@"; fi; }
 
 check_node() {
   local version major minor

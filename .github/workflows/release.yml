@@ -60,6 +60,36 @@ jobs:
           name: release
           path: ${{ runner.temp }}/release
 
+  archive:
+    needs: pack
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, libc: glibc }
+          - { runner: ubuntu-24.04, libc: musl }
+          - { runner: ubuntu-24.04-arm, libc: glibc }
+          - { runner: ubuntu-24.04-arm, libc: musl }
+          - { runner: macos-15, libc: '' }
+          - { runner: macos-15-intel, libc: '' }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 22 }
+      - if: runner.os == 'macOS'
+        run: brew install softhsm
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: ${{ runner.temp }}/release
+      - run: scripts/release archive "$RUNNER_TEMP/release" ${{ matrix.libc }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-archive-${{ strategy.job-index }}
+          path: ${{ runner.temp }}/release/*.tar.gz
+          if-no-files-found: error
+
   try:
     needs: pack
     strategy:
@@ -84,7 +114,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [test, try]
+    needs: [test, archive, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -94,7 +124,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with:
-          name: release
+          pattern: release*
+          merge-multiple: true
           path: ${{ runner.temp }}/release
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3

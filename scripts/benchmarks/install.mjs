@@ -46,7 +46,7 @@ export async function install({ root, cli }) {
   const once = (name, value) => ({ name, unit: 's', value, reference, ratio: value / reference });
   return [
     compare('tarball', 's', rounds, ['plain', 'bare']),
-    once('git URL', add(`git+file://${checkout}`)),
+    once('git URL', add('--allow-git=all', `git+file://${checkout}`)),
     once('fresh clone', up),
   ];
 }

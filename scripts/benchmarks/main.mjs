@@ -8,6 +8,7 @@ import { runScenario } from '../lab/sandbox.mjs';
 import { execFileSync, run, withDeadline } from './deadlines.mjs';
 import { drill } from './drill.mjs';
 import { median, middle } from './figures.mjs';
+import { archive } from './archive.mjs';
 import { kmsSignatures, rsaKeys } from './asymmetric.mjs';
 import { ceremonies } from './ceremony.mjs';
 import { cliCommands } from './cli.mjs';
@@ -220,6 +221,7 @@ const LONG = {
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
+  archive: () => archive({ root }),
   install: () => install({ root, cli: cliAt }),
   machines: () => runScenario('figures'),
   soak: () => soak({ root: home, connect, status }),

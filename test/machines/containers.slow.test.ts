@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { readConfig } from '../../src/daemon/config.js';
+import { copyEntryPoints } from '../support/programs/release-files.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (name: string): string => readFileSync(packageFile(`container/${name}`), 'utf8');
@@ -21,7 +22,7 @@ const inPod = (name: string): string => `POD=${name}\n${pod.command[2]}`;
 async function start(script: string) {
   const folder = temporaryDirectory();
   for (const name of ['container', 'data', 'shared']) mkdirSync(join(folder, name));
-  cpSync(packageFile('container/machine-entry'), join(folder, 'container/machine-entry'));
+  copyEntryPoints(folder);
   writeFileSync(join(folder, 'container/entry'), '#!/bin/sh\nprintf "%s\\n" "$@"', { mode: 0o755 });
   const mounts = [
     ...['/usr', '/bin', '/lib', '/lib64', '/etc'].map((path) => ['--ro-bind-try', path, path]),

@@ -1,19 +1,21 @@
 import { spawnSync } from 'node:child_process';
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
-  realpathSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { basename, join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { findHome } from '../../src/core/system/home.js';
-import { packageFile } from '../../src/core/package-file.js';
+import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { prepareToken } from '../support/pkcs11/softhsm-programs.js';
+import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
+import type { ReleaseFiles } from '../support/programs/release-files.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 interface Step {
@@ -22,7 +24,6 @@ interface Step {
   readonly run?: string;
   readonly if?: string;
   readonly env?: Readonly<Record<string, string>>;
-  readonly with?: { readonly path: string };
 }
 
 interface Job {
@@ -31,35 +32,43 @@ interface Job {
   readonly failed: boolean;
   readonly output: string;
   readonly runtime: string;
-  /** what actions/cache was given */
-  readonly cached: readonly string[];
   /** the programs that were added to the PATH */
   readonly commands: readonly string[];
 }
 
-/** Runs the steps of action.yml as GitHub's runner would. */
-function runAction(inputs: Readonly<Record<string, string>>): Job {
+type Values = Readonly<Record<string, string>>;
+
+let release: ReleaseFiles;
+beforeAll(async () => void (release = await packRelease()), PACK_TIMEOUT_MS);
+
+/**
+ * Runs the steps of action.yml as GitHub's runner would.
+ * @param github its context; the default is that of `uses: ./`
+ */
+function runAction(inputs: Values, github: Values = { action_path: `${packageFile('.')}./` }): Job {
   const { runs } = parse(readFileSync(packageFile('action.yml'), 'utf8')) as {
     runs: { steps: readonly Step[] };
   };
   const temp = temporaryDirectory();
-  const [environment, path, output] = ['env', 'path', 'output'].map((name) => join(temp, name));
-  for (const file of [environment, path, output]) writeFileSync(file ?? '', '');
-  const files = { GITHUB_ENV: environment, GITHUB_PATH: path, GITHUB_OUTPUT: output };
-  const runner = { RUNNER_TEMP: temp, RUNNER_OS: 'Linux', RUNNER_ARCH: 'X64', ...files };
+  const [environment, path] = ['env', 'path'].map((name) => join(temp, name));
+  for (const file of [environment, path]) writeFileSync(file ?? '', '');
+  const files = {
+    GITHUB_ENV: environment,
+    GITHUB_PATH: path,
+    GITHUB_SERVER_URL: github['server_url'],
+  };
+  const runner = {
+    RUNNER_TEMP: temp,
+    RUNNER_OS: 'Linux',
+    RUNNER_ARCH: process.arch.toUpperCase(),
+    ...files,
+  };
   const lines = (file = ''): string[] => readFileSync(file, 'utf8').split('\n').filter(Boolean);
   const evaluate = (text: string): string =>
-    text.replace(/\$\{\{ (\w+)\.([\w.-]+) \}\}/g, (_, context: string, name: string) => {
-      if (context === 'inputs') return inputs[name] ?? '';
-      // as for `uses: ./`
-      if (name === 'action_path') return `${packageFile('.')}./`;
-      const prefix = `${name.split('.').at(-1)}=`;
-      return (
-        lines(output)
-          .find((line) => line.startsWith(prefix))
-          ?.slice(prefix.length) ?? ''
-      );
-    });
+    text.replace(
+      /\$\{\{ (\w+)\.(\w+) \}\}/g,
+      (_, context: string, name: string) => (context === 'inputs' ? inputs : github)[name] ?? '',
+    );
   const job = { steps: [] as string[], failed: false, output: '' };
   for (const step of runs.steps) {
     const wanted = !step.if?.includes('inputs.run') || (inputs['run'] ?? '') !== '';
@@ -80,29 +89,52 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
     job.output += ended.stdout + ended.stderr;
     job.failed ||= ended.status !== 0;
   }
-  const cached = runs.steps.flatMap((step) => evaluate(step.with?.path ?? '').match(/.+/g) ?? []);
   const commands = lines(path).flatMap((folder) => readdirSync(folder));
-  return { ...job, cached, commands, runtime: findHome(join(temp, 'keyspan')).runtime };
+  return { ...job, commands, runtime: findHome(join(temp, 'keyspan')).runtime };
 }
 
-test("the action runs a step's commands against Keyspan, and then stops it", () => {
-  const run = `keyspan call GenerateRandom '{"NumberOfBytes":8}'; echo "at $AWS_ENDPOINT_URL"`;
-  const job = runAction({ options: '--hsms 1 --port 0', run });
+/** The context of an action at a release's tag, whose files are served from a folder. */
+function createRelease(checksums = readFileSync(join(release.folder, 'SHA256SUMS'))): Values {
+  const folder = temporaryDirectory();
+  for (const name of ['package.json', 'scripts/lib.sh', 'scripts/install-action']) {
+    cpSync(packageFile(name), join(folder, name));
+  }
+  writeFileSync(join(folder, 'CHANGELOG.md'), `## ${readVersion()}\n`);
+  const files = join(folder, `owner/keyspan/releases/download/v${readVersion()}`);
+  mkdirSync(files, { recursive: true });
+  symlinkSync(release.archive, join(files, basename(release.archive)));
+  writeFileSync(join(files, 'SHA256SUMS'), checksums);
+  return {
+    action_path: folder,
+    action_repository: 'owner/keyspan',
+    server_url: `file://${folder}`,
+  };
+}
+
+test('the action refuses an archive that does not match its checksum', () => {
+  const checksums = Buffer.from(`${'0'.repeat(64)}  ${basename(release.archive)}\n`);
+  const job = runAction({ run: 'true' }, createRelease(checksums));
+  expect(job).toMatchObject({ failed: true, commands: [] });
+  expect(job.output).toContain("does not match the release's checksum");
+});
+
+test("the action runs a step's commands against the release's archive, and then stops it", () => {
+  const run = `keyspan call GenerateRandom '{"NumberOfBytes":8}'; echo "at $AWS_ENDPOINT_URL"
+    keyspan version`;
+  const job = runAction({ options: '--hsms 1 --port 0', run }, createRelease());
   expect(job, job.output).toMatchObject({ failed: false });
-  expect(job.output).toMatch(/"Plaintext": "[^]*at http:\/\/127/);
+  expect(job.output).toMatch(/"Plaintext": "[^]*at http:\/\/127[^]*\(archive in /);
   expect(job.steps.slice(-2)).toEqual(['Run', 'Stop Keyspan']);
   expect(existsSync(job.runtime)).toBe(false);
 });
 
-test('it reads options of several lines, caches real paths, and adds only its commands', () => {
+test('it reads options of several lines, takes a given archive, and adds only its commands', () => {
   const seed = join(temporaryDirectory(), 'my seed.yaml');
   writeFileSync(seed, 'keys: [{ id: 1234abcd-12ab-34cd-56ef-1234567890ab }]');
   const options = `--hsms 1 \\\n  --port 0\n# the job's keys\n--seed "${seed}"\n`;
-  const job = runAction({ options, run: 'keyspan call ListKeys' });
+  const job = runAction({ options, archive: release.archive, run: 'keyspan call ListKeys' });
   expect(job.output).toContain('"KeyId": "1234abcd-');
   expect(job.commands).toEqual(['cloudhsm-cli', 'keyspan']);
-  const root = realpathSync(packageFile('.'));
-  expect(job.cached).toEqual([`${root}/node_modules`, `${root}/dist`]);
 });
 
 test("with --softhsm, the programs of the job's steps get Keyspan instead of SoftHSM2", () => {

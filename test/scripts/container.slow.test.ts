@@ -1,33 +1,45 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { allEnis, claimBlock } from '../../src/cluster/records/eni-addresses.js';
 import { Reservations } from '../../src/cluster/records/address-reservations.js';
 import { packageFile } from '../../src/core/package-file.js';
+import { copyEntryPoints, PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
+import { packRelease, unpackArchive } from '../support/programs/release-files.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (name: string): string => readFileSync(packageFile(`container/${name}`), 'utf8');
 const containerfile = read('Containerfile');
 const [, health = ''] = /HEALTHCHECK [^]*?CMD (\[.*\])/.exec(containerfile) ?? [];
 
+/** The image's /opt/keyspan, from the real build context. */
+const image = mkdtempSync(join(tmpdir(), 'keyspan-image-'));
+beforeAll(async () => {
+  unpackArchive(await packRelease(), image);
+  copyEntryPoints(image);
+}, PACK_TIMEOUT_MS);
+afterAll(() => rmSync(image, { recursive: true, force: true }));
+
 /** Runs a script as an unprivileged user, in a sandbox where only /data and /tmp are writable. */
 function contained(script: string, env: Readonly<Record<string, string>> = {}) {
   const folder = temporaryDirectory();
   const [data, bin] = [join(folder, 'data'), join(folder, 'bin')];
   for (const path of [data, bin]) mkdirSync(path);
-  symlinkSync('/opt/keyspan/dist/cli/keyspan.cjs', join(bin, 'keyspan'));
+  const [, linked = ''] = /^RUN ln -s (.+) \/usr\/local\/bin/m.exec(containerfile) ?? [];
+  for (const path of linked.split(' ')) symlinkSync(path, join(bin, basename(path)));
   const seed = join(folder, 'seed.yaml');
   writeFileSync(seed, 'keys: [{ id: 1234abcd-12ab-34cd-56ef-1234567890ab, aliases: [alias/a] }]');
   const system = ['/usr', '/bin', '/sbin', '/lib', '/lib64', '/etc'];
   const mounts = [
     ...system.map((path) => ['--ro-bind-try', path, path]),
-    ['--ro-bind', packageFile('.'), '/opt/keyspan', '--ro-bind', bin, '/opt/bin'],
-    ['--ro-bind', process.execPath, '/opt/node/node', '--ro-bind', seed, '/seed.yaml'],
+    ['--ro-bind', image, '/opt/keyspan', '--ro-bind', bin, '/opt/bin'],
+    ['--ro-bind', seed, '/seed.yaml'],
     ['--dev', '/dev', '--proc', '/proc', '--tmpfs', '/tmp', '--bind', data, '/data'],
   ].flat();
-  const variables = { PATH: '/opt/node:/opt/bin:/usr/bin:/bin', KEYSPAN_HOME: '/data', ...env };
+  const variables = { PATH: '/opt/bin:/usr/bin:/bin', KEYSPAN_HOME: '/data', ...env };
   const rights = ['--unshare-all', '--uid', '1000', '--gid', '1000', '--cap-drop', 'ALL'];
   const set = Object.entries(variables).flatMap(([name, value]) => ['--setenv', name, value]);
   const args = [...mounts, '--remount-ro', '/', ...rights, '--clearenv', ...set];

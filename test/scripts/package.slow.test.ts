@@ -21,7 +21,8 @@ import { onBareMachine, type MachineOptions } from '../support/programs/bare-mac
 import { outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
 import { otherNode } from '../support/programs/other-node.js';
-import { isUnreachable } from '../support/programs/registry.js';
+import { isExcusedOutage } from '../support/programs/registry.js';
+import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { readFiles } from '../support/runner/tidy.js';
 
 const INSTALL_MS = 600_000;
@@ -121,20 +122,14 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'keyspan-package-'));
   project = createProject();
   home = join(folder, 'home');
-  // other tests are running the compiled code, so it must not be rebuilt meanwhile
-  await outputIn(packageFile('.'), [process.execPath, 'scripts/native.mjs']);
-  const pack = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
-  const packed = await run('npm', pack, packageFile('.'));
-  expect(packed, packed.stderr).toMatchObject({ code: 0 });
-  tarball = join(folder, packed.stdout.trim().split('\n').at(-1) ?? '');
-  expect(existsSync(tarball)).toBe(true);
+  ({ tarball } = await packRelease());
   const installed = await install(project);
   if (installed.code === 0) return;
-  if (!isUnreachable(installed.stderr)) {
+  if (!isExcusedOutage(installed.stderr)) {
     expect.unreachable(installed.stderr);
   }
   unreachable = 'the registry cannot be reached';
-}, INSTALL_MS);
+}, PACK_TIMEOUT_MS);
 
 afterAll(async () => {
   if (existsSync(home)) await keyspan('down', '--delete', '--yes');
@@ -234,6 +229,7 @@ describe('the package, installed into an empty folder', () => {
     'runs a cluster with one command, and serves its console',
     async ({ skip }) => {
       skip(unreachable !== undefined, unreachable);
+      expect((await keyspan('version')).stdout).toContain('(npm tarball in ');
       const up = await keyspan('up', '--ephemeral', '--detach', '--json');
       expect(up, up.stderr).toMatchObject({ code: 0 });
       expect(JSON.parse(up.stdout)).toMatchObject({ state: 'READY', ephemeral: true });

@@ -13,7 +13,8 @@ import { currentPlatform } from '../../src/core/native/platform.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';
-import { isUnreachable } from '../support/programs/registry.js';
+import { isExcusedOutage } from '../support/programs/registry.js';
+import { packRelease } from '../support/programs/release-files.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** A copy of these parts of the checkout, in which the script may change anything. */
@@ -35,7 +36,9 @@ test(
     expect(workflows).toContain('release.yml');
     const files = workflows.map((name) => `.github/workflows/${name}`);
     expect(await outputIn(packageFile('.'), ['actionlint', ...files], env)).toBe('');
-    const scripts = ['scripts/release', 'scripts/try-tarball'];
+    const scripts = ['release', 'package', 'try-package', 'install-action']
+      .concat('archive/launcher', 'archive/start-node')
+      .map((name) => `scripts/${name}`);
     expect(await outputIn(packageFile('.'), ['shellcheck', '-x', ...scripts], env)).toBe('');
   },
   INSTALL_TIMEOUT_MS,
@@ -44,6 +47,8 @@ test(
 test(
   'the native files of several machines go into one tarball, which runs without a compiler',
   async ({ skip }) => {
+    // this compiles the native files, which the copy then has
+    await packRelease();
     const parts = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts', 'dist'];
     const checkout = copyCheckout(...parts, 'java', 'native-config', 'softhsm');
     for (const name of ['src', 'node_modules']) {
@@ -62,14 +67,12 @@ test(
     const tarball = `keyspan-${readVersion()}.tgz`;
     const files = await outputIn(checkout, ['tar', '-tf', `out/${tarball}`]);
     for (const one of [own, other]) expect(files).toContain(`dist/native/${one}/pkcs11js.node\n`);
-    const check = ['shasum', '-c', 'SHA256SUMS'];
-    expect(await outputIn(join(checkout, 'out'), check)).toBe(`${tarball}: OK\n`);
 
     appendFileSync(join(checkout, 'in', other, 'pkcs11js.node'), 'x');
     await expect(release('pack', 'in', 'out', other)).rejects.toThrow(`${other}/pkcs11js.node is`);
 
     const tried = await release('try', 'out').catch((error: Error) => {
-      skip(isUnreachable(error.message), 'the registry cannot be reached');
+      skip(isExcusedOutage(error.message), 'the registry cannot be reached');
       throw error;
     });
     expect(tried).toMatch(/"KeyState": "Enabled"[^]*release/);
@@ -77,25 +80,43 @@ test(
   INSTALL_TIMEOUT_MS,
 );
 
+const PLATFORMS = ['x64', 'arm64'].flatMap((processor) =>
+  ['linux-*-glibc', 'linux-*-musl', 'darwin-*'].map((name) => name.replace('*', processor)),
+);
+
 /** Runs `publish` with substitutes for docker and gh, which print what they are given. */
-function publish(tag: string, version: string, heading = version): Promise<string> {
+function publish(
+  tag: string,
+  version: string,
+  { heading = version, platforms = PLATFORMS } = {},
+): Promise<string> {
   const checkout = copyCheckout('scripts/release', 'scripts/lib.sh');
   writeFileSync(join(checkout, 'package.json'), JSON.stringify({ version }));
   writeFileSync(join(checkout, 'CHANGELOG.md'), `## ${heading}\n### New\n## 0.1.0\nOld\n`);
-  const bin = join(checkout, 'bin');
-  mkdirSync(bin);
+  const [bin, out] = [join(checkout, 'bin'), join(checkout, 'out')];
+  for (const folder of [bin, out]) mkdirSync(folder);
+  for (const end of ['.tgz', ...platforms.map((platform) => `-${platform}.tar.gz`)]) {
+    writeFileSync(join(out, `keyspan-${version}${end}`), end);
+  }
   writeFileSync(join(bin, 'docker'), '#!/bin/sh\necho docker "$@"', { mode: 0o755 });
-  writeFileSync(join(bin, 'gh'), '#!/bin/sh\necho gh "$@"; cat', { mode: 0o755 });
+  writeFileSync(join(bin, 'gh'), '#!/bin/sh\necho gh "$@"; cat - out/SHA256SUMS', { mode: 0o755 });
   const PATH = `${bin}${delimiter}${process.env['PATH']}`;
   const words = ['scripts/release', 'publish', tag, 'out'];
   return outputIn(checkout, words, { PATH, GITHUB_REPOSITORY: 'Owner/Keyspan' });
 }
 
-test('a release gets the image, the tarball and its part of the changelog', async () => {
-  const [docker, gh, ...notes] = (await publish('v1.2.3', '1.2.3')).trim().split('\n');
+test('a release gets the image, the files, their checksums and its notes', async () => {
+  const [docker, gh, notes, ...sums] = (await publish('v1.2.3', '1.2.3')).trim().split('\n');
   expect(docker).toContain('--tag ghcr.io/owner/keyspan:1.2.3 --tag ghcr.io/owner/keyspan:latest');
-  expect(gh).toMatch(/^gh release create v1\.2\.3 \S+keyspan-1\.2\.3\.tgz \S+SHA256SUMS /);
-  expect(notes).toEqual(['### New']);
+  expect(docker).toMatch(/--build-context release=\S+\/out /);
+  expect(gh).toMatch(/^gh release create v1\.2\.3 \S+\.tgz (\S+\.tar\.gz ){6}\S+SHA256SUMS /);
+  expect(notes).toBe('### New');
+  expect(sums.filter((line) => /^[0-9a-f]{64} {2}keyspan-1/.test(line))).toHaveLength(7);
+});
+
+test('nothing is published if an archive is missing', async () => {
+  const publishing = publish('v1.2.3', '1.2.3', { platforms: PLATFORMS.slice(1) });
+  await expect(publishing).rejects.toThrow(/^\S+ has no archive for linux-x64-glibc\.\n$/);
 });
 
 test('a prerelease does not become the latest', async () => {
@@ -108,5 +129,5 @@ test.each([
   ['v1.2.4', '1.2.3', /^The tag is v1\.2\.4, but package\.json has the version 1\.2\.3\.\n$/],
   ['v1.2.3', '1.2.3 (unreleased)', /^CHANGELOG\.md has no section for 1\.2\.3.*\n$/],
 ])('nothing is published for the tag %s and the section %s', async (tag, heading, message) => {
-  await expect(publish(tag, '1.2.3', heading)).rejects.toThrow(message);
+  await expect(publish(tag, '1.2.3', { heading })).rejects.toThrow(message);
 });

@@ -1,12 +1,13 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { mkdirSync, symlinkSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
-import { isUnreachable } from '../support/programs/registry.js';
+import { isExcusedOutage } from '../support/programs/registry.js';
+import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 /** Runs the recipes of docs/ci.md verbatim, in projects that have Keyspan installed. */
@@ -23,20 +24,22 @@ import { GenerateRandomCommand, KMSClient } from '@aws-sdk/client-kms';
 const { Plaintext } = await new KMSClient().send(new GenerateRandomCommand({ NumberOfBytes: 8 }));
 console.log('tested with', Plaintext.length, 'bytes');
 `;
-/** Stubs for programs that would change this machine, or install what the project already has. */
+/** Stubs for programs that would change this machine. */
 const STUBS = {
   sudo: 'exec "$@"',
   'apt-get': 'echo "apt-get $*"',
-  npm: `[ "$1" = ci ] && exit 0; PATH=\${PATH#*:} exec npm "$@"`,
 };
 
 const installed = new InstalledPackage();
 afterAll(() => installed[Symbol.dispose]());
+let archive: string;
+beforeAll(async () => void ({ archive } = await packRelease()), PACK_TIMEOUT_MS);
 
 function newProject(): string {
   const project = installed.project();
   writeFileSync(join(project, 'test.mjs'), TEST);
   writeFileSync(join(project, 'package.json'), '{"scripts": {"test": "node test.mjs"}}');
+  symlinkSync(archive, join(project, basename(archive)));
   mkdirSync(join(project, 'stubs'));
   for (const [name, script] of Object.entries(STUBS)) {
     writeFileSync(join(project, 'stubs', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
@@ -61,8 +64,6 @@ describe('a pipeline', () => {
       jobs: { test: { steps: { run?: string }[] } };
     };
     const lines = jobs.test.steps.flatMap(({ run }) => run ?? []);
-    expect(lines.length).toBe(3);
-    // this test uses the real npx to find the program
     const output = await runScript(lines.join('\n'), process.env['PATH']);
     expect(output).toContain('tested with 8 bytes');
   });
@@ -72,7 +73,13 @@ describe('a pipeline', () => {
       test: { before_script: string[]; script: string[] };
     };
     const lines = [...job.before_script, ...job.script];
-    expect(await runScript(lines.join('\n'))).toContain('tested with 8 bytes');
+    const output = await runScript(lines.join('\n'), process.env['PATH']);
+    expect(output).toContain('tested with 8 bytes');
+  });
+
+  test('can install the archive as the manual says', async () => {
+    const script = `export HOME=$PWD\n${loadRecipes('docs/installing.md')('The archive')}`;
+    expect(await runScript(script, process.env['PATH'])).toMatch(/^[0-9a-f-]{36}$/m);
   });
 
   test('shares a cluster between steps', async () => {
@@ -124,7 +131,7 @@ describe('a program', () => {
     const problem = await installTool('jest@30', 'jest')
       .then((path) => ((program = path), ''))
       .catch((error: Error) => error.message);
-    skip(isUnreachable(problem), 'the registry cannot be reached');
+    skip(isExcusedOutage(problem), 'the registry cannot be reached');
     expect(problem).toBe('');
     const project = installed.project();
     const [, line] = /`(globalSetup: [^`]+)`/.exec(readFileSync(packageFile(PAGE), 'utf8')) ?? [];

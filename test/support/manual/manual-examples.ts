@@ -10,7 +10,7 @@ export function blocks(page: string, language: string): string[] {
   return [...text.matchAll(fence)].map(([, block = '']) => block);
 }
 
-/** A PATH that has this checkout's `keyspan` and `cloudhsm-cli`, as the manual's examples expect. */
+/** A PATH that has this checkout's `keyspan` and `cloudhsm-cli`, as the manual expects. */
 export function withoutNpm(): { PATH: string } {
   const folder = temporaryDirectory();
   linkCommands(packageFile('.'), folder);

@@ -58,8 +58,8 @@ export class InstalledPackage implements Disposable {
   }
 
   /**
-   * A PATH with the package's commands. It also bypasses npm, which takes longer to find a project's
-   * program than the program takes to start.
+   * A PATH with the package's commands. It also bypasses npm, which takes longer to find a
+   * project's program than the program takes to start.
    */
   get withoutNpm(): { PATH: string } {
     return { PATH: `${join(this.#folder, 'bin')}${delimiter}${process.env['PATH']}` };

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { condaArguments, installOnce } from './installed-programs.js';
+import { maySkipDownloads } from './registry.js';
 
 /** The site with the official Node.js builds and their checksums. */
 const SITE = 'https://nodejs.org/dist';
@@ -20,7 +21,7 @@ class SiteUnreachable extends Error {}
 /**
  * Returns the path of another Node.js version, which is cached in `node_modules` for the next run.
  * It comes from conda-forge if micromamba is installed, otherwise from nodejs.org.
- * @returns undefined if nodejs.org cannot be reached
+ * @returns undefined if nodejs.org cannot be reached, except in CI
  */
 export function otherNode(major: number, site = SITE): string | undefined {
   const install = (folder: string): void => {
@@ -30,7 +31,7 @@ export function otherNode(major: number, site = SITE): string | undefined {
     const from = [`${site}/latest-v${major}.x`, `${process.platform}-${process.arch}`];
     const args = ['-c', DOWNLOAD, 'download', folder, ...from];
     const { status, stderr } = spawnSync('bash', args, { encoding: 'utf8' });
-    if (UNREACHABLE.includes(status)) throw new SiteUnreachable();
+    if (UNREACHABLE.includes(status) && maySkipDownloads()) throw new SiteUnreachable();
     if (status !== 0) throw new Error(`${made.stderr ?? ''}${stderr}`);
   };
   try {

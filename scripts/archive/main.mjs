@@ -1,0 +1,115 @@
+// Usage: node scripts/archive/main.mjs TARBALL FOLDER
+// Turns Keyspan's npm tarball into the archive for this platform, and prints its path.
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative, resolve } from 'node:path';
+import { ARTIFACTS, MODULE_FOLDER } from '../../dist/core/native/artifacts.js';
+import { hasValidDigest } from '../../dist/core/native/build.js';
+import { existsForPlatform } from '../../dist/core/native/lookup.js';
+import { currentPlatform } from '../../dist/core/native/platform.js';
+import { packageFile, readVersion } from '../../dist/core/package-file.js';
+import { hasBuiltInSqlite } from '../../dist/core/system/built-in-sqlite.js';
+import { addRuntime, copyProgram, write } from './runtime.mjs';
+import { findOldestSystem, IS_MACOS, run } from './system-files.mjs';
+
+const PLATFORM = currentPlatform();
+const NAME = `keyspan-${readVersion()}-${PLATFORM}`;
+const remove = (path) => rmSync(path, { recursive: true, force: true });
+
+/**
+ * Keeps only this platform's native files, all of which must be there.
+ * @returns those without which Keyspan does not work
+ */
+function selectNativeFiles(root) {
+  const native = join(root, 'dist/native');
+  for (const folder of readdirSync(native)) {
+    if (![PLATFORM, 'any'].includes(folder)) remove(join(native, folder));
+  }
+  return Object.entries(ARTIFACTS).flatMap(([name, artifact]) => {
+    const stable = join(root, MODULE_FOLDER, artifact.file);
+    remove(stable);
+    if (!existsForPlatform(name)) return [];
+    const path = join(native, artifact.isPortable ? 'any' : PLATFORM, artifact.file);
+    if (!hasValidDigest(artifact, path)) {
+      throw new Error(`The tarball's ${relative(root, path)} is missing, damaged or out of date.`);
+    }
+    if (artifact.hasStablePath) copyProgram(path, stable);
+    return artifact.isOptional ? [] : [path];
+  });
+}
+
+/** Copies an installed package, and those that it depends on. */
+function addPackage(root, name, from = packageFile('.')) {
+  const folders = createRequire(join(from, 'package.json')).resolve.paths(name);
+  const source = folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
+  if (source === undefined) throw new Error(`The package ${name} is not installed.`);
+  const target = join(root, 'node_modules', name);
+  const filter = (path) => path !== join(source, 'node_modules');
+  cpSync(source, target, { recursive: true, dereference: true, filter });
+  const { dependencies = {} } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
+  for (const dependency of Object.keys(dependencies)) addPackage(root, dependency, source);
+  const licence = readdirSync(target).find((file) => /^licen[cs]e/i.test(file));
+  if (licence)
+    cpSync(join(target, licence), join(root, 'licenses', `${name.replace('/', '-')}.txt`));
+}
+
+/** The binaries of koffi and libsql. Their licences are those of the packages that load them. */
+function addPackages(root) {
+  addPackage(root, `@koromix/koffi-${process.platform}-${process.arch}`);
+  if (hasBuiltInSqlite()) return;
+  addPackage(root, 'libsql');
+  addPackage(root, `@libsql/${PLATFORM.replace('glibc', 'gnu')}`);
+}
+
+function addScripts(root, binaries) {
+  const read = (name) => readFileSync(packageFile(`scripts/archive/${name}`), 'utf8');
+  const start = read('start-node')
+    .replaceAll('@PLATFORM@', PLATFORM)
+    .replaceAll('@OLDEST@', findOldestSystem(binaries));
+  write(join(root, 'runtime/start-node'), start, 0o755);
+  for (const name of ['keyspan', 'cloudhsm-cli']) {
+    write(join(root, 'bin', name), read('launcher'), 0o755);
+  }
+}
+
+/** Proves that the archive works, and fills the code cache, which a read-only copy cannot do. */
+function runOnce(root) {
+  const keyspan = join(root, 'bin/keyspan');
+  const script = 'echo hello | "$0" encrypt - --key "$("$0" key create)" >/dev/null';
+  const env = { PATH: process.env.PATH, HOME: dirname(root), TMPDIR: tmpdir() };
+  run(keyspan, ['run', '--hsms', '1', '--', 'sh', '-ec', script, keyspan], { env });
+}
+
+function packArchive(tarball, folder, scratch) {
+  const root = join(scratch, NAME);
+  run('tar', ['-xzf', tarball, '-C', scratch]);
+  renameSync(join(scratch, 'package'), root);
+  // JavaScript projects import the library from the tarball
+  remove(join(root, 'dist/library'));
+  const binaries = [...selectNativeFiles(root), ...addRuntime(root)];
+  addPackages(root);
+  renameSync(join(root, 'dist/LICENSES.txt'), join(root, 'licenses/bundled-npm-packages.txt'));
+  addScripts(root, binaries);
+  runOnce(root);
+  run('chmod', ['-R', 'a+rX,go-w', root]);
+  mkdirSync(folder, { recursive: true });
+  const archive = join(folder, `${NAME}.tar.gz`);
+  const owner = IS_MACOS ? ['--uid=0', '--gid=0', '--no-xattrs'] : ['--owner=0', '--group=0'];
+  // otherwise macOS adds a file of attributes for each file
+  const env = { ...process.env, COPYFILE_DISABLE: '1' };
+  run('tar', ['-czf', archive, '--numeric-owner', ...owner, '-C', scratch, NAME], { env });
+  return archive;
+}
+
+const scratch = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
+try {
+  const [tarball, folder] = process.argv.slice(2).map((path) => resolve(path));
+  process.stdout.write(`${packArchive(tarball, folder, scratch)}\n`);
+} catch (error) {
+  process.stderr.write(`keyspan: cannot pack the archive: ${error.message}\n`);
+  process.exitCode = 1;
+} finally {
+  remove(scratch);
+}

@@ -1,0 +1,99 @@
+// Asks the packing machine about the programs that go into the archive: which libraries they load,
+// and under which licences.
+import { execFileSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { isOnPath } from '../../dist/core/system/environment.js';
+
+export const IS_MACOS = process.platform === 'darwin';
+
+/** The C library and its parts, or the libraries of macOS. */
+const EVERY_SYSTEM_HAS = IS_MACOS
+  ? /^\/(?:usr\/lib|System)\//
+  : /^(?:.*\/)?(?:ld-|libc\.musl-|lib(?:c|m|dl|pthread|rt)\.so)/;
+
+export const run = (program, args, options) =>
+  execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', ...options });
+
+/**
+ * The libraries that a file loads, and that a minimal system may lack.
+ * @param folder where else to look for them
+ * @returns {{ name: string, path: string }[]} `name` is how the file refers to one
+ */
+export function listLibraries(file, folder = '') {
+  if (IS_MACOS) {
+    const names = [...run('otool', ['-L', file]).matchAll(/^\t(.+) \(compat/gm)].map(
+      ([, it]) => it,
+    );
+    return names
+      .filter((name) => !EVERY_SYSTEM_HAS.test(name) && basename(name) !== basename(file))
+      .map((name) => ({ name, path: name }));
+  }
+  const listed = run('ldd', [file], { env: { ...process.env, LD_LIBRARY_PATH: folder } });
+  return [...listed.matchAll(/^\s*(\S+) => (.+?)(?: \(0x\w+\))?$/gm)]
+    .map(([, name, path]) => ({ name, path }))
+    .filter(({ name }) => !EVERY_SYSTEM_HAS.test(name));
+}
+
+/** The oldest version of glibc or macOS that runs these files. musl's symbols have no versions. */
+export function findOldestSystem(files) {
+  // Homebrew builds each package for the version of macOS that installs it
+  if (IS_MACOS) return `${run('sw_vers', ['-productVersion']).split('.')[0]}.0`;
+  const needed = files.flatMap(
+    (file) => readFileSync(file, 'latin1').match(/(?<=\0GLIBC_2\.)\d+/g) ?? [],
+  );
+  return `2.${Math.max(0, ...new Set(needed))}`;
+}
+
+const readAll = (paths) => paths.map((path) => readFileSync(path, 'utf8')).join('\n');
+
+/** Debian's copyright files refer to the texts of common licences. */
+export function readDebianLicence(path) {
+  const text = readFileSync(path, 'utf8');
+  const common = new Set(text.match(/\/usr\/share\/common-licenses\/[\w.-]*\w/g));
+  return `${text}\n${readAll([...common].filter((one) => existsSync(one)))}`;
+}
+
+function askDpkg(path) {
+  // dpkg may know the file by its path from before /lib became a link
+  const pattern = `*/${basename(dirname(path))}/${basename(path)}`;
+  const [name] = /^[^:\s]+(?=:)/m.exec(run('dpkg-query', ['--search', pattern])) ?? [];
+  return readDebianLicence(`/usr/share/doc/${name}/copyright`);
+}
+
+function askRpm(path) {
+  const files = run('rpm', ['--query', '--file', path, '--licensefiles']).split('\n');
+  // the C++ library's licence is in another package of the compiler
+  if (basename(path).startsWith('libstdc++')) return askRpm(join(dirname(path), 'libgcc_s.so.1'));
+  return readAll(files.filter((file) => existsSync(file)));
+}
+
+/** Alpine's packages name their licences, and the package spdx-licenses-text has the texts. */
+function askApk(path) {
+  const [, name] = /owned by (\S+)-[^-]+-r\d+$/m.exec(run('apk', ['info', '--who-owns', path]));
+  const about = run('apk', ['info', '--license', '--webpage', name]);
+  const texts = about.split(/[\s()]+/).map((word) => `/usr/share/spdx/text/${word}.txt`);
+  const found = texts.filter((file) => existsSync(file));
+  return found.length === 0 ? '' : `${about}\n${readAll(found)}`;
+}
+
+/** Node.js and Homebrew's packages have their licence in a folder above the file. */
+export function findLicenceAbove(path) {
+  const folder = dirname(path);
+  if (folder === '/') return '';
+  const names = readdirSync(folder).filter((name) => /^(?:LICEN[CS]E|COPYING)/.test(name));
+  return readAll(names.map((name) => join(folder, name))) || findLicenceAbove(folder);
+}
+
+/** @returns the licence of an installed file, or an empty string */
+export function findLicence(file) {
+  const path = realpathSync(file);
+  const managers = { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk };
+  const [, ask] = Object.entries(managers).find(([program]) => isOnPath(program)) ?? [];
+  try {
+    return ask?.(path) || findLicenceAbove(path);
+  } catch {
+    // no package has the file
+    return findLicenceAbove(path);
+  }
+}

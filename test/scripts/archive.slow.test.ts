@@ -1,0 +1,147 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { ARTIFACTS, type ArtifactName } from '../../src/core/native/artifacts.js';
+import { existsForPlatform } from '../../src/core/native/lookup.js';
+import { currentPlatform } from '../../src/core/native/platform.js';
+import { packageFile, readVersion } from '../../src/core/package-file.js';
+import { findModuleLibrary } from '../../src/core/system/module-profile.js';
+import { inMinimalRoot } from '../support/programs/bare-machine.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { PACK_TIMEOUT_MS, packRelease, unpackArchive } from '../support/programs/release-files.js';
+import type { ReleaseFiles } from '../support/programs/release-files.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const PLACE = '/opt/my tools/keyspan';
+const RUN_MS = 180_000;
+const root = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
+let release: ReleaseFiles;
+
+beforeAll(async () => {
+  release = await packRelease();
+  unpackArchive(release, root);
+}, PACK_TIMEOUT_MS);
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+/** Runs a command in a minimal root, in which `keyspan` is a link into the read-only archive. */
+function runMinimal(words: readonly string[], mounts: readonly string[] = []): Promise<string> {
+  const folder = temporaryDirectory();
+  const archive = ['--ro-bind', root, PLACE, '--symlink', `..${PLACE}/bin/keyspan`, '/bin/keyspan'];
+  return outputIn(folder, [...inMinimalRoot(folder, [...archive, ...mounts]), ...words]);
+}
+
+/** The options that replace a program of the minimal root with a script. */
+function replace(path: string, script: string): string[] {
+  const file = join(temporaryDirectory(), 'program');
+  writeFileSync(file, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  return ['--ro-bind', file, path];
+}
+
+test('the archive is small, has a checksum, and has no links', async () => {
+  expect(statSync(release.archive).size).toBeLessThanOrEqual(50_000_000);
+  const checked = await outputIn(release.folder, ['sha256sum', '-c', 'SHA256SUMS']);
+  expect(checked).toMatch(/\.tgz: OK\n.*\.tar\.gz: OK\n$/);
+  const entries = readdirSync(root, { recursive: true, withFileTypes: true });
+  expect(entries.filter((entry) => entry.isSymbolicLink())).toEqual([]);
+});
+
+test('it has every native file, and the licence of everything', () => {
+  const names = (Object.keys(ARTIFACTS) as ArtifactName[]).filter(existsForPlatform);
+  const native = ['any', currentPlatform()].flatMap((folder) =>
+    readdirSync(join(root, 'dist/native', folder)),
+  );
+  expect(native).toEqual(expect.arrayContaining(names.map((name) => ARTIFACTS[name].file)));
+  const licence = (name: string): string => readFileSync(`${root}/licenses/${name}.txt`, 'utf8');
+  const libraries = readdirSync(join(root, 'runtime/softhsm2/lib'));
+  expect(libraries).toContain('libcrypto.so.3');
+  for (const file of ['node', 'libsofthsm2', 'softhsm2-util', ...libraries]) {
+    expect(licence(file.split('.')[0] ?? '')).toMatch(/warrant/i);
+  }
+  for (const text of licence('bundled-npm-packages').split(/^-{72}$/m)) {
+    expect(text).toMatch(/warrant/i);
+  }
+});
+
+describe('on a minimal system', { timeout: RUN_MS }, () => {
+  test('it serves KMS, a token and the console from a persistent home', async () => {
+    const script = `export KEYSPAN_HOME=$PWD/home
+      keyspan version
+      keyspan doctor --fix
+      keyspan up --detach --hsms 1 --token test:1234 > /dev/null
+      echo 'a letter' | keyspan encrypt - --key "$(keyspan key create)" | keyspan decrypt -
+      eval "$(keyspan pkcs11 env)"
+      pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --pin 1234 --keypairgen --key-type EC:prime256v1
+      '${PLACE}/runtime/start-node' -e 'fetch(process.argv[1]).then((page) => page.text())
+        .then(console.log)' "$(keyspan console --url)"
+      keyspan down`;
+    const output = await runMinimal(['sh', '-ec', script]);
+    expect(output).toContain(`${readVersion()} (archive in ${PLACE}, ${currentPlatform()}, `);
+    expect(output).toContain(`Keyspan ${readVersion()} (archive`);
+    expect(output).toContain(`PKCS #11 module is ${PLACE}/runtime/`);
+    expect(output).toMatch(/^a letter\n[^]*Key pair generated[^]*<!doctype html>/im);
+  });
+
+  test("--softhsm serves softhsm2-util, and programs that use SoftHSM2's usual paths", async () => {
+    const script = `export SOFTHSM2_CONF=$PWD/softhsm2.conf
+      echo "directories.tokendir = $PWD" > "$SOFTHSM2_CONF"
+      softhsm2-util --init-token --free --label mine --pin 1234 --so-pin 123456
+      for folder in lib/softhsm lib/x86_64-linux-gnu/softhsm lib64/pkcs11; do
+        pkcs11-tool --module /usr/$folder/libsofthsm2.so --list-token-slots
+      done
+      softhsm2-util --delete-token --token mine`;
+    const run = ['keyspan', 'run', '--hsms', '1', '--softhsm', '--'];
+    const output = await runMinimal([...run, 'sh', '-ec', script]);
+    expect(output.match(/token label +: mine/g)).toHaveLength(3);
+    expect(output).toContain('has been deleted');
+  });
+
+  test("the client layout works, and the user's command keeps its own environment", async () => {
+    const script = `prefix=$KEYSPAN_CLOUDHSM_PREFIX
+      grep -az -e '^NODE_OPTIONS' -e '^LD_LIBRARY_PATH' -e '^app' -e '^keyspan' /proc/$$/environ
+      command -v node || echo 'no node'
+      cloudhsm-cli user list
+      pkcs11-tool --module "$prefix/lib/libcloudhsm_pkcs11.so" --list-slots
+      echo "$prefix"/java/*.jar "$prefix"/lib/*openssl_*.so`;
+    const variables = ['NODE_OPTIONS=--require=/tests/setup.js', 'app.profile=a b'];
+    const run = ['keyspan', 'run', '--hsms', '1', '--cloudhsm-client', '--'];
+    const output = await runMinimal(['env', ...variables, ...run, 'sh', '-ec', script]);
+    const [seen = '', rest] = output.split('no node\n');
+    expect(seen.split('\0').toSorted()).toEqual(['', ...variables]);
+    expect(rest).toMatch(/"username": "admin"[^]*token label +: hsm1/);
+    expect(rest).toMatch(/cloudhsm-jce[\w.-]*\.jar .*_engine\.so .*_provider\.so\n/);
+  });
+
+  test.each([
+    ['is too old', () => replace('/bin/getconf', 'echo glibc 2.17'), /too old.* it has 2\.17\./],
+    [
+      'has another processor',
+      () => [
+        ...replace('/bin/uname', '[ "$1" = -s ] && echo Linux || echo riscv64'),
+        ...replace(`${PLACE}/runtime/node`, 'exit 126'),
+      ],
+      /This archive is for linux-\w+-glibc, but this system is linux-riscv64-glibc\./,
+    ],
+  ])('one line says that it %s', async (_, mounts, message) => {
+    const failure = runMinimal(['keyspan', 'up'], mounts());
+    await expect(failure).rejects.toThrow(message);
+    await expect(failure).rejects.toThrow(/^keyspan: .*\n$/);
+  });
+});
+
+test('an installed SoftHSM2 takes precedence, and a clone opens the same home', async () => {
+  const folder = temporaryDirectory();
+  symlinkSync(join(root, 'bin/keyspan'), join(folder, 'archive'));
+  symlinkSync(packageFile('dist/cli/keyspan.cjs'), join(folder, 'clone'));
+  const run = (script: string): Promise<string> =>
+    outputIn(folder, ['sh', '-ec', script], { KEYSPAN_HOME: join(folder, 'home') });
+  onTestFinished(async () => void (await run('./clone down')));
+  expect(await run('./archive doctor --fix')).toContain(`module is ${findModuleLibrary()}\n`);
+  const script = `./archive up --detach --hsms 1 --port 0
+    echo 'a letter' | ./archive encrypt - --key "$(./archive key create)" -o letter
+    ./archive down
+    ./clone up --detach --hsms 1 --port 0
+    ./clone decrypt letter`;
+  expect(await run(script)).toMatch(/^a letter$/m);
+}, 180_000);
