@@ -70,12 +70,11 @@ function readKubernetes(): Example {
  */
 const TWO_CONTAINERS = `
   set -eu
-  ip link set lo up
   unshare --net sleep 600 & other=$!
   while [ "$(readlink /proc/$other/ns/net)" = "$(readlink /proc/$$/ns/net)" ]; do sleep 0.1; done
   ip link add hsm type veth peer name app netns $other
   connect='ip address add 10.7.0.$1/24 dev $0; ip address add fd07::$1/64 dev $0 nodad
-    ip link set $0 up'
+    ip link set $0 up; ip link set lo up'
   sh -ec "$connect" hsm 1
   nsenter -t $other -n sh -ec "$connect" app 2
   "$NODE" "$KEYSPAN" up --detach --ephemeral --hsms 1 --port 4599 --eni-mode ports \\
@@ -84,7 +83,8 @@ const TWO_CONTAINERS = `
   programs=$(for name in sh curl mktemp uname pkcs11-tool; do
     echo --ro-bind "$(command -v $name)" /bin/$name
   done)
-  nsenter -t $other -n bwrap --clearenv --setenv PATH /bin --dev /dev --tmpfs /tmp $programs \\
+  nsenter -t $other -n bwrap --clearenv --setenv PATH /bin --setenv RESOLV_MULTI on \\
+    --dev /dev --tmpfs /tmp $programs \\
     --ro-bind /usr/lib /usr/lib --ro-bind /lib /lib --ro-bind-try /lib64 /lib64 \\
     --ro-bind hosts /etc/hosts --ro-bind app /app sh -e /app/start`;
 
@@ -99,7 +99,7 @@ async function runExample(example: Example, bind: string, script: string): Promi
   const start = [...exports, script];
   writeFileSync(join(folder, 'app/start'), start.join('\n'));
   writeFileSync(join(folder, 'seed.yaml'), example.seed);
-  writeFileSync(join(folder, 'hosts'), '10.7.0.1 keyspan both\nfd07::1 both\n');
+  writeFileSync(join(folder, 'hosts'), '10.7.0.2 both\n10.7.0.1 keyspan both\n');
   const namespaces = ['--user', '--map-root-user', '--net', '--mount', '--pid', '--mount-proc'];
   const words = ['unshare', ...namespaces, '--fork', '--kill-child', 'sh', '-c', TWO_CONTAINERS];
   const env = {
