@@ -67,9 +67,6 @@ export interface ApplicationFaults {
   clear(): void;
 }
 
-/** Ends the reason that the JCE provider gets for a fault, if the call has had its effect. */
-export const AFTER_THE_CALL = ' after the call';
-
 /** Its code is in the terms of the caller's interface, and need not be one of `ERRORS`. */
 export class InjectedError extends KeyspanError {
   readonly when: FaultRule['when'];

@@ -18,5 +18,8 @@ export class P11Failure extends Error {
   }
 }
 
+/** A call that one of CloudHSM's rules forbids, whatever its return value suggests. */
+export class RuleFailure extends P11Failure {}
+
 export const fail = (name: keyof typeof CKR, reason?: string): P11Failure =>
   new P11Failure(CKR[name], reason);

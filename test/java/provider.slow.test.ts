@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { callOperator } from '../../src/cli/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { signal } from '../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
@@ -24,7 +25,7 @@ const JDKS = [
   ["conda-forge's newest JDK", findNewestJava],
 ] as const;
 const STORE_OPTIONS = '-storetype CLOUDHSM -storepass changeit -keypass changeit';
-const DAEMON = { hsms: 2, port: 0 };
+const DAEMON = { hsms: 2, port: 0, faults: true };
 
 let scene: JavaScene;
 
@@ -202,6 +203,35 @@ test('an application logs in again after a restart unless its password has chang
   const refusal = /AuthenticationException: .*could not log in again.*Incorrect credentials/;
   expect(await outdated.ask('sign')).toMatch(refusal);
   expect(await outdated.ask('sign')).toMatch(refusal);
+});
+
+test('a login that ends while a key is generated does not cause a second key', async () => {
+  const password = 'the-same-password';
+  writeFileSync(scene.path('password'), password);
+  await scene.keyspan('user create interrupted --password-file password');
+  const signer = await scene.startSigner('first', {
+    HSM_USER: 'interrupted',
+    HSM_PASSWORD: password,
+  });
+  const { home } = scene.daemon;
+  const admin = { username: 'admin', role: 'admin' };
+  const { cluster } = await scene.daemon.status();
+  const credentials = await callOperator(home, 'Credentials');
+  const login = { cluster: cluster.id, ...admin, password: credentials.admin?.password };
+  const { session } = await callOperator(home, 'UserLogin', login);
+  const action = { do: 'delay', ms: 1_000 };
+  const rule = { operation: 'key-generate', when: 'after', nth: 1, times: 1, action };
+  for (const { id } of cluster.hsms) await callOperator(home, 'FaultAdd', { hsm: id, rule });
+  onTestFinished(async () => void (await callOperator(home, 'FaultClear')));
+  const answer = signer.ask('create C_GenerateKey once');
+  const countWaiting = async (): Promise<number> =>
+    (await callOperator(home, 'FaultList')).faults.filter(({ seen }) => seen === 0).length;
+  await expect.poll(countWaiting).toBeLessThan(2);
+  // ends the login, and lets the provider log in again
+  const user = { username: 'interrupted', role: 'crypto-user', password };
+  await callOperator(home, 'UserChangePassword', { session, ...user });
+  const expected = (await answer) === 'created' ? /^1$/ : /^[01]$/;
+  expect(await signer.ask('count once')).toMatch(expected);
 });
 
 test('a killed application leaves no process behind', async () => {

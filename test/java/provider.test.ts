@@ -1,5 +1,6 @@
 // The provider on one HSM, with the JDK on the PATH.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { failNextCall } from '../support/faults/call-fault.js';
 import {
   expectChecks,
   expectSignature,
@@ -18,7 +19,7 @@ afterAll(() => scene?.[Symbol.asyncDispose]());
 
 test("it refuses what AWS's provider refuses", async () => {
   const args = ['Refusals', scene.client.user, scene.client.password];
-  expectChecks(await scene.java(args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 7);
+  expectChecks(await scene.java(args, { HSM_USER: undefined, HSM_PASSWORD: undefined }), 8);
 });
 
 test('every algorithm agrees with the JDK', async () => {
@@ -49,32 +50,41 @@ describe('a running application', () => {
   test.each(['SESSION_HANDLE_INVALID', 'USER_NOT_LOGGED_IN'])(
     'recovers from CKR_%s',
     async (code) => {
-      await scene.keyspan(`fault add --call C_Sign --error CKR_${code}`);
+      await failNextCall(scene.daemon, { call: 'C_Sign', code });
       expectSignature(await signer.ask('sign'), signer);
     },
   );
 
+  const LOST = ['SESSION_HANDLE_INVALID', 'after', 'connection was lost'] as const;
+
   test.each([
-    ['SESSION_HANDLE_INVALID', 'before', 'AES'],
-    ['SESSION_HANDLE_INVALID', 'after', 'connection was lost'],
-    ['USER_NOT_LOGGED_IN', 'after', 'AuthenticationException'],
-  ])('generates one key despite CKR_%s %s the call', async (code, when, answer) => {
-    await scene.keyspan(`fault add --call C_GenerateKey --error CKR_${code} --when ${when}`);
-    expect(await signer.ask(`generate ${code}-${when}`)).toContain(answer);
-    expect(await signer.ask(`count ${code}-${when}`)).toBe('1');
+    ['C_GenerateKey', 'SESSION_HANDLE_INVALID', 'before', 'created'],
+    ['C_GenerateKey', 'USER_NOT_LOGGED_IN', 'after', 'AuthenticationException'],
+    ['C_GenerateKey', ...LOST],
+    ['C_GenerateKeyPair', ...LOST],
+    ['C_CreateObject', ...LOST],
+    ['C_UnwrapKey', ...LOST],
+    ['C_DeriveKey', ...LOST],
+    ['C_CopyObject', ...LOST],
+  ])('creates one key with %s despite CKR_%s %s the call', async (call, code, when, answer) => {
+    const label = [call, code, when].join('-');
+    await failNextCall(scene.daemon, { call, code, when });
+    expect(await signer.ask(`create ${call} ${label}`)).toContain(answer);
+    expect(await signer.ask(`count ${label}`)).toBe('1');
   });
 
   test.each([
     ['FUNCTION_FAILED', /InternalException: .* could not queue the request for processing/],
+    ['DEVICE_MEMORY', /InternalException: .* could not queue the request for processing/],
     ['DEVICE_REMOVED', /ProviderException: The underlying Provider connection was lost/],
   ])("gets AWS's exception for CKR_%s, and can go on", async (code, exception) => {
-    await scene.keyspan(`fault add --call C_Sign --error CKR_${code}`);
+    await failNextCall(scene.daemon, { call: 'C_Sign', code });
     expect(await signer.ask('sign')).toMatch(exception);
     expectSignature(await signer.ask('sign'), signer);
   });
 
   test.each(['C_FindObjectsInit', 'C_SignInit'])('gets the faults of %s', async (call) => {
-    await scene.keyspan(`fault add --call ${call} --error CKR_DEVICE_ERROR`);
+    await failNextCall(scene.daemon, { call, code: 'DEVICE_ERROR' });
     expect(await signer.ask('label from-java')).toContain('connection was lost');
     expectSignature(await signer.ask('label from-java'), signer);
   });

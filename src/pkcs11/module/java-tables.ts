@@ -1,7 +1,6 @@
 // Generates the JCE provider's constants from the same definitions as the module's C tables.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { AFTER_THE_CALL } from '../../core/application-faults.js';
 import { CURVES, CURVE_NAMES } from '../../core/cryptography/curves.js';
 import { HASHES, HASH_NAMES } from '../../core/cryptography/hashes.js';
 import { UNSCALED_LIMITS as LIMITS } from '../../core/limits.js';
@@ -9,6 +8,7 @@ import { CKA, CKF, CKK, CKM, CKO, CKR, CKU } from '../../core/pkcs11.js';
 import { CKA_KEY_REFERENCE } from '../../protocol/keyspan/cloudhsm-client.js';
 import { ATTRIBUTE_KINDS, type P11Kind } from '../../protocol/p11/attributes.js';
 import { P11_CALLS, P11_HANDSHAKE } from '../../protocol/p11/calls.js';
+import { AFTER_THE_CALL, REASON_PREFIXES } from '../../protocol/p11/jce-reason.js';
 import { KDF_INPUTS, PARAMETER_FORMATS } from '../../protocol/p11/parameter.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 
@@ -61,6 +61,7 @@ const protocolConstants = (): Constants => ({
   HANDSHAKE: P11_HANDSHAKE,
   SLOT: 1,
   AFTER_THE_CALL,
+  ...REASON_PREFIXES,
   BODY_MAX: LIMITS.p11_body_max_bytes,
   DATA_MAX: LIMITS.p11_body_max_bytes - ARGUMENTS_BYTES,
   RANDOM_MAX: LIMITS.p11_random_max_bytes,

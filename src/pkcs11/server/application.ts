@@ -46,6 +46,8 @@ export interface ObservedRequest extends P11Request {
   readonly isCut?: boolean | undefined;
   /** see `TokenCall` */
   readonly wasUnanswered?: boolean | undefined;
+  /** set for the JCE provider once a handler runs with a session and a login */
+  hasStarted?: boolean;
   /** the context of its HSM requests, if it made any */
   hsmCall: Call | undefined;
 }

@@ -49,6 +49,7 @@ import { P11Failure, blameLostLogin, fail, returnValue } from './failure.js';
 import { isJce, requireUser } from './calls/handlers.js';
 import { JCE_CALLS } from './calls/jce-calls.js';
 import { InjectedFaults } from './injected-faults.js';
+import { explainToJce } from './jce-reason.js';
 import type { P11Session } from './session.js';
 
 const VERSION_MAX = 2;
@@ -321,6 +322,7 @@ export class P11Connection {
   #start(handler: AnyHandler, request: ObservedRequest): unknown {
     const application = this.#application as Application;
     application.starting = request;
+    if (isJce(application)) request.hasStarted = Boolean(this.#findSession(request)?.view.user);
     try {
       return handler(application, request.args);
     } finally {
@@ -356,8 +358,9 @@ export class P11Connection {
       // do not log the arguments, which may contain a PIN or a key
       this.#options.log.error({ err: error, call }, 'a PKCS #11 call failed');
     }
-    const isTold = isJce(this.#application as Application) && error instanceof P11Failure;
-    this.#send(writeError(code, rv ?? CKR.GENERAL_ERROR, isTold ? error.reason : undefined));
+    const isTold = isJce(this.#application as Application);
+    const reason = isTold ? explainToJce(error, request) : undefined;
+    this.#send(writeError(code, rv ?? CKR.GENERAL_ERROR, reason));
     this.#options.observer.observe(this.#application as Application, request, { error });
   }
 

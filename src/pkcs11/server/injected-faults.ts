@@ -1,6 +1,5 @@
 // Injects the faults of `keyspan fault add --call`, and makes the state match their errors.
 import {
-  AFTER_THE_CALL,
   DroppedResponse,
   InjectedError,
   type ApplicationCall,
@@ -85,9 +84,7 @@ export class InjectedFaults {
     const rv = CKR[error.code.slice('CKR_'.length) as keyof typeof CKR];
     // a session or login that is gone already needs no change
     await this.#matchState(request, rv).catch(() => undefined);
-    // the provider repeats calls by itself, and must not repeat a change that was made
-    const isTold = error.when === 'after' && isJce(this.#application);
-    throw new InjectedFailure(rv, error.message + (isTold ? AFTER_THE_CALL : ''));
+    throw new InjectedFailure(rv, error.message);
   }
 
   async #matchState(request: ObservedRequest, rv: number): Promise<void> {

@@ -50,6 +50,7 @@ public final class Refusals {
     Check.check("algorithms", Refusals::algorithms);
     Check.check("late parameters", Refusals::lateParameters);
     Check.check("keys", Refusals::keys);
+    Check.check("an IV of zeros", Refusals::zeroIv);
     Check.check("usages", Refusals::usages);
     Check.check("key store", Refusals::keyStore);
     Check.check("implicit login", () -> implicitLogin(provider, args[0], args[1]));
@@ -173,6 +174,14 @@ public final class Refusals {
         "a session key was lost",
         () -> Check.mac(Mac.getInstance("AESCMAC", Check.HSM), alias));
     Check.equal(null, Check.openStore().getKey("doomed", null));
+  }
+
+  private static void zeroIv() throws Exception {
+    byte[] iv = new byte[16];
+    Check.fails(
+        InvalidKeyException.class, "IV of zeros", () -> NewKeys.unwrap(iv, Check.attributes()));
+    iv[15] = 1;
+    NewKeys.unwrap(iv, Check.attributes());
   }
 
   /** A usage is checked by init, so that an operation without any input is refused too. */

@@ -12,7 +12,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
-import javax.crypto.KeyGenerator;
 
 /** Signs as it is told on standard input, with a new token key. Its label is the argument. */
 public final class Signer {
@@ -40,7 +39,7 @@ public final class Signer {
                           Check.openStore()
                               .getKey(KeyReferenceSpec.getInstance(Long.decode(commands.next()))));
               case "label" -> sign((PrivateKey) Check.openStore().getKey(commands.next(), null));
-              case "generate" -> generate(commands.next());
+              case "create" -> NewKeys.create(commands.next(), commands.next());
               case "count" ->
                   Check.openStore()
                       .getKeys(Check.attributes(KeyAttribute.LABEL, commands.next()))
@@ -62,14 +61,6 @@ public final class Signer {
     return Base64.getEncoder()
         .encodeToString(
             Check.sign(Signature.getInstance("SHA256withECDSA", Check.HSM), key, Check.MESSAGE));
-  }
-
-  private static String generate(String label) throws Exception {
-    KeyGenerator generator = KeyGenerator.getInstance("AES", Check.HSM);
-    generator.init(
-        Check.attributes(
-            KeyAttribute.LABEL, label, KeyAttribute.SIZE, 128, KeyAttribute.TOKEN, true));
-    return generator.generateKey().getAlgorithm();
   }
 
   /** Signs in eight threads until the next command. */

@@ -37,7 +37,11 @@ export class JavaScene implements AsyncDisposable {
   }
 
   static async start(options: FixtureOptions, programs: readonly string[]): Promise<JavaScene> {
-    const daemon = await DaemonFixture.start(options);
+    return await JavaScene.on(await DaemonFixture.start(options), programs);
+  }
+
+  /** The daemon is disposed of with the scene. */
+  static async on(daemon: DaemonFixture, programs: readonly string[]): Promise<JavaScene> {
     try {
       const scene = new JavaScene(daemon, await installClient(daemon));
       const sources = programs.map((name) => join(PROGRAMS, `${name}.java`));

@@ -25,12 +25,16 @@ public final class CallFailure extends RuntimeException {
 
   private final int code;
   private final String reason;
+  private final boolean isThrottling;
+  private final boolean isForbidden;
 
-  /** The reason is the daemon's, and may be empty. */
+  /** The reason is the daemon's, and may be empty. Its prefix says what kind of cause it is. */
   CallFailure(int code, String reason) {
-    super(describe(code, reason));
     this.code = code;
-    this.reason = reason;
+    isThrottling = reason.startsWith(Protocol.THROTTLED);
+    isForbidden = reason.startsWith(Protocol.FORBIDDEN);
+    String prefix = isThrottling ? Protocol.THROTTLED : isForbidden ? Protocol.FORBIDDEN : "";
+    this.reason = reason.substring(prefix.length());
   }
 
   static CallFailure connectionLost() {
@@ -48,7 +52,7 @@ public final class CallFailure extends RuntimeException {
   /** Returns the refusal behind an exception, and rethrows any other, such as throttling. */
   public static CallFailure refusal(InternalException exception) {
     Throwable cause = exception.getCause();
-    if (cause instanceof CallFailure && !((CallFailure) cause).isThrottling()) {
+    if (cause instanceof CallFailure && !((CallFailure) cause).isThrottling) {
       return (CallFailure) cause;
     }
     throw exception;
@@ -56,6 +60,18 @@ public final class CallFailure extends RuntimeException {
 
   public boolean is(int... codes) {
     return Arrays.stream(codes).anyMatch(candidate -> candidate == code);
+  }
+
+  /** Whether a rule or a limit forbids the call, whatever the code suggests. */
+  public boolean isForbidden() {
+    return isForbidden;
+  }
+
+  @Override
+  public String getMessage() {
+    String name = "CKR_" + CKR.name(code);
+    String text = reason.isEmpty() && code == CKR.KEY_HANDLE_INVALID ? KEY_GONE : reason;
+    return text.isEmpty() ? name : text.trim() + " (" + name + ")";
   }
 
   /** Returns the message without AWS's prefix, for a checked exception. */
@@ -81,15 +97,15 @@ public final class CallFailure extends RuntimeException {
     return isSessionUnfit() && !is(CKR.SESSION_CLOSED) && !reason.endsWith(Protocol.AFTER_THE_CALL);
   }
 
-  private boolean isThrottling() {
-    return is(CKR.FUNCTION_FAILED, CKR.DEVICE_MEMORY);
+  private boolean isClusterLost() {
+    return is(CKR.DEVICE_ERROR, CKR.DEVICE_REMOVED, CKR.TOKEN_NOT_PRESENT)
+        && !isThrottling
+        && !isForbidden;
   }
 
   /** Returns the exception that AWS's provider throws for this failure. */
   RuntimeException toAwsException() {
-    if (isConnectionLost()
-        || isSessionLost()
-        || is(CKR.DEVICE_ERROR, CKR.DEVICE_REMOVED, CKR.TOKEN_NOT_PRESENT)) {
+    if (isConnectionLost() || isSessionLost() || isClusterLost()) {
       return lost(this);
     }
     if (is(CKR.USER_NOT_LOGGED_IN)) {
@@ -104,7 +120,7 @@ public final class CallFailure extends RuntimeException {
     if (reason.contains(AVAILABILITY)) {
       return internal("Key " + reason.substring(reason.indexOf(AVAILABILITY)));
     }
-    RuntimeException exception = internal(isThrottling() ? THROTTLED : getReason());
+    RuntimeException exception = internal(isThrottling ? THROTTLED : getReason());
     exception.initCause(this);
     return exception;
   }
@@ -117,7 +133,8 @@ public final class CallFailure extends RuntimeException {
     if (is(CKR.PIN_INCORRECT, CKR.PIN_INVALID, CKR.PIN_LEN_RANGE, CKR.FUNCTION_REJECTED)) {
       return new FailedLoginException(
           "Incorrect credentials are passed for this operation: Incorrect authentication"
-              + " credentials.");
+              + " credentials."
+              + (reason.isEmpty() ? "" : " (" + reason + ")"));
     }
     throw toAwsException();
   }
@@ -155,11 +172,5 @@ public final class CallFailure extends RuntimeException {
         new AuthenticationException(AuthenticationExceptionCause.UNAUTHENTICATED, message);
     exception.initCause(cause);
     return exception;
-  }
-
-  private static String describe(int code, String reason) {
-    String name = "CKR_" + CKR.name(code);
-    String text = reason.isEmpty() && code == CKR.KEY_HANDLE_INVALID ? KEY_GONE : reason;
-    return text.isEmpty() ? name : text + " (" + name + ")";
   }
 }

@@ -184,7 +184,7 @@ abstract class HsmCipher extends CipherSpi {
       return Der.concat(first, finish());
     } catch (InternalException e) {
       CallFailure refusal = CallFailure.refusal(e);
-      if (refusal.is(CKR.ENCRYPTED_DATA_INVALID)) {
+      if (refusal.is(CKR.ENCRYPTED_DATA_INVALID) && !refusal.isForbidden()) {
         throw causedBy(invalidCiphertext(refusal), e);
       }
       if (refusal.is(CKR.DATA_LEN_RANGE, CKR.ENCRYPTED_DATA_LEN_RANGE)) {

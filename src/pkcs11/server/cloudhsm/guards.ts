@@ -14,7 +14,7 @@ import type { P11Session } from '../session.js';
 import { flagNamed, Template } from '../template.js';
 import { CREATING_CALLS, listDefaults, listNewObjects, type NewObject } from './creation.js';
 import { refuseUseInFips, refuseWeakHash } from './fips-rules.js';
-import { refuseMechanism } from './mechanism-rules.js';
+import { refuseMechanism, refuseZeroIv } from './mechanism-rules.js';
 import { enforce, READ_ONLY_SESSION, type Refusal, type Rules } from './refusal.js';
 import { refuseLabel, refuseTemplate } from './template-rules.js';
 
@@ -52,7 +52,7 @@ export function guardHandler(call: P11CallName, handler: Handler): Handler {
   };
 }
 
-function guardMechanism({ call, args, isLibrary, isFips }: Guarded): void {
+function guardMechanism({ call, session, args, isLibrary, isFips }: Guarded): void {
   const use = MECHANISM_USES[call];
   const mechanism = args[1] as P11Mechanism | null;
   if (!use || !mechanism) return;
@@ -61,6 +61,9 @@ function guardMechanism({ call, args, isLibrary, isFips }: Guarded): void {
   if (call.endsWith('Init')) return;
   if (isLibrary) requireMechanismFlag(info, use);
   if (isFips) enforce(refuseUseInFips(info, use));
+  if (call === 'C_UnwrapKey' && session.view.cloudHsm?.component === 'jce') {
+    enforce(refuseZeroIv(mechanism, session.view.cluster.record.hsmType));
+  }
 }
 
 function guardData({ call, session, args }: Guarded): void {

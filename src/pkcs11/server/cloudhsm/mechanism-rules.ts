@@ -52,6 +52,22 @@ export function refuseMechanism({ type, parameter }: P11Mechanism): Refusal | un
   return fault && { kind: 'mechanism', rv: 'MECHANISM_PARAM_INVALID', ...fault };
 }
 
+/** One of the guide's known issues. Only the JCE provider unwraps with AES-CBC. */
+export function refuseZeroIv(
+  { type, parameter }: P11Mechanism,
+  hsmType: string,
+): Refusal | undefined {
+  const isZero = parameter?.kind === 'iv' && parameter.iv.every((byte) => byte === 0);
+  if (type !== CKM.AES_CBC || !isZero || hsmType === 'hsm1.medium') return undefined;
+  return {
+    kind: 'mechanism',
+    rv: 'MECHANISM_PARAM_INVALID',
+    subject: 'unwrapping with AES-CBC and an IV of zeros',
+    reason: `${hsmType} does not allow it`,
+    advice: 'Wrap the key with a random IV.',
+  };
+}
+
 const CKD_VENDOR_DEFINED = 0x8000_0000;
 
 function findFault(parameter: P11Parameter): Omit<Refusal, 'kind' | 'rv'> | undefined {

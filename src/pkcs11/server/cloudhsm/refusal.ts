@@ -1,6 +1,6 @@
-import type { CKR } from '../../../core/pkcs11.js';
+import { CKR } from '../../../core/pkcs11.js';
 import type { Finding } from '../../../protocol/keyspan/pkcs11-trace.js';
-import { fail } from '../../failure.js';
+import { RuleFailure } from '../../failure.js';
 
 /** Why CloudHSM refuses a call. The profile fails the call with it, and the check reports it. */
 export interface Refusal extends Pick<Finding, 'kind' | 'subject' | 'reason' | 'advice'> {
@@ -19,7 +19,7 @@ export interface Rules {
 
 /** @throws P11Failure */
 export function enforce(refusal: Refusal | undefined): void {
-  if (refusal) throw fail(refusal.rv, `${refusal.subject}: ${refusal.reason}`);
+  if (refusal) throw new RuleFailure(CKR[refusal.rv], `${refusal.subject}: ${refusal.reason}`);
 }
 
 export const READ_ONLY_SESSION: Refusal = {
