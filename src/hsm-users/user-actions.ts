@@ -87,8 +87,9 @@ function userChanges(
   const change = userChange(context);
   return {
     UserCreate: (user) =>
-      change('user create', user, async ({ session }) => {
+      change('user create', user, async ({ cluster, session }) => {
         const { username, role, password, approval } = user;
+        await new ClusterUsers({ cluster, secrets }).requireRoomFor(username);
         await createUser(session, { username, role, password, approval });
       }),
     UserDelete: (user) =>

@@ -22,7 +22,10 @@ import type { UserTable } from '../sessions/user-table.js';
 /** The parts of a running cluster that this file needs. */
 export interface UsersCluster {
   readonly id: ClusterId;
-  readonly record: Pick<ClusterRecord, 'state' | 'sourceBackupId' | 'certificate' | 'mode'>;
+  readonly record: Pick<
+    ClusterRecord,
+    'state' | 'sourceBackupId' | 'certificate' | 'mode' | 'hsmType'
+  >;
   readonly members: readonly QueriedMember[];
   /** distributes the activation to offline HSMs */
   readonly users?: Pick<UserTable, 'storeChange' | 'missedBy'> | undefined;
@@ -66,6 +69,21 @@ export class ClusterUsers {
       const missedBy = this.#options.cluster.users?.missedBy(user.username) ?? [];
       return missedBy.length > 0 ? { ...user, 'missed-by': missedBy } : user;
     });
+  }
+
+  /**
+   * HSMs do not know their type, so they enforce only the limit of hsm2m.medium.
+   * @throws KeyspanError LimitExceededException
+   */
+  async requireRoomFor(username: string): Promise<void> {
+    if (this.#options.cluster.record.hsmType !== 'hsm1.medium') return;
+    const names = (await this.userList()).map((user) => user.username);
+    const others = names.filter(
+      (name) => name !== username.toLowerCase() && name !== USERS.appliance,
+    );
+    if (others.length < LIMITS.hsm1_users_max) return;
+    const message = `hsm1.medium holds at most ${LIMITS.hsm1_users_max} users`;
+    throw new KeyspanError('LimitExceededException', message);
   }
 
   /**

@@ -17,6 +17,7 @@ export const HSM_LIMITS = {
   batch_messages_max: 32,
   hsm_sessions_max: 4_096,
   hsm_users_max: 1_024,
+  hsm1_users_max: 250,
   hsm_user_name_max_chars: 31,
   hsm_password_min_chars: 7,
   hsm_password_max_chars: 64,
