@@ -95,6 +95,9 @@ static CK_RV log_in(CK_SESSION_HANDLE session) {
   }
   is_logged_in = rv == CKR_OK || rv == CKR_USER_ALREADY_LOGGED_IN;
   if (rv == CKR_PIN_LOCKED) return refuse_login(LOGIN_FAILED, "the user of CLOUDHSM_PIN is locked");
+  if (rv == CKR_FUNCTION_REJECTED) {
+    return refuse_login(LOGIN_FAILED, "the user of CLOUDHSM_PIN needs a second factor");
+  }
   if (rv == CKR_PIN_INCORRECT || rv == CKR_PIN_LEN_RANGE) {
     if (rejected_pin != NULL) OPENSSL_clear_free(rejected_pin, strlen(rejected_pin));
     rejected_pin = OPENSSL_strdup(pin);

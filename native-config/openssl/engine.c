@@ -1,9 +1,13 @@
 /* The entry points of the engine "cloudhsm". Some distributions build OpenSSL without engines. */
+#define _GNU_SOURCE
 #include <openssl/opensslconf.h>
 #if !defined OPENSSL_NO_ENGINE && __has_include(<openssl/engine.h>)
+#include <errno.h>
 #include <openssl/engine.h>
 #include <pthread.h>
+#include <string.h>
 #include "cluster.h"
+#include "errors.h"
 #include "methods.h"
 
 static RSA_METHOD *rsa;
@@ -20,9 +24,23 @@ static void create_methods(void) {
   if (rsa != NULL && ec != NULL) methods_redirect(rsa, ec, &abilities);
 }
 
+static int refuse_generation(RSA *key, int bits, int primes, BIGNUM *exponent, BN_GENCB *progress) {
+  (void)key, (void)bits, (void)primes, (void)exponent, (void)progress;
+  return FAIL(OPERATION_FAILED, "the engine could not start, so the key would not be in the HSM; "
+                                "openssl engine -t -tt cloudhsm shows why");
+}
+
+/*
+ * The openssl command carries on without an engine that fails, and would pass off a software key as
+ * one in the HSM. Other programs see the failure, and may choose to use software.
+ */
 static int start(ENGINE *engine) {
   (void)engine;
-  return cluster_connect("dyn");
+  if (cluster_connect("dyn")) return 1;
+  if (strncmp(program_invocation_short_name, "openssl", strlen("openssl")) == 0) {
+    RSA_meth_set_multi_prime_keygen((RSA_METHOD *)RSA_PKCS1_OpenSSL(), refuse_generation);
+  }
+  return 0;
 }
 
 static int bind(ENGINE *engine, const char *id) {

@@ -1,4 +1,5 @@
 #include "keys.h"
+#include <openssl/rand.h>
 #include <string.h>
 #include "errors.h"
 
@@ -11,17 +12,23 @@ static _Thread_local struct known_key {
   CK_OBJECT_HANDLE handle;
 } known[16];
 
-static CK_RV search(CK_SESSION_HANDLE session, struct known_key *key) {
+/* Sets `handle` to 0 if no private key has this attribute. */
+static CK_RV find_private_key(CK_SESSION_HANDLE session, CK_ATTRIBUTE attribute,
+                              CK_OBJECT_HANDLE *handle) {
   CK_ULONG class = CKO_PRIVATE_KEY, count = 0;
-  CK_ATTRIBUTE wanted[] = {
-      {CKA_CLASS, &class, sizeof class},
-      {CKA_KEY_REFERENCE, key->reference.bytes, REFERENCE_BYTES},
-  };
+  CK_ATTRIBUTE wanted[] = {{CKA_CLASS, &class, sizeof class}, attribute};
   CK_RV rv = p11->C_FindObjectsInit(session, wanted, COUNT(wanted));
-  if (rv == CKR_OK) rv = p11->C_FindObjects(session, &key->handle, 1, &count);
+  if (rv == CKR_OK) rv = p11->C_FindObjects(session, handle, 1, &count);
   if (rv == CKR_OK) rv = p11->C_FindObjectsFinal(session);
+  if (count == 0) *handle = 0;
+  return rv;
+}
+
+static CK_RV search(CK_SESSION_HANDLE session, struct known_key *key) {
+  CK_ATTRIBUTE reference = {CKA_KEY_REFERENCE, key->reference.bytes, REFERENCE_BYTES};
+  CK_RV rv = find_private_key(session, reference, &key->handle);
   /* private keys are also invisible after the login was lost, which a retry repairs */
-  return rv == CKR_OK && count == 0 ? CKR_KEY_HANDLE_INVALID : rv;
+  return rv == CKR_OK && key->handle == 0 ? CKR_KEY_HANDLE_INVALID : rv;
 }
 
 static bool succeeds(CK_RV rv) {
@@ -74,7 +81,10 @@ int key_use(const struct key_use *use) {
 struct generation {
   CK_ULONG bits, exponent_bytes;
   unsigned char exponent[MODULUS_BYTES_MAX], modulus[MODULUS_BYTES_MAX];
-  CK_OBJECT_HANDLE private_key;
+  /* random, so that a retry finds a key whose reply was lost */
+  unsigned char id[16];
+  /* the cluster may still be working on an earlier attempt */
+  bool was_unanswered;
   struct reference *reference;
 };
 
@@ -89,19 +99,23 @@ static CK_RV run_generation(CK_SESSION_HANDLE session, bool is_retry, void *argu
       {CKA_MODULUS_BITS, &task->bits, sizeof task->bits},
       {CKA_PUBLIC_EXPONENT, task->exponent, task->exponent_bytes},
   };
-  CK_ATTRIBUTE private[] = {{CKA_TOKEN, &yes, sizeof yes}, {CKA_SIGN, &yes, sizeof yes}};
+  CK_ATTRIBUTE id = {CKA_ID, task->id, sizeof task->id};
+  CK_ATTRIBUTE private[] = {{CKA_TOKEN, &yes, sizeof yes}, {CKA_SIGN, &yes, sizeof yes}, id};
   CK_ATTRIBUTE results[] = {
       {CKA_MODULUS, task->modulus, task->bits / 8},
       {CKA_KEY_REFERENCE, task->reference->bytes, REFERENCE_BYTES},
   };
-  CK_OBJECT_HANDLE public_key;
-  CK_RV rv = CKR_OK;
-  if (task->private_key == 0) {
+  CK_OBJECT_HANDLE public_key, private_key;
+  /* in a first attempt, this finds a dead connection while a retry is still safe */
+  CK_RV rv = find_private_key(session, id, &private_key);
+  if (rv == CKR_OK && private_key == 0) {
+    if (task->was_unanswered) return CKR_DEVICE_ERROR;
     rv = p11->C_GenerateKeyPair(session, &mechanism, public, COUNT(public), private, COUNT(private),
-                                &public_key, &task->private_key);
+                                &public_key, &private_key);
+    task->was_unanswered = rv == CKR_DEVICE_ERROR;
   }
   if (rv != CKR_OK) return rv;
-  return p11->C_GetAttributeValue(session, task->private_key, results, COUNT(results));
+  return p11->C_GetAttributeValue(session, private_key, results, COUNT(results));
 }
 
 BIGNUM *key_generate_rsa(int bits, const BIGNUM *exponent, struct reference *private_key) {
@@ -111,6 +125,7 @@ BIGNUM *key_generate_rsa(int bits, const BIGNUM *exponent, struct reference *pri
   }
   struct generation task = {.bits = (CK_ULONG)bits, .reference = private_key};
   task.exponent_bytes = (CK_ULONG)BN_bn2bin(exponent, task.exponent);
+  if (RAND_bytes(task.id, sizeof task.id) != 1) return NULL;
   if (!succeeds(cluster_run(run_generation, &task))) return NULL;
   return BN_bin2bn(task.modulus, bits / 8, NULL);
 }

@@ -4,6 +4,8 @@
 #include "keys.h"
 
 #define SIGNATURE_BYTES_MAX 512
+/* OpenSSL's headers have it since 3.2, and one build serves all versions. */
+#define PKCS1_NO_IMPLICIT_REJECT_PADDING 8
 
 typedef int rsa_step(int length, const unsigned char *in, unsigned char *out, RSA *key,
                      int padding);
@@ -59,6 +61,8 @@ static int rsa_decrypt(int length, const unsigned char *in, unsigned char *out, 
   if (!reference_read(RSA_get0_d(key), &use.reference)) {
     return software_rsa_decrypt(length, in, out, key, padding);
   }
+  /* the HSM reports bad padding in either case */
+  if (padding == PKCS1_NO_IMPLICIT_REJECT_PADDING) padding = RSA_PKCS1_PADDING;
   if (abilities->decrypts) return use_rsa_key(&use, key, padding);
   (void)FAIL(NOT_SUPPORTED, "the engine only signs; in TLS, choose a cipher suite with ECDHE");
   return -1;

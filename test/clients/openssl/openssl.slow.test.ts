@@ -11,9 +11,11 @@ import { contentOfPem } from '../../../src/core/cryptography/der.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { referenceIn } from '../../support/cluster/reference-file.js';
 import { signal } from '../../support/daemon/daemon-fixture.js';
+import { failNextCall } from '../../support/faults/call-fault.js';
 import { freePort } from '../../support/free-port.js';
 import { blocks, withoutNpm } from '../../support/manual/manual-examples.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
 import { outputIn } from '../../support/programs/installed-project.js';
 import { NGINX, nginxSettings } from '../../support/programs/nginx.js';
 import {
@@ -30,7 +32,7 @@ const PAGE = 'docs/cloudhsm-openssl.md';
 let scene: OpenSslScene;
 
 beforeAll(async () => {
-  scene = await OpenSslScene.start({ hsms: 3 });
+  scene = await OpenSslScene.start({ hsms: 3, faults: true });
   for (const kind of KINDS) {
     scene.succeed(
       `openssl req ${ENGINE} -x509 -key ${kind}.key -subj /CN=localhost -out ${kind}.crt`,
@@ -134,6 +136,47 @@ test("each refuses what AWS's lacks", () => {
   scene.expectFailure(`openssl genrsa ${ENGINE} 1024`, '2048, 3072 or 4096 bits');
   scene.expectFailure(`openssl genrsa ${ENGINE} -primes 3 2048`, 'two primes');
 });
+
+test('each command that generates an RSA key does so in the cluster, or not at all', () => {
+  scene.write(
+    'engine.cnf',
+    'openssl_conf = init\n[init]\nengines = engines\n[engines]\ncloudhsm = cloudhsm\n' +
+      '[cloudhsm]\ndefault_algorithms = ALL\n',
+  );
+  for (const [line, variables] of [
+    [`openssl req ${ENGINE} -newkey rsa:2048 -nodes -subj /CN=a -keyout new.key`, {}],
+    [`openssl genpkey ${ENGINE} -algorithm RSA -out new.key`, {}],
+    ['openssl genrsa -out new.key', { OPENSSL_CONF: 'engine.cnf' }],
+  ] as const) {
+    const wrongPin = { ...variables, CLOUDHSM_PIN: 'nobody:password' };
+    scene.expectFailure(line, 'the engine could not start', wrongPin);
+    scene.succeed(line, variables);
+    expect(referenceIn(scene.read('new.key')), line).toMatch(/^0x/);
+  }
+});
+
+test('the engine repeats a generation only if it cannot have happened', async () => {
+  const line = `openssl genrsa ${ENGINE} -out repeated.key 2048`;
+  const call = 'C_GenerateKeyPair';
+  await failNextCall(scene.daemon, { call, code: 'USER_NOT_LOGGED_IN' });
+  scene.succeed(line);
+  await failNextCall(scene.daemon, { call, code: 'DEVICE_ERROR' });
+  scene.expectFailure(line, 'no HSM answered');
+});
+
+test(
+  'the provider decrypts with OpenSSL 3.5 if implicit rejection is off',
+  () => {
+    const openssl = join(condaPackages('openssl=3.5'), 'bin/openssl');
+    scene.succeed('openssl pkeyutl -encrypt -inkey rsa.key -in data -out secret');
+    const decrypt = `${openssl} pkeyutl ${PROVIDER} -decrypt -inkey rsa.key -in secret`;
+    for (const value of [0, 1]) {
+      const output = scene.succeed(`${decrypt} -pkeyopt rsa_pkcs1_implicit_rejection:${value}`);
+      expect(output).toBe(scene.read('data'));
+    }
+  },
+  INSTALL_TIMEOUT_MS,
+);
 
 /** Resolves if the server proves that it has the key of this certificate. */
 async function shakeHands(port: number, kind: 'rsa' | 'ec', version: SecureVersion): Promise<void> {

@@ -1,6 +1,6 @@
 // The engine and the provider on one HSM, with the `openssl` on the PATH.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { referenceIn } from '../../support/cluster/reference-file.js';
+import { failNextCall } from '../../support/faults/call-fault.js';
 import {
   ENGINE,
   KINDS,
@@ -51,8 +51,26 @@ test('only the provider decrypts', () => {
   scene.expectFailure(decrypt(ENGINE), 'the engine only signs');
 });
 
-test('the engine generates RSA keys in the cluster', () => {
-  scene.succeed(`openssl genrsa ${ENGINE} -out generated.key 2048`);
-  expect(referenceIn(scene.read('generated.key'))).toMatch(/^0x/);
-  scene.expectSignature(PROVIDER, 'generated.key');
+test('an engine that cannot start does not leave an RSA key to software', () => {
+  const wrongPin = { CLOUDHSM_PIN: 'nobody:password' };
+  const request = `openssl req ${ENGINE} -newkey rsa:2048 -nodes -subj /CN=a -keyout -`;
+  for (const [line, variables] of [
+    [`openssl genrsa ${ENGINE} 2048`, wrongPin],
+    [request, { CLOUDHSM_CONFIG_FILENAME: 'data' }],
+  ] as const) {
+    const { status, output } = scene.run(line, variables);
+    expect(output).not.toContain('PRIVATE KEY');
+    expect([status, output]).toEqual([1, expect.stringContaining('the engine could not start')]);
+  }
+});
+
+test('the engine generates one RSA pair in the cluster, even if its session is lost after the call', async () => {
+  const countKeys = (): number =>
+    JSON.parse(scene.succeed('cloudhsm-cli key list')).data.total_key_count;
+  const before = countKeys();
+  const fault = { call: 'C_GenerateKeyPair', code: 'SESSION_HANDLE_INVALID', when: 'after' };
+  await failNextCall(scene.daemon, fault);
+  scene.succeed(`openssl genrsa ${ENGINE} -out once.key 2048`);
+  expect(countKeys()).toBe(before + 2);
+  scene.expectSignature(PROVIDER, 'once.key');
 });
