@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { writeClientFile } from '../../../src/cli/cloudhsm-client/installed-files.js';
@@ -56,3 +56,36 @@ test("OpenSSL finds the client's libraries beside the system's, or beside those 
     join(own, 'own.so'),
   ]);
 });
+
+/** @returns the folder of an `openssl` that has this version, and modules with these names */
+function createOtherOpenSsl(version: string, modules: readonly string[]): string {
+  const folder = temporaryDirectory();
+  const answers = `echo 'OpenSSL ${version} 1 Jan 2026'; echo 'DIR: "${folder}/modules"'`;
+  writeClientFile(join(folder, 'openssl'), { content: `#!/bin/sh\n${answers}\n`, mode: 0o755 });
+  for (const name of modules)
+    writeClientFile(join(folder, 'modules', name), { content: version, mode: 0o644 });
+  return folder;
+}
+
+test.each([
+  ['provider', 'OPENSSL_MODULES', 'legacy.so', 'list -providers -provider legacy'],
+  ['engine', 'OPENSSL_ENGINES', 'loader_attic.so', 'engine loader_attic'],
+] as const)(
+  'no OpenSSL on the PATH hides the %ss of another',
+  async (kind, variable, shared, line) => {
+    const layout = new Layout(temporaryDirectory());
+    writeClientFile(layout.path(`lib/libcloudhsm_openssl_${kind}.so`), {
+      content: '',
+      mode: 0o755,
+    });
+    const PATH = [
+      createOtherOpenSsl('4.0.1', [shared, 'first.so', 'both.so']),
+      createOtherOpenSsl('3.99.0', [shared, 'both.so']),
+      createOtherOpenSsl('1.1.1w', [shared, 'last.so', 'both.so']),
+    ].join(':');
+    const env = await linkIntoOpenSsl(kind, layout, { PATH });
+    expect(() => execFileSync('/usr/bin/openssl', line.split(' '), { env })).not.toThrow();
+    const read = (name: string): string => readFileSync(join(env[variable] ?? '', name), 'utf8');
+    expect(['first.so', 'both.so', 'last.so'].map(read)).toEqual(['4.0.1', '3.99.0', '1.1.1w']);
+  },
+);
