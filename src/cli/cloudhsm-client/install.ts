@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { FileError } from '../../core/text/input-file.js';
 import { note, printResult } from '../terminal/output.js';
@@ -11,6 +12,7 @@ import {
   isPresent,
   removeFiles,
   removeIfEmpty,
+  StagedFiles,
   writeClientFile,
 } from './installed-files.js';
 import {
@@ -61,13 +63,22 @@ export async function writeClient(
   // services run as other users, and all of them log here
   createFolder(layout.path('run'), 0o1777);
   const files = writeConfigs(layout, earlier);
-  // in this order, a later run knows every program that an interrupted one has left
-  removeFiles(layout, outdated);
   for (const [name, file] of Object.entries(programs)) files[name] = digestFile(file);
   const record: InstallRecord = { version: 1, ...link, files };
   const content = `${JSON.stringify(record, null, 4)}\n`;
-  writeClientFile(layout.path(RECORD_FILE), { content, mode: 0o644 });
-  for (const [name, file] of Object.entries(programs)) writeClientFile(layout.path(name), file);
+  using staged = new StagedFiles();
+  const written = { [RECORD_FILE]: { content, mode: 0o644 }, ...programs };
+  for (const [name, file] of Object.entries(written)) {
+    createFolder(dirname(layout.path(name)));
+    staged.add(layout.path(name), file);
+  }
+  // in this order, a later run knows every program that an interrupted one has left
+  const unchanged = (name: string): boolean => earlier?.files[name] === files[name];
+  removeFiles(
+    layout,
+    outdated.filter((name) => !unchanged(name)),
+  );
+  staged.commit();
   for (const [name, reason] of Object.entries(missing))
     note(`The component ${name} is incomplete: ${reason}`);
   return { record, missing };

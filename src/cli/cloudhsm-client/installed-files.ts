@@ -65,15 +65,37 @@ export function writeClientFile(path: string, file: ClientFile): void {
 
 /** Replaces a file in one step, so that applications keep the library that they have loaded. */
 export function replaceFile(path: string, content: string | Uint8Array, mode: number): void {
-  const temporary = `${path}.${process.pid}`;
-  try {
+  using staged = new StagedFiles();
+  staged.add(path, { content, mode });
+  staged.commit();
+}
+
+const nameTemporary = (path: string): string => `${path}.${process.pid}`;
+
+/** Files that are written beside their places, so that a full disk shows before any is replaced. */
+export class StagedFiles implements Disposable {
+  readonly #paths: string[] = [];
+
+  add(path: string, file: ClientFile): void {
+    this.#paths.push(path);
+    const temporary = nameTemporary(path);
     withFile(path, 'written', () => {
-      writeFileSync(temporary, content);
-      chmodSync(temporary, mode);
-      renameSync(temporary, path);
+      rmSync(temporary, { force: true });
+      if ('link' in file) return symlinkSync(file.link, temporary);
+      writeFileSync(temporary, file.content);
+      chmodSync(temporary, file.mode);
     });
-  } finally {
-    rmSync(temporary, { force: true });
+  }
+
+  /** Moves them into place, in the order in which they were added. */
+  commit(): void {
+    for (const path of this.#paths) {
+      withFile(path, 'written', () => renameSync(nameTemporary(path), path));
+    }
+  }
+
+  [Symbol.dispose](): void {
+    for (const path of this.#paths) tryOr(() => rmSync(nameTemporary(path)), undefined);
   }
 }
 

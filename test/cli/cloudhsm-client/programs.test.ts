@@ -84,6 +84,18 @@ test('a damaged package does not replace a working client', async () => {
   expect(readFileSync(layout.path(RECORD_FILE), 'utf8')).toBe(record);
 });
 
+test('a file that cannot be written leaves the earlier client whole', async () => {
+  await install();
+  const list = (): string[] => readdirSync(layout.prefix, { recursive: true, encoding: 'utf8' });
+  const [before, record] = [list(), readFileSync(layout.path(RECORD_FILE), 'utf8')];
+  // fails late, as a full disk would: its temporary name is too long
+  const files = { [`lib/${'x'.repeat(255)}`]: { content: '', mode: 0o644 } };
+  vi.spyOn(COMPONENTS.pkcs11, 'files').mockResolvedValue(files);
+  await expect(install()).rejects.toThrow('xxx');
+  expect(list().sort()).toEqual(before.sort());
+  expect(readFileSync(layout.path(RECORD_FILE), 'utf8')).toBe(record);
+});
+
 test('a prefix that the user may not write to leads to --prefix or sudo', async () => {
   // a real folder would not stop root
   vi.spyOn(COMPONENTS.dyn, 'files').mockRejectedValue(new FileError('/opt', 'written', 'EACCES'));
