@@ -45,7 +45,7 @@ beforeAll(async () => {
       `key generate-asymmetric-pair ec --curve ${curve} ${labels} --private-attributes sign=true`,
     );
   }
-}, 120_000);
+});
 afterAll(() => scene[Symbol.asyncDispose]());
 
 test('cloudhsm-cli signs a hash that is weaker than its key only with the option', async () => {
