@@ -6,6 +6,7 @@ import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { DefaultToken, InstallationStatus } from '../protocol/keyspan/operator.js';
+import { leaveToOwner } from './files/home-owner.js';
 import { callOperator } from './operator-client.js';
 import { formatSocketAddress, applicationSocket } from './pkcs11/module.js';
 import { applicationModule } from './pkcs11/own-module.js';
@@ -90,6 +91,7 @@ export function writeClusterCa(
   if (trustAnchor === undefined) return home.customerCa;
   const path = join(home.public, `${cluster}.crt`);
   writeFileSync(path, trustAnchor);
+  leaveToOwner(path);
   return path;
 }
 

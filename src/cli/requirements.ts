@@ -10,6 +10,7 @@ import { listUnrelatedEntries, isHome } from '../core/system/home-contents.js';
 import { hasBuiltInSqlite } from '../core/system/built-in-sqlite.js';
 import { LIMITS } from '../core/limits.js';
 import { findModuleLibrary } from '../core/system/module-profile.js';
+import { requireOwnHome } from './files/home-owner.js';
 
 /** SQLite's limit for paths, minus the bytes that Keyspan appends: `/store/store.db-journal`. */
 const HOME_PATH_MAX_BYTES = 512 - 23;
@@ -23,6 +24,7 @@ const NAMES_MAX = 5;
  */
 export async function checkRequirements(home: Home): Promise<void> {
   checkPath(home);
+  requireOwnHome(home);
   checkPermissions(home);
   checkFolder(home);
   findModuleLibrary();

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
+import { leaveToOwner } from '../files/home-owner.js';
 
 /** Lines that match are not saved, since they may contain a password. */
 const SECRET = /--(?:change-)?password\b|\bpin\b/i;
@@ -25,6 +26,7 @@ export function writeHistory(path: string, lines: readonly string[]): void {
   const text = kept.slice(0, LIMITS.cli_history_max_lines).map((line) => `${line}\n`);
   try {
     writeFileSync(path, text.join(''), { mode: 0o600 });
+    leaveToOwner(path);
   } catch {
     // the history is only a convenience, so failures are ignored
   }

@@ -10,6 +10,7 @@ import { describeStart, readLastStart, type LastStart } from '../../settings/las
 import type { Command } from '../command.js';
 import { openSeed, startDaemon, startTimeoutMs, startWithin } from '../daemon-process.js';
 import { DaemonFile } from '../files/daemon-file.js';
+import { requireOwnHome } from '../files/home-owner.js';
 import { callOperator, findStatus } from '../operator-client.js';
 import { checkRequirements } from '../requirements.js';
 import { createTokens } from '../softhsm/create-tokens.js';
@@ -30,6 +31,7 @@ export function define(program: Command): void {
 
 async function restart(given: UpOptions): Promise<number> {
   const before = findHome(given.home);
+  requireOwnHome(before);
   using _ = isHome(before) ? await lockRestart(before, startTimeoutMs(given)) : undefined;
   // another restart may have moved the sockets
   const home = findHome(given.home);

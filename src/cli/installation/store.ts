@@ -6,6 +6,7 @@ import { packageFile } from '../../core/package-file.js';
 import { isHome, isPermanent } from '../../core/system/home-contents.js';
 import { findHome } from '../../core/system/home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
+import { requireOwnHome } from '../files/home-owner.js';
 import { callLongRunning } from '../operator-client.js';
 import { ownNode } from '../../core/system/distribution.js';
 import type { Command } from '../command.js';
@@ -41,6 +42,7 @@ type MoveResult =
 async function moveStore(options: SharedOptions & { readonly to: string }): Promise<number> {
   if (options.to !== 'sqlite') parseStoreUrl(options.to);
   const home = findHome(options.home);
+  requireOwnHome(home);
   if (!isHome(home) || !(await isPermanent(home))) {
     const message = `${home.root} is not a Keyspan home with a persistent installation.`;
     throw new KeyspanError('KeyspanRefused', message);

@@ -11,6 +11,7 @@ import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
 import type { Command } from '../command.js';
+import { leaveToOwner } from '../files/home-owner.js';
 import type { SharedOptions } from '../global-options.js';
 import { onePair } from '../terminal/option-values.js';
 import { EXIT, note, printJson } from '../terminal/output.js';
@@ -47,7 +48,10 @@ export async function makeAttestation(options: AttestOptions): Promise<number> {
   }
   const pcrs = { 0: ZEROS, 1: ZEROS, 2: ZEROS, ...readRegisters(pcr) };
   const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, readEnclaveKey);
-  const root = await readOrCreateRoot(options.root ?? findHome(options.home).attestationRoot);
+  const path = options.root ?? findHome(options.home).attestationRoot;
+  const isNewInHome = options.root === undefined && !existsSync(path);
+  const root = await readOrCreateRoot(path);
+  if (isNewInHome) leaveToOwner(followLink(path));
   const instance = `i-${randomBytes(8).toString('hex')}`;
   const module_id = `${instance}-enc${randomBytes(8).toString('hex')}`;
   const document = await attest(root, { module_id, pcrs, public_key: publicKey });
