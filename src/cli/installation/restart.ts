@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import { isHome } from '../../core/system/home-contents.js';
 import { findHome, type Home } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
@@ -12,6 +13,7 @@ import { openSeed, startDaemon, startTimeoutMs, startWithin } from '../daemon-pr
 import { DaemonFile } from '../files/daemon-file.js';
 import { requireOwnHome } from '../files/home-owner.js';
 import { callOperator, findStatus } from '../operator-client.js';
+import { shellWord } from '../own-command.js';
 import { checkRequirements } from '../requirements.js';
 import { createTokens } from '../softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from '../softhsm/token-option.js';
@@ -63,7 +65,14 @@ async function startAgain(home: Home, given: UpOptions): Promise<number> {
   const last = readLastStart(home);
   if (!last) {
     note('Nothing was running, and there are no earlier options to keep.');
-    return await up({ ...given, detach: true });
+    const isNew = !isHome(home);
+    const code = await up({ ...given, detach: true });
+    if (isNew && code === EXIT.ok) {
+      const undo = `keyspan down --delete --home ${shellWord(home.root)}`;
+      note(line`Created a new installation in ${home.root}, where there was none.`);
+      note(line`If you meant another home, remove this one: ${undo}`);
+    }
+    return code;
   }
   note('Nothing was running. Starting it with the options of its last start.');
   if (last.options.pkcs11Profile === 'softhsm' && given.token === undefined) {

@@ -115,3 +115,11 @@ test('restart refuses an ephemeral installation that has crashed', async () => {
   const { code, stderr } = await quickKeyspan(['restart'], { home: daemon.home.root });
   expect([code, stderr]).toEqual([1, expect.stringContaining('its keys are gone')]);
 });
+
+test('restart in a mistyped home says that it created an installation', async () => {
+  await using daemon = DaemonFixture.prepare();
+  const home = daemon.home.root;
+  const { stderr } = await keyspan(['restart', '--no-cluster', '--port', '0'], { home });
+  await keyspan(['down'], { home });
+  expect(stderr).toContain(`Created a new installation in ${home}`);
+});
