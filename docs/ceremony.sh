@@ -5,8 +5,8 @@
 #     eval "$(keyspan env)"
 #     bash docs/ceremony.sh          # `keyspan ceremony rehearse` does the same
 #
-# openssl prompts for a pass phrase for the CA's key, and for the CA's name. Files are written to
-# the current folder. Comments that start with "Keyspan:" mark the steps that differ from AWS.
+# At a terminal, openssl prompts for a pass phrase for the CA's key, and for the CA's name. Files are
+# written to the current folder. Comments that start with "Keyspan:" mark the steps that differ from AWS.
 set -euo pipefail
 
 # Use the programs from the package that contains this script, wherever it is installed.
@@ -24,6 +24,20 @@ done
 export AWS_PAGER=
 # Keyspan: versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
 aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
+
+# Keyspan: without a terminal, options answer what openssl would ask
+if [ ! -t 0 ]; then
+  echo "There is no terminal, so the CA's key gets the pass phrase changeme-please." >&2
+  openssl() {
+    local phrase=pass:changeme-please
+    case "$1 $2" in
+      'genrsa -aes256') command openssl genrsa -passout "$phrase" "${@:2}" ;;
+      'req -new') command openssl "$@" -passin "$phrase" -subj '/CN=Keyspan rehearsal CA' ;;
+      'x509 -req') command openssl "$@" -passin "$phrase" ;;
+      *) command openssl "$@" ;;
+    esac
+  }
+fi
 
 say() { printf '\n# %s\n' "$*"; }
 

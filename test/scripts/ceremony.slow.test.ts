@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import { callOperator } from '../../src/cli/operator-client.js';
 import { WEBSOCKET_PORT } from '../../src/protocol/keyspan/client-frames.js';
 import { awsCli } from '../support/aws/aws-cli.js';
+import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { atTerminal } from '../support/daemon/terminal-dialogue.js';
@@ -77,4 +78,16 @@ test('the documented ceremony results in an active cluster', async () => {
   for (const { eniIp } of clusters.flatMap(({ hsms }) => hsms)) {
     expect(await certificateAt(eniIp, ca)).toBe(new X509Certificate(signed).fingerprint256);
   }
+}, 120_000);
+
+test('without a terminal, the ceremony asks nothing', async () => {
+  await using daemon = DaemonFixture.prepare();
+  await daemon.up({ cluster: false, port: 0 });
+  const words = ['ceremony', 'rehearse', '--folder', temporaryDirectory()];
+  const { code, stdout, stderr } = await keyspan(words, {
+    home: daemon.home.root,
+    env: { PATH: `${await awsCli()}:/usr/bin:${process.env['PATH']}` },
+  });
+  expect([code, stderr]).toEqual([0, expect.stringContaining('There is no terminal')]);
+  expect(stdout.toString()).toMatch(/^# Cluster .* is ACTIVE$/m);
 }, 120_000);

@@ -33,7 +33,7 @@ export function define(program: Command): void {
 
 /**
  * Runs AWS's documented initialization steps on a new cluster, showing each command as you would
- * type it for AWS. openssl prompts for its input directly.
+ * type it for AWS. At a terminal, openssl prompts for its input directly.
  * @throws KeyspanError KeyspanConfig if a required program is missing
  */
 async function rehearse(options: CeremonyOptions): Promise<number> {
