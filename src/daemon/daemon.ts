@@ -2,6 +2,7 @@ import { Events } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/system/log.js';
+import { reportRefusedConnections } from '../core/system/refused-connections.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { describeStart, saveLastStart } from '../settings/last-start.js';
 import { Sealer } from '../store/sealed.js';
@@ -31,6 +32,7 @@ export async function startDaemon(
   ending: AbortController,
   { parts, cleanup }: OpenedHome,
 ): Promise<Daemon> {
+  reportRefusedConnections((message) => log.warn(message));
   let state: DaemonState = 'STARTING';
   const stop = async (): Promise<void> => {
     state = 'STOPPING';

@@ -6,6 +6,7 @@ import { FaultRules } from '../core/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { readPasswordCost } from '../core/system/password-cost.js';
+import { reportRefusedConnections } from '../core/system/refused-connections.js';
 import { startThread } from '../core/system/thread.js';
 import { loadCryptoki } from '../token/cryptoki.js';
 import { computeFingerprint, hasTornFiles } from '../token/keys/files-fingerprint.js';
@@ -221,6 +222,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     log.warn({ lacking }, 'the HSM must join before it serves');
   }
   const service = new Service({ machine, log });
+  reportRefusedConnections((message) => log.warn({}, message));
   await service.listen(settings.socket);
   proveInBackground(machine);
   const stop = (): void => {

@@ -7,7 +7,8 @@ import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/system/environment.js';
-import { printError } from '../terminal/output.js';
+import { reportRefusedConnections } from '../../core/system/refused-connections.js';
+import { printError, note } from '../terminal/output.js';
 import { pump, remoteCluster, type RemoteOptions } from './stdio.js';
 
 export type ForwardOptions = RemoteOptions & {
@@ -44,6 +45,7 @@ export async function forwardApplications(
     void connect(socket, cluster);
   });
   server.maxConnections = LIMITS.p11_connections_max + LIMITS.p11_surplus_connections_max;
+  reportRefusedConnections((message) => note(`Warning: ${message}`));
   await listen(server, path);
   ready(path);
   await Promise.race(['SIGINT', 'SIGTERM', 'SIGHUP'].map((signal) => once(process, signal)));

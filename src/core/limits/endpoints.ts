@@ -15,6 +15,9 @@ export const ENDPOINT_LIMITS = {
   eni_retry_ms: 2_000,
   send_buffer_max_bytes: 16 << 20,
   close_grace_ms: 2_000,
+  descriptor_check_interval_ms: 1_000,
+  /** how often the log repeats why connections are refused */
+  refusal_warning_interval_ms: 10_000,
   idempotency_entries_max: 10_000,
   idempotency_ttl_ms: 600_000,
   /** how often expired idempotency records are removed from the store */
