@@ -69,6 +69,9 @@ export function tokenTable(tokens: readonly TokenStatus[]): string {
 /** Collapses a reason to one line, because it may contain another program's output. */
 const inOneLine = (text: string): string => text.replace(/[\p{C}\p{Z}]+/gu, ' ');
 
+export const describeFaults = (count: number): string =>
+  `${count} injected ${count === 1 ? 'fault is' : 'faults are'} active`;
+
 /** Formats the status. */
 export function statusText(status: InstallationStatus): string {
   const { cluster, clusters, tokens, keyStores } = status;
@@ -87,6 +90,9 @@ export function statusText(status: InstallationStatus): string {
     ...(status.endpoints.pkcs11Address ? [line`pkcs11    ${status.endpoints.pkcs11Address}`] : []),
     ...(typeof profile === 'string' && profile !== 'pkcs11'
       ? [`pkcs11    ${profile} profile`]
+      : []),
+    ...(status.activeFaults
+      ? [`faults    ${describeFaults(status.activeFaults)}; see keyspan fault list`]
       : []),
     ...(status.machines ? ['', machineTable(status.machines)] : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),

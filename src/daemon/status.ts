@@ -29,9 +29,10 @@ export async function collectStatus(
   const endpoints = { websocket: [], aws: '', pkcs11: getPkcs11SocketPath(config) };
   for (const { urls } of context.endpoints) Object.assign(endpoints, urls);
   const others = hsms.control.present().filter((one) => one !== own);
-  const [cluster, clusters] = await Promise.all([
+  const [cluster, clusters, activeFaults] = await Promise.all([
     own && clusterStatus(own, nowMs, hsms.account),
     Promise.all(others.map((one) => clusterStatus(one, nowMs, hsms.account))),
+    countActiveFaults(context, hsms),
   ]);
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
@@ -48,11 +49,20 @@ export async function collectStatus(
     ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
     ...(keyStores.length > 0 && { keyStores }),
+    ...(activeFaults > 0 && { activeFaults }),
     ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms.clusters.all) }),
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
     endpoints,
   };
   return context.describeMachines?.(status) ?? status;
+}
+
+async function countActiveFaults(context: DaemonContext, hsms: ServedClusters): Promise<number> {
+  const inCalls = context.faults?.list().filter(({ fired, times }) => fired < times) ?? [];
+  const inClusters = await Promise.all(
+    hsms.clusters.all.flatMap(({ faults }) => faults?.list() ?? []),
+  );
+  return inCalls.length + inClusters.flat().length;
 }
 
 async function clusterStatus(

@@ -117,3 +117,14 @@ test.each([
   await expect(keyspan.fault(settings)).rejects.toThrow(message);
   expect(await keyspan.faults()).toEqual([]);
 });
+
+test('status and doctor show a fault until it is used up', async () => {
+  const show = async (command: string): Promise<string> =>
+    (await run([command], { home: keyspan.home })).stdout.toString();
+  await fault('add --action kms:GenerateRandom --error ThrottlingException');
+  const [status, doctor] = await Promise.all([show('status'), show('doctor')]);
+  expect(status).toMatch(/^faults +1 injected fault is active/m);
+  expect(doctor).toMatch(/^warning 1 injected fault is active/m);
+  await expect(once.send(random())).rejects.toMatchObject({ name: 'ThrottlingException' });
+  expect(await show('status')).not.toContain('injected');
+});

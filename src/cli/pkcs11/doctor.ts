@@ -9,7 +9,8 @@ import { findCacheInUse, findModuleLibrary } from '../../core/system/module-prof
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
 import { describeVersion } from '../version-text.js';
 import { callOperator } from '../operator-client.js';
-import { fine, wrong, type Finding } from './finding.js';
+import { describeFaults } from '../status-text.js';
+import { fine, wrong, type Finding, warning } from './finding.js';
 import {
   applicationSocket,
   clientVersion,
@@ -42,6 +43,7 @@ export async function diagnose(
     // problems with the machine cause all the other problems, so list them first
     ...needed.filter(({ isFine }) => !isFine),
     ...daemon(status),
+    ...faults(status?.activeFaults),
     ...(await socket(home)),
     ...address(home, env),
     ...(await diagnoseRedirect(home, status, env)),
@@ -109,6 +111,11 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
     return serving > 0 ? fine(what) : wrong(what, 'Start one: keyspan hsm start ID');
   });
   return [...findings, ...(status.tokens ? tokens(status.tokens) : [])];
+}
+
+function faults(count: number | undefined): Finding[] {
+  const advice = 'See them with keyspan fault list, and remove them with keyspan fault clear.';
+  return count ? [warning(describeFaults(count), advice)] : [];
 }
 
 /** Checks the tokens of the softhsm profile. */

@@ -2,6 +2,8 @@
 export interface Finding {
   readonly what: string;
   readonly isFine: boolean;
+  /** it may surprise the user, but does not make `doctor` fail */
+  readonly isWarning?: true;
   /** advice or information */
   readonly advice?: string;
 }
@@ -12,3 +14,7 @@ export const fine = (what: string, advice?: string): Finding => ({
   ...(advice !== undefined && { advice }),
 });
 export const wrong = (what: string, advice: string): Finding => ({ what, isFine: false, advice });
+export const warning = (what: string, advice: string): Finding => ({
+  ...fine(what, advice),
+  isWarning: true,
+});

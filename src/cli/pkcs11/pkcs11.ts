@@ -151,8 +151,8 @@ async function pkcs11Doctor(options: SharedOptions & { readonly fix?: boolean })
     : await diagnose(findHome(options.home), process.env);
   if (options.json) printJson({ findings });
   else {
-    for (const { what, isFine, advice } of findings) {
-      print(line`${isFine ? 'ok     ' : 'WRONG  '} ${what}`);
+    for (const { what, isFine, isWarning, advice } of findings) {
+      print(line`${isWarning ? 'warning' : isFine ? 'ok     ' : 'WRONG  '} ${what}`);
       if (advice !== undefined) print(line`        ${advice}`);
     }
   }

@@ -162,6 +162,8 @@ export interface StatusDocument {
   /** the name of this machine, and all machines; only with etcd */
   readonly machine?: string;
   readonly machines?: readonly MachineStatus[];
+  /** the number of injected faults that can still fire; absent if there are none */
+  readonly activeFaults?: number;
   /** what the operator of several machines should know */
   readonly warnings?: readonly string[];
   /** only in the `softhsm` profile */
