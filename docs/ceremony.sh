@@ -23,7 +23,7 @@ done
 
 export AWS_PAGER=
 # Keyspan: versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
-aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
+aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}" "$@"; }
 
 # Keyspan: without a terminal, options answer what openssl would ask
 if [ ! -t 0 ]; then

@@ -24,7 +24,7 @@ done
 
 export AWS_PAGER=
 # Versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
-aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
+aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}" "$@"; }
 say() { printf '\n# %s\n' "$*"; }
 fail() { printf '%s\n' "$*" >&2 && exit 1; }
 

@@ -5,7 +5,7 @@ set -eu
 id=$2
 
 # Versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL.
-aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" --output text "$@"; }
+aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}" --output text "$@"; }
 cloudhsm_cli() { cloudhsm-cli "$@" --cluster-id "$id"; }
 
 cluster() { aws cloudhsmv2 describe-clusters --filters clusterIds="$id" --query "Clusters[0].$1"; }

@@ -10,6 +10,7 @@ import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/ope
 import { describeVersion } from '../version-text.js';
 import { callOperator } from '../operator-client.js';
 import { describeFaults } from '../status-text.js';
+import { diagnoseAwsClients } from './aws-clients.js';
 import { fine, wrong, type Finding, warning } from './finding.js';
 import {
   applicationSocket,
@@ -32,7 +33,7 @@ export async function diagnose(
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<Finding[]> {
   const status = await fetchStatus(home);
-  const here = [...(await modules()), ...tools(env)];
+  const here = [...(await modules()), ...tools(env), ...(await diagnoseAwsClients(env))];
   const other = givenSocket(env)?.path;
   // a service that has access through a group uses another user's installation
   if (!status && other !== undefined && other !== applicationSocket(home)) {

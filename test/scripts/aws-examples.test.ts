@@ -1,0 +1,32 @@
+// Debian's AWS CLI and boto3 ignore AWS_ENDPOINT_URL, so an example that relies on it would reach
+// the real AWS. The other tests of the manual cannot notice, because their `aws` adds the endpoint.
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
+import { readFiles } from '../support/runner/tidy.js';
+
+const files = [
+  ...readFiles(packageFile('.').replace(/\/$/, ''), ['docs', 'examples', 'container']),
+  { path: 'README.md', text: readFileSync(packageFile('README.md'), 'utf8') },
+];
+
+const CALL = /(?<![\w-]|keyspan )aws (?:cloudhsmv2|cloudtrail|ec2|iam|kms|logs|s3|s3api|sts) /;
+/** It fails without the variable, because the AWS CLI takes an empty URL for none. */
+const WRAPPER = 'aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}"';
+/** These start the program itself, and not the shell's function. */
+const BYPASS = new RegExp(`(?:\\b(?:xargs|env|sudo|timeout|sh -c)\\b[^|;\\n]*| -- )${CALL.source}`);
+
+test('every page that calls aws first makes it name the endpoint', () => {
+  const calling = files.filter(({ text }) => CALL.test(text));
+  expect(calling.length).toBeGreaterThan(5);
+  const unsafe = calling.filter(
+    ({ text }) => !text.slice(0, text.search(CALL)).includes(WRAPPER) || BYPASS.test(text),
+  );
+  expect(unsafe.map(({ path }) => path)).toEqual([]);
+});
+
+test('every client of boto3 is given the endpoint', () => {
+  const calls = files.flatMap(({ text }) => text.match(/boto3\.(?:client|resource)\([^)]*/g) ?? []);
+  expect(calls).not.toEqual([]);
+  expect(calls.filter((call) => !call.includes('endpoint_url='))).toEqual([]);
+});
