@@ -70,7 +70,7 @@ export class KeyStoreScene implements AsyncDisposable {
   }
 
   operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
-    return callOperator(this.account.daemon.home, action, params, LIMITS.join_timeout_ms);
+    return callOperator(this.account.daemon.home, action, params, LIMITS.operator_timeout_ms);
   }
 
   /**
