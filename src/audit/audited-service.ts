@@ -3,6 +3,7 @@ import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
 import { ExplainedError } from '../core/errors/explained-error.js';
 import type { Logger } from '../core/system/log.js';
+import type { Encoding } from '../protocol/aws/parser.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
 import { findFileName, isAboutValue } from './file-names.js';
@@ -45,7 +46,7 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
    * Validates the request.
    * @param params as received
    */
-  readonly parse: (arrival: Arrival<C, R>, params: unknown, encoding: 'json' | 'cbor') => R;
+  readonly parse: (arrival: Arrival<C, R>, params: unknown, encoding: Encoding) => R;
   /** absent if each operation does its own authorization */
   readonly authorize?: ((request: R) => Promise<void> | void) | undefined;
   readonly run: (request: R) => Promise<A>;
@@ -97,7 +98,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
   async perform(
     action: string,
     params: unknown,
-    encoding: 'json' | 'cbor',
+    encoding: Encoding,
     caller: C,
     call: Call,
     door: string,

@@ -47,6 +47,7 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
       service: 'cloudhsm',
       door: 'cloudhsm',
       isKnown,
+      findResultFields: (action) => CLOUDHSM_ACTIONS[action]?.response,
       parse: ({ action, caller }, given) => {
         const parsed = parseCloudHsmRequest(action, given);
         const resource = getResourceArn(parsed.params, caller);

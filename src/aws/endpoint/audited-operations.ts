@@ -17,6 +17,7 @@ export interface OperationSteps<R extends ServiceRequest> extends Pick<
 > {
   /** the endpoint's name in audit lines */
   readonly door: string;
+  readonly findResultFields?: AwsOperations['findResultFields'];
   /** if absent, internal errors become InternalFailure */
   readonly publicError?: ((error: unknown) => Error) | undefined;
 }
@@ -31,7 +32,7 @@ const READ_ONLY = /^(?:Describe|Filter|Get|List|Lookup)/;
 
 /** Wraps a service's operations with authorization and an audit line for each request. */
 export function auditedOperations<R extends ServiceRequest>(
-  { door, ...steps }: OperationSteps<R>,
+  { door, findResultFields, ...steps }: OperationSteps<R>,
   { identities, events, log }: AuditOptions & { readonly identities?: Identities | undefined },
 ): AwsOperations {
   const api = findApiByName(steps.service);
@@ -45,14 +46,14 @@ export function auditedOperations<R extends ServiceRequest>(
     },
     { events, log },
   );
-  return operationsAt(door, service);
+  return { ...operationsAt(door, service), findResultFields };
 }
 
-/** Adapts a service to the AWS endpoint, whose requests are JSON. */
+/** Adapts a service to the AWS endpoint. */
 export const operationsAt = (
   door: string,
   service: Pick<AuditedService<AwsCaller, ServiceRequest, object>, 'perform'>,
 ): AwsOperations => ({
-  perform: (action, params, caller, call) =>
-    service.perform(action, params, 'json', caller, call, door),
+  perform: (action, params, caller, call, encoding = 'json') =>
+    service.perform(action, params, encoding, caller, call, door),
 });

@@ -1,44 +1,36 @@
 import { isUtf8 } from 'node:buffer';
-import { verifySignature } from '../../auth/callers/sigv4.js';
 import { asBuffer, formatBase64 } from '../../core/bytes.js';
-import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { toJson } from '../../protocol/keyspan/client-frames.js';
-import type { Codec, Received } from './codec.js';
-import { isValidPath, readTarget } from './request-head.js';
-import { publicError, toAnswer, type AwsAnswer, type Failure } from './response.js';
-import { performAction, toAwsCaller, type ActionRequest, type AwsService } from './service.js';
+import type { Received } from './codec.js';
+import { hasValidQuery, readTarget } from './request-head.js';
+import { toAnswer, type AwsAnswer, type Failure } from './response.js';
+import { findStatus, type RpcProtocol } from './rpc-codec.js';
 
 const CONTENT_TYPE = 'application/x-amz-json-1.1';
 const TARGET = /^([\w.]+)\.(\w+)$/;
 
 /** AWS JSON 1.1, where `X-Amz-Target` names the service and the action. */
-export const jsonCodec = (services: readonly AwsService[]): Codec<ActionRequest> => ({
-  verify({ requestId, head, body, origin }, keys, nowMs) {
-    const { method, target: url, headers } = head;
-    if (method !== 'POST' || !isValidPath(url)) throw new KeyspanError('UnknownOperationException');
+export const AWS_JSON: RpcProtocol = {
+  encoding: 'json',
+  readOperation(head) {
     const [, target = '', action = ''] = TARGET.exec(readTarget(head)) ?? [];
-    const service = services.find((one) => one.target === target);
-    const { key, region } = verifySignature(
-      { method, target: url, headers, body },
-      { keys, service: service?.signingName, nowMs },
-    );
-    if (!service) throw new KeyspanError('UnknownOperationException');
-    const caller = toAwsCaller(key, region, origin);
-    return { requestId, service, action, params: parseJson(body), caller };
+    return { target, action };
   },
-  perform: (request) => performAction(request, encodeResult),
-  readAction({ head }) {
-    const [, target = '', action = ''] = TARGET.exec(readTarget(head)) ?? [];
-    const service = services.find((one) => one.target === target);
-    return service && { service: service.signingName, action };
+  checkHead(head) {
+    // the endpoint's URL may have a path
+    const isAddressed = head.target === '/' || readTarget(head) !== '';
+    if (head.method === 'POST' && isAddressed && hasValidQuery(head.target)) return;
+    throw new KeyspanError('UnknownOperationException');
   },
-  toPublicError: publicError,
+  parse: parseJson,
+  encodeResult: (result, { service, action, requestId }) =>
+    toAnswer(200, CONTENT_TYPE, service.isSilent?.(action) ? '' : formatResult(result), requestId),
   encodeError: jsonError,
-});
+};
 
 /** @throws SerializationException when the body is not a JSON document in UTF-8 */
 function parseJson(body: Uint8Array): unknown {
-  if (body.length === 0) return {};
   try {
     if (!isUtf8(body)) throw new Error('not UTF-8');
     return JSON.parse(asBuffer(body).toString('utf8'));
@@ -46,9 +38,6 @@ function parseJson(body: Uint8Array): unknown {
     throw new KeyspanError('SerializationException', 'The body is not JSON.', { cause });
   }
 }
-
-const encodeResult = (result: object, { service, action, requestId }: ActionRequest): AwsAnswer =>
-  toAnswer(200, CONTENT_TYPE, service.isSilent?.(action) ? '' : formatResult(result), requestId);
 
 /** Blobs are written in base64. */
 function formatResult(result: object): string {
@@ -66,16 +55,6 @@ function formatResult(result: object): string {
   return isPlain ? JSON.stringify(fields) : toJson(result);
 }
 
-const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
-  CloudHsmInternalFailureException: 500,
-  DependencyTimeoutException: 503,
-  KMSInternalException: 500,
-  KeyUnavailableException: 500,
-  InternalFailure: 500,
-  RequestEntityTooLargeException: 413,
-  ServiceUnavailableException: 503,
-};
-
 /**
  * Errors whose message field is spelled `Message`: CloudHSM's errors (CloudHSM V2 API), and AWS's
  * authorization error, which is raised before KMS sees the request.
@@ -89,5 +68,5 @@ export function jsonError(
 ): AwsAnswer {
   const field = CAPITAL_MESSAGE.test(code) ? 'Message' : 'message';
   const body = JSON.stringify({ __type: code, ...(message !== '' && { [field]: message }) });
-  return toAnswer(STATUSES[code as ErrorCode] ?? 400, CONTENT_TYPE, body, requestId);
+  return toAnswer(findStatus(code), CONTENT_TYPE, body, requestId);
 }

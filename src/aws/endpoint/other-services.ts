@@ -1,5 +1,6 @@
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { formatXml, REST_XML, type XmlFields } from '../../protocol/aws/xml.js';
+import { isCborRequest, RPC_V2_CBOR } from './cbor-codec.js';
 import type { Received } from './codec.js';
 import { findQueryApi } from './query-codec.js';
 import { isQueryRequest, readSigningName, readTarget } from './request-head.js';
@@ -23,7 +24,9 @@ export function refuseOtherService(
 ): { readonly code: string; readonly answer: AwsAnswer } | undefined {
   const { head } = received;
   const target = readTarget(head);
-  const prefix = target.slice(0, Math.max(target.lastIndexOf('.'), 0));
+  const prefix = isCborRequest(head)
+    ? RPC_V2_CBOR.readOperation(head).target
+    : target.slice(0, Math.max(target.lastIndexOf('.'), 0));
   if (services.some((one) => one.target === prefix)) return undefined;
   const signed = readSigningName(head);
   // some actions of other services, such as Cognito's logins, are not signed
@@ -50,21 +53,20 @@ function encodeRefusal(service: string, received: Received, code: string): AwsAn
     const Error = { Type: 'Sender', Code: 'InvalidAction', Message };
     return xml(400, { ErrorResponse: { Error, RequestId } });
   }
+  if (isCborRequest(head)) return RPC_V2_CBOR.encodeError({ code, message: Message }, received);
   return encodeDocument(received, { __type: code, message: Message });
 }
 
-/** The error of AWS JSON 1.0 and 1.1, REST-JSON, and their CBOR counterparts. */
+/** The error of AWS JSON 1.0 and 1.1, REST-JSON, and the older CBOR of Kinesis. */
 function encodeDocument(
   { head: { headers }, requestId }: Received,
   error: { __type: string; message: string },
 ): AwsAnswer {
   const [given = ''] = headers.get('content-type') ?? [];
   const [awsType] = /^application\/x-amz-(?:json|cbor)-1\.[01]/.exec(given) ?? [];
-  const isSmithyCbor = headers.get('smithy-protocol')?.includes('rpc-v2-cbor') === true;
-  const type = isSmithyCbor ? 'application/cbor' : (awsType ?? 'application/json');
+  const type = awsType ?? 'application/json';
   const body = type.includes('cbor') ? encodeCborItem(error) : JSON.stringify(error);
   const answer = toAnswer(400, type, body, requestId);
-  if (isSmithyCbor) answer.headers.push('smithy-protocol', 'rpc-v2-cbor');
-  else answer.headers.push('x-amzn-ErrorType', error['__type']);
+  answer.headers.push('x-amzn-ErrorType', error['__type']);
   return answer;
 }

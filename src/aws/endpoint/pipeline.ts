@@ -14,13 +14,14 @@ import type { Logger } from '../../core/system/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { Codec, Exchange } from './codec.js';
 import { performWithFaults } from './injected-faults.js';
-import { jsonCodec } from './json-codec.js';
 import { refuseOtherService } from './other-services.js';
-import { isForQueryCodec, queryCodec } from './query-codec.js';
+import { detectProtocol, RPC_PROTOCOLS } from './protocols.js';
+import { queryCodec } from './query-codec.js';
 import { discardBody, readBody } from './request-body.js';
 import { readCredential, type RequestHead } from './request-head.js';
 import { sendAfterBody, sendAnswer } from './response-body.js';
 import { NO_BODY, type AwsAnswer, type Failure } from './response.js';
+import { rpcCodec } from './rpc-codec.js';
 import { readOrigin, type AwsService } from './service.js';
 import { refuseRemotePage } from './web-page.js';
 
@@ -43,8 +44,7 @@ const TOO_LARGE = `A request must not be larger than ${LIMITS.request_size_max_b
 /** The path of every AWS request: it admits, verifies, performs, audits a refusal, and responds. */
 export class Pipeline {
   readonly #options: PipelineOptions;
-  readonly #json: Codec;
-  readonly #query: Codec;
+  readonly #codecs: Readonly<Record<ReturnType<typeof detectProtocol>, Codec>>;
   readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
   readonly #buffered = { inflight: 0, max: LIMITS.aws_inflight_max };
   /** counted separately, so that slow uploads cannot get KMS throttled */
@@ -52,8 +52,12 @@ export class Pipeline {
 
   constructor(options: PipelineOptions) {
     this.#options = options;
-    this.#json = jsonCodec(options.services);
-    this.#query = queryCodec(options.services);
+    const { services } = options;
+    this.#codecs = {
+      json: rpcCodec(RPC_PROTOCOLS.json, services),
+      cbor: rpcCodec(RPC_PROTOCOLS.cbor, services),
+      query: queryCodec(services),
+    };
   }
 
   /** requests in progress, without those that are streamed */
@@ -74,12 +78,13 @@ export class Pipeline {
     const load = streaming ? this.#streamed : this.#buffered;
     load.inflight += 1;
     try {
-      const codec = streaming ? await streaming : isForQueryCodec(head) ? this.#query : this.#json;
+      const codec = streaming ? await streaming : this.#codecs[detectProtocol(head)];
+      const isQuery = codec === this.#codecs.query;
       // other services may get large uploads, but a Query request names its service in the body
-      if (codec === this.#json && this.#refuseOther(exchange)) return;
+      if (!streaming && !isQuery && this.#refuseOther(exchange)) return;
       const body = streaming ? NO_BODY : await readBody(request, LIMITS.request_size_max_bytes);
       exchange.body = body ?? NO_BODY;
-      if (codec === this.#query && this.#refuseOther(exchange)) return;
+      if (isQuery && this.#refuseOther(exchange)) return;
       // a request beyond the limit is refused without queueing
       const isFull = load.inflight > load.max;
       if (!isFull) await this.#turns.next();

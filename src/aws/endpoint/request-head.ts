@@ -31,9 +31,9 @@ export function readTarget({ headers, target: url }: RequestHead): string {
 }
 
 const isRootPath = (url: string): boolean => url === '/' || url.startsWith('/?');
-/** The JSON protocols accept a query string only in a presigned request. */
-export const isValidPath = (url: string): boolean =>
-  url === '/' || (isRootPath(url) && url.includes('X-Amz-Signature='));
+/** JSON and CBOR accept a query string only in a presigned request. */
+export const hasValidQuery = (url: string): boolean =>
+  !url.includes('?') || extractQuery(url).includes('X-Amz-Signature=');
 
 /**
  * Whether a request uses the Query protocol: a form-encoded body, or an action in the query string.

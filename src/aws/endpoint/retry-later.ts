@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { newRequestId } from '../../core/ids.js';
 import type { Received } from './codec.js';
-import { jsonError } from './json-codec.js';
-import { isForQueryCodec, queryError } from './query-codec.js';
+import { detectProtocol, RPC_PROTOCOLS } from './protocols.js';
+import { queryError } from './query-codec.js';
 import { readHead } from './request-head.js';
 import { sendAnswer } from './response-body.js';
 import { NO_BODY, toAnswer, type AwsAnswer } from './response.js';
@@ -30,8 +30,9 @@ export function askToRetry(
 function encodeError(received: Received, status: keyof typeof REASONS, message: string): AwsAnswer {
   const { head, requestId } = received;
   const { code, s3Code } = REASONS[status];
-  if (isForQueryCodec(head)) return queryError({ code, message }, received);
-  if (!isS3Request(head)) return jsonError({ code, message }, received);
+  const protocol = detectProtocol(head);
+  if (protocol === 'query') return queryError({ code, message }, received);
+  if (!isS3Request(head)) return RPC_PROTOCOLS[protocol].encodeError({ code, message }, received);
   const body = formatS3Error({ Code: s3Code, Message: message }, received);
   const answer = toAnswer(status, 'application/xml', body, requestId);
   answer.headers.push('x-amz-request-id', requestId);

@@ -5,6 +5,8 @@ import type { Call } from '../../core/call.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
+import type { Encoding } from '../../protocol/aws/parser.js';
+import type { Fields } from '../../protocol/aws/shapes.js';
 import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
@@ -28,9 +30,9 @@ export function toAwsCaller(
   return { principal, region, origin, credentials: { accessKeyId, issuedAtMs, sourceIdentity } };
 }
 
-/** One AWS service of the JSON or the Query protocol. */
+/** One AWS service of the JSON and CBOR protocols, or of the Query protocol. */
 export interface AwsService {
-  /** the prefix of `X-Amz-Target` in its requests; absent for the services of `QUERY_APIS` */
+  /** its name in `X-Amz-Target` and in CBOR's paths; absent for the services of `QUERY_APIS` */
   readonly target?: string;
   /** its name in credential scopes */
   readonly signingName: string;
@@ -50,7 +52,9 @@ export interface AwsOperations {
    * @param params as received
    * @throws KeyspanError with an AWS code
    */
-  perform(action: string, params: unknown, caller: AwsCaller, call: Call): Promise<object>;
+  perform(action: string, params: unknown, caller: AwsCaller, call: Call, encoding?: Encoding): Promise<object>;
+  /** The fields of an action's result, from which CBOR learns which numbers are times. */
+  readonly findResultFields?: ((action: string) => Fields | undefined) | undefined;
 }
 
 /** A request whose signature has been verified. */
@@ -59,23 +63,26 @@ export interface ActionRequest {
   readonly service: AwsService;
   readonly action: string;
   readonly params: unknown;
+  /** JSON if absent */
+  readonly encoding?: Encoding;
   readonly caller: AwsCaller;
 }
 
 /** Runs a request within its deadline. It also encodes the result, which saves an `await`. */
 export async function performAction<R extends ActionRequest>(
   request: R,
-  encode: (result: object, request: R) => AwsAnswer,
+  encode: (result: object, request: R, operations: AwsOperations) => AwsAnswer,
 ): Promise<AwsAnswer> {
-  const { requestId, service, action, params, caller } = request;
+  const { requestId, service, action, params, encoding, caller } = request;
   const loaded = service.load();
   // awaiting even a resolved promise costs a turn of the event loop
   const operations = loaded instanceof Promise ? await loaded : loaded;
   const isSlow = service.isSlow?.(action, params) === true;
   const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
   const deadline = deadlineIn(isSlow ? long : usual);
-  const work = operations.perform(action, params, caller, { requestId, deadline });
-  return encode(await (service.keepsDeadlines ? work : within(work, deadline, action)), request);
+  const work = operations.perform(action, params, caller, { requestId, deadline }, encoding);
+  const result = await (service.keepsDeadlines ? work : within(work, deadline, action));
+  return encode(result, request, operations);
 }
 
 /**

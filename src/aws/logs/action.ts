@@ -22,6 +22,8 @@ export interface LogParts extends AccessParts {
 /** An action, with its fields from AWS's model. */
 export interface LogAction<P = never> {
   readonly request: Fields;
+  /** the fields of its result that contain timestamps */
+  readonly times?: Fields;
   readonly permissions: (params: P, caller: AwsCaller) => readonly Permission[];
   readonly run: (parts: LogParts, params: P, caller: AwsCaller) => Promise<object>;
 }
@@ -58,6 +60,7 @@ export function createLogService(
       service,
       door: 'aws',
       isKnown: (name) => Object.hasOwn(actions, name),
+      findResultFields: (name) => actions[name]?.times,
       parse: (arrival, given) => ({
         ...parse(definition, arrival.action, given),
         caller: arrival.caller,

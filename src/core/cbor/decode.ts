@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import {
   BIG_INTEGER_MAX_BYTES,
   BIG_INTEGER_TAG,
@@ -11,15 +12,23 @@ import {
   MAJOR,
   MAP_TAG,
   SIMPLE,
+  STRINGS_MAX,
+  TIME_TAG,
   UINT32,
 } from './format.js';
+
+/**
+ * Smithy RPC v2 also has times, which are read as seconds since 1970, and strings of indefinite
+ * length. Its map keys must be strings, and its strings must be valid UTF-8.
+ */
+type Dialect = 'keyspan' | 'smithy';
 
 /**
  * Decodes one item. Byte strings in it share memory with `bytes`.
  * @throws Error when the bytes are not exactly one item of the subset
  */
-export function decodeCborItem(bytes: Uint8Array): unknown {
-  const reader = new Reader(bytes);
+export function decodeCborItem(bytes: Uint8Array, dialect: Dialect = 'keyspan'): unknown {
+  const reader = new Reader(bytes, dialect);
   const item = reader.item(0);
   if (reader.at !== bytes.length) throw new Error('there is more than one item');
   return item;
@@ -38,9 +47,12 @@ const names: (KnownName | undefined)[] = Array.from({ length: NAME_SLOTS }, () =
 
 class Reader {
   readonly #bytes: Buffer;
+  readonly #isSmithy: boolean;
+  #strings = 0;
   at = 0;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, dialect: Dialect) {
+    this.#isSmithy = dialect === 'smithy';
     this.#bytes = Buffer.isBuffer(bytes)
       ? bytes
       : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -57,9 +69,10 @@ class Reader {
       case MAJOR.negative:
         return negative(this.#argument(info));
       case MAJOR.bytes:
-        return this.#slice(this.#length(info));
+        return this.#isSmithy ? this.#string(major, info) : this.#slice(this.#length(info));
       case MAJOR.text:
-        return this.#text(this.#length(info));
+        return this.#isSmithy
+ ? this.#string(major, info).toString('utf8') : this.#text(this.#length(info));
       case MAJOR.list:
         return this.#list(info, depth);
       case MAJOR.map:
@@ -117,6 +130,27 @@ class Reader {
     return this.#bytes.toString('utf8', start, this.at);
   }
 
+  /** The bytes of a string, which may come in chunks. */
+  #string(major: number, info: number): Buffer {
+    if (info !== INDEFINITE) return this.#chunk(major, info);
+    const chunks: Buffer[] = [];
+    while (!this.#isBreak()) {
+      const head = this.#byte();
+      if (head >> 5 !== major) throw new Error('a string has a chunk of another type');
+      chunks.push(this.#chunk(major, head & 31));
+    }
+    return Buffer.concat(chunks);
+  }
+
+  /** Decoding would replace invalid bytes, so that different strings became equal. */
+  #chunk(major: number, info: number): Buffer {
+    this.#strings += 1;
+    if (this.#strings > STRINGS_MAX) throw new Error('there are too many strings');
+    const chunk = this.#slice(this.#length(info));
+    if (major === MAJOR.text && !isUtf8(chunk)) throw new Error('a string is not UTF-8');
+    return chunk;
+  }
+
   #list(info: number, depth: number): unknown[] {
     const items: unknown[] = [];
     if (info === INDEFINITE) {
@@ -158,7 +192,10 @@ class Reader {
   #name(depth: number): string {
     const head = this.#bytes[this.at] ?? 0;
     const length = head & 31;
-    if (head >> 5 === MAJOR.text && length < 24 && length > 0) {
+    const isText = head >> 5 === MAJOR.text;
+    if (this.#isSmithy) {
+      if (!isText) throw new Error('a map key is not a string');
+    } else if (isText && length < 24 && length > 0) {
       this.at += 1;
       return this.#knownName(length);
     }
@@ -199,6 +236,7 @@ class Reader {
 
   #tagged(tag: number, depth: number): unknown {
     const next = this.#bytes[this.at] ?? 0;
+    if (tag === TIME_TAG && this.#isSmithy) return this.#time(depth);
     if (tag === MAP_TAG && next >> 5 === MAJOR.map) return this.item(depth);
     const isInteger = tag === BIG_INTEGER_TAG || tag === BIG_NEGATIVE_TAG;
     const isShort = next >> 5 === MAJOR.bytes && (next & 31) <= BIG_INTEGER_MAX_BYTES;
@@ -207,6 +245,13 @@ class Reader {
     const digits = this.#slice(next & 31).toString('hex');
     const value = BigInt(`0x0${digits}`);
     return tag === BIG_INTEGER_TAG ? value : -1n - value;
+  }
+
+  #time(depth: number): number {
+    const isTagged = (this.#bytes[this.at] ?? 0) >> 5 === MAJOR.tag;
+    const seconds = isTagged ? undefined : this.item(depth);
+    if (typeof seconds !== 'number') throw new Error('a time is not a number');
+    return seconds;
   }
 }
 

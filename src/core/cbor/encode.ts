@@ -1,4 +1,4 @@
-import { BIG_INTEGER_TAG, BIG_NEGATIVE_TAG, DEPTH_MAX, MAJOR, SIMPLE, UINT32 } from './format.js';
+import { BIG_INTEGER_TAG, BIG_NEGATIVE_TAG, DEPTH_MAX, MAJOR, SIMPLE, TIME_TAG, UINT32 } from './format.js';
 
 const SCRATCH_BYTES = 32_768;
 /** spare capacity for a head and small items, which are written without a bounds check */
@@ -6,6 +6,16 @@ const MARGIN_BYTES = 16;
 /** Strings up to this length are first tried as ASCII, which avoids a call into native code. */
 const ASCII_MAX_CHARS = 96;
 const SHORT_BYTES = 32;
+
+/** A number that is written with the tag of a time. */
+export class CborTime {
+  /** since 1970 */
+  readonly seconds: number;
+
+  constructor(seconds: number) {
+    this.seconds = seconds;
+  }
+}
 
 /**
  * Encodes items into an internal buffer, which the next item overwrites. Callers copy each item to
@@ -164,6 +174,10 @@ export class CborWriter {
       return;
     }
     if (item instanceof Map) return this.#entries([...item], depth);
+    if (item instanceof CborTime) {
+      this.#head(MAJOR.tag, TIME_TAG);
+      return this.#number(item.seconds);
+    }
     if (!isRecord(item)) throw new TypeError('this kind of object cannot be encoded');
     this.#fields(item as Record<string, unknown>, depth);
   }

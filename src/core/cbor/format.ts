@@ -1,14 +1,16 @@
 // The subset of CBOR (RFC 8949) that messages, records and stored values need: numbers, strings,
 // bytes, arrays, maps with string keys, true, false, null and undefined. Integer keys can be
-// written from a Map and are read back as strings.
+// written from a Map and are read back as strings. AWS's protocol adds times and chunked strings.
 //
 // A peer cannot make the decoder do work out of proportion to the input: there are no shared values
-// or classes, tags are accepted only on maps and short integers, and nesting is limited. Full CBOR
+// or classes, tags are accepted only on maps and numbers, and nesting is limited. Full CBOR
 // libraries support tags that let a short message take minutes to decode, so each message had to be
 // checked first, and checking plus decoding took a quarter of a request's time.
 
 /** Maximum nesting of arrays and maps; Keyspan's own messages need five levels. */
 export const DEPTH_MAX = 64;
+/** Maximum number of strings and chunks in a request to AWS, each of which takes time to check. */
+export const STRINGS_MAX = 16_384;
 export const MAJOR = { uint: 0, negative: 1, bytes: 2, text: 3, list: 4, map: 5, tag: 6 } as const;
 export const SIMPLE = {
   false: 0xf4,
@@ -22,6 +24,8 @@ export const FLOAT32 = 26;
 export const FLOAT64 = 27;
 export const INDEFINITE = 31;
 export const BREAK = 0xff;
+/** The tag of a time in seconds since 1970. */
+export const TIME_TAG = 1;
 /** The tag that other encoders put before a JavaScript Map. */
 export const MAP_TAG = 259;
 /**

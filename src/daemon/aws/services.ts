@@ -4,7 +4,7 @@ import { operationsAt } from '../../aws/endpoint/audited-operations.js';
 import type { AwsServerOptions } from '../../aws/endpoint/server.js';
 import type { AwsOperations, AwsService } from '../../aws/endpoint/service.js';
 import type { Kms } from '../../aws/kms/kms.js';
-import { isSilent, isSlow } from '../../protocol/aws/kms.js';
+import { findResultFields, isSilent, isSlow } from '../../protocol/aws/kms.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { LeaderServices } from '../kms/kms-services.js';
@@ -31,7 +31,7 @@ export const createAwsServices = (
 });
 
 export function createKmsService(kms: Kms): AwsService {
-  const operations = operationsAt('aws', kms);
+  const operations = { ...operationsAt('aws', kms), findResultFields };
   return {
     target: 'TrentService',
     signingName: 'kms',

@@ -5,18 +5,26 @@ import type { TLSSocket } from 'node:tls';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { detectProtocol, RPC_PROTOCOLS } from '../../aws/endpoint/protocols.js';
 import { discardBody } from '../../aws/endpoint/request-body.js';
+import { readHead, type RequestHead } from '../../aws/endpoint/request-head.js';
 import { askToRetry } from '../../aws/endpoint/retry-later.js';
+import { isS3Request } from '../../aws/endpoint/s3-requests.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { AWS, CONFIRM } from './calls.js';
 import type { Machine } from './machine.js';
 
 /** The requests that a follower answers itself. KMS forwards its own changes. */
-const isOwn = ({ method, url = '', headers }: IncomingMessage): boolean =>
-  method === 'POST' ? url === '/' && isKms(headers['x-amz-target']) : isOwnRoute(url, headers);
+function isOwn(request: IncomingMessage): boolean {
+  const { method, url = '', headers } = request;
+  return method === 'POST' ? isKms(readHead(request)) : isOwnRoute(url, headers);
+}
 
-const isKms = (target: unknown): boolean =>
-  typeof target === 'string' && target.startsWith('TrentService.');
+function isKms(head: RequestHead): boolean {
+  const protocol = detectProtocol(head);
+  if (protocol === 'query' || isS3Request(head)) return false;
+  return RPC_PROTOCOLS[protocol].readOperation(head).target === 'TrentService';
+}
 
 /** A signed request with such a path is for a bucket of that name. */
 const isOwnRoute = (url: string, { authorization }: IncomingMessage['headers']): boolean =>

@@ -16,8 +16,8 @@ import type {
 } from './shapes.js';
 import { countFields } from '../schema.js';
 
-/** Blobs are standard base64 in JSON, and bytes or base64 in CBOR. */
-export type Encoding = 'json' | 'cbor';
+/** Blobs are standard base64 in JSON, bytes in AWS's CBOR, and either in the WebSocket's CBOR. */
+export type Encoding = 'json' | 'cbor' | 'rpc-v2-cbor';
 
 /** The fields of a structure, prepared for parsing, with the names that errors use for them. */
 export type Plan = readonly PlannedField[];
@@ -121,15 +121,16 @@ const problemAt = (path: string, constraint: string, shown?: string): string =>
   `Value${shown === undefined ? '' : ` ${shown}`} at '${path}' failed to satisfy constraint: ` +
   constraint;
 
+const isMap = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
+
 function readFields(
   plan: Plan,
   source: unknown,
   prefix: string,
   parsing: ParserState,
 ): Record<string, unknown> {
-  if (typeof source !== 'object' || source === null || Array.isArray(source)) {
-    throw wrongType(source, 'Structure');
-  }
+  if (!isMap(source)) throw wrongType(source, 'Structure');
   const given = source as Record<string, unknown>;
   const read: unknown[] = [];
   let same = 0;
@@ -268,12 +269,12 @@ function readBlob(
 }
 
 function requireBytes(value: unknown, encoding: Encoding): Uint8Array {
-  if (typeof value === 'string') {
+  if (typeof value === 'string' && encoding !== 'rpc-v2-cbor') {
     const bytes = parseBase64(value);
     if (!bytes) throw new KeyspanError('SerializationException', 'Invalid base64 encoding');
     return bytes;
   }
-  if (encoding === 'cbor' && value instanceof Uint8Array) return value;
+  if (encoding !== 'json' && value instanceof Uint8Array) return value;
   throw wrongType(value, 'Blob');
 }
 
@@ -320,9 +321,7 @@ function readMap(
   path: string,
   parsing: ParserState,
 ): ReadonlyMap<string, unknown> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw wrongType(value, 'Map');
-  }
+  if (!isMap(value)) throw wrongType(value, 'Map');
   const { key, of, max } = shape;
   const result = new Map<string, unknown>();
   const source: Iterable<readonly [unknown, unknown]> =

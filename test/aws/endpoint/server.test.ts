@@ -9,7 +9,8 @@ import { SEAL_START } from '../../../src/core/audit-seal.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { jsonCodec } from '../../../src/aws/endpoint/json-codec.js';
+import { AWS_JSON } from '../../../src/aws/endpoint/json-codec.js';
+import { rpcCodec } from '../../../src/aws/endpoint/rpc-codec.js';
 import { AwsServer, type AwsServerOptions } from '../../../src/aws/endpoint/server.js';
 import type { AwsOperations } from '../../../src/aws/endpoint/service.js';
 import type { AccessKey } from '../../../src/auth/callers/credentials.js';
@@ -425,7 +426,7 @@ describe('S3', () => {
   const scope = (name: string): string => `a/20300101/us-east-1/${name}/aws4_request`;
   const signed = (name: string) => ({ authorization: `X Credential=${scope(name)}` });
   const s3: AwsServerOptions['s3'] = async () => ({
-    ...jsonCodec([]),
+    ...rpcCodec(AWS_JSON, []),
     verify: () => ({}),
     perform: async () => ({ status: 418, headers: [], body: '' }),
   });

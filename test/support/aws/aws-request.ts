@@ -16,6 +16,7 @@ export interface AwsRequest extends SigningOptions {
 export interface AwsResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
+  readonly bytes: Buffer;
   readonly text: string;
   /** the parsed body, if it is JSON */
   readonly json: unknown;
@@ -52,11 +53,13 @@ export async function wire(
   });
   const chunks: Buffer[] = [];
   for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
-  const text = Buffer.concat(chunks).toString('utf8');
+  const bytes = Buffer.concat(chunks);
+  const text = bytes.toString('utf8');
   const isJson = response.headers['content-type']?.includes('json') ?? false;
   return {
     status: response.statusCode ?? 0,
     headers: response.headers,
+    bytes,
     text,
     json: isJson && text !== '' ? (JSON.parse(text) as unknown) : undefined,
   };
