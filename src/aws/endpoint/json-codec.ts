@@ -21,7 +21,8 @@ export const AWS_JSON: RpcProtocol = {
     // the endpoint's URL may have a path
     const isAddressed = head.target === '/' || readTarget(head) !== '';
     if (head.method === 'POST' && isAddressed && hasValidQuery(head.target)) return;
-    throw new KeyspanError('UnknownOperationException');
+    const message = 'A request must be a POST with the header X-Amz-Target, and without a query.';
+    throw new KeyspanError('UnknownOperationException', message);
   },
   parse: parseJson,
   encodeResult: (result, { service, action, requestId }) =>

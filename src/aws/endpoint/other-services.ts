@@ -1,9 +1,10 @@
 import { encodeCborItem } from '../../core/cbor/encode.js';
+import { describeMissingAction } from '../../protocol/aws/missing-action.js';
 import { formatXml, REST_XML, type XmlFields } from '../../protocol/aws/xml.js';
 import { isCborRequest, RPC_V2_CBOR } from './cbor-codec.js';
 import type { Received } from './codec.js';
-import { findQueryApi } from './query-codec.js';
-import { isQueryRequest, readSigningName, readTarget } from './request-head.js';
+import { findParameter, findQueryApi, queryError } from './query-codec.js';
+import { findUnsignedService, isQueryRequest, readSigningName, readTarget } from './request-head.js';
 import { toAnswer, type AwsAnswer } from './response.js';
 import type { AwsService } from './service.js';
 
@@ -12,16 +13,24 @@ const TARGET_PREFIX = /^[\w.]{1,128}$/;
 const S3 = /^s3(?:express|-object-lambda|-outposts)$/;
 const XML_SERVICES: ReadonlySet<string> = new Set(['cloudfront', 'route53']);
 
+const CODE = 'UnknownOperationException';
+const EMULATED = 'KMS, CloudHSM, IAM, STS, S3 and parts of EC2, CloudWatch Logs and CloudTrail';
+
+interface Refusal {
+  readonly code: string;
+  readonly answer: AwsAnswer;
+}
+
 /**
  * `AWS_ENDPOINT_URL` sends every service to Keyspan. A request for one that Keyspan lacks is
  * refused in that service's protocol, because clients cannot show any other error to their users.
  * The signature is not verified: services sign in their own ways, and this reveals nothing.
- * @returns undefined unless the request is for such a service
+ * @returns undefined unless the request is for such a service, or for an action that is never signed
  */
 export function refuseOtherService(
   received: Received,
   services: readonly AwsService[],
-): { readonly code: string; readonly answer: AwsAnswer } | undefined {
+): Refusal | undefined {
   const { head } = received;
   const target = readTarget(head);
   const prefix = isCborRequest(head)
@@ -29,20 +38,33 @@ export function refuseOtherService(
     : target.slice(0, Math.max(target.lastIndexOf('.'), 0));
   if (services.some((one) => one.target === prefix)) return undefined;
   const signed = readSigningName(head);
+  if (isQueryRequest(head) && (signed === undefined || findQueryApi(received))) {
+    return signed === undefined ? refuseUnsignedQuery(received) : undefined;
+  }
   // some actions of other services, such as Cognito's logins, are not signed
-  const name = signed ?? TARGET_PREFIX.exec(prefix)?.[0];
+  const name = signed ?? TARGET_PREFIX.exec(prefix)?.[0] ?? findUnsignedService(head);
   if (name === undefined || services.some((one) => one.signingName === name)) return undefined;
-  if (isQueryRequest(head) && findQueryApi(received)) return undefined;
-  const code = signed ? 'UnknownOperationException' : 'MissingAuthenticationTokenException';
-  return { code, answer: encodeRefusal(name, received, code) };
+  return { code: CODE, answer: encodeRefusal(name, received) };
+}
+
+/** To ask for a signature would mislead a caller whose client never sends one. */
+function refuseUnsignedQuery(received: Received): Refusal | undefined {
+  const [action, version] = [findParameter(received, 'Action'), findParameter(received, 'Version')];
+  const api = findQueryApi(received);
+  if (!action || !version || (api && !api.unsigned?.includes(action))) return undefined;
+  const hint = api
+    ? 'It has no identity providers, so use AssumeRole.'
+    : `Its only services are ${EMULATED}.`;
+  const message = describeMissingAction(action, hint);
+  return { code: CODE, answer: queryError({ code: CODE, message }, received) };
 }
 
 /** Says that Keyspan lacks the service, with a status that SDKs do not retry. */
-function encodeRefusal(service: string, received: Received, code: string): AwsAnswer {
+function encodeRefusal(service: string, received: Received): AwsAnswer {
   const { head, requestId: RequestId } = received;
   const Message =
-    `Keyspan does not emulate the AWS service "${service}", only KMS, CloudHSM, IAM, STS, ` +
-    'S3 and parts of EC2, CloudWatch Logs and CloudTrail. Give this client another endpoint.';
+    `Keyspan does not emulate the AWS service "${service}", only ${EMULATED}. ` +
+    'Give this client another endpoint.';
   const xml = (status: number, root: XmlFields): AwsAnswer =>
     toAnswer(status, 'text/xml', formatXml(root, REST_XML), RequestId);
   // their control APIs have the errors of other XML services
@@ -53,8 +75,8 @@ function encodeRefusal(service: string, received: Received, code: string): AwsAn
     const Error = { Type: 'Sender', Code: 'InvalidAction', Message };
     return xml(400, { ErrorResponse: { Error, RequestId } });
   }
-  if (isCborRequest(head)) return RPC_V2_CBOR.encodeError({ code, message: Message }, received);
-  return encodeDocument(received, { __type: code, message: Message });
+  if (isCborRequest(head)) return RPC_V2_CBOR.encodeError({ code: CODE, message: Message }, received);
+  return encodeDocument(received, { __type: CODE, message: Message });
 }
 
 /** The error of AWS JSON 1.0 and 1.1, REST-JSON, and the older CBOR of Kinesis. */

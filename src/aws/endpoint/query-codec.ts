@@ -2,6 +2,7 @@ import { verifySignature } from '../../auth/callers/sigv4.js';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { extractQuery } from '../../protocol/aws/canonical-request.js';
+import { missingAction } from '../../protocol/aws/missing-action.js';
 import { readQuery } from '../../protocol/aws/query.js';
 import type { XmlFields } from '../../protocol/aws/xml.js';
 import type { Codec, Received } from './codec.js';
@@ -24,6 +25,10 @@ const NOT_A_QUERY =
   'A request must go to the path /, either as a POST with the Content-Type ' +
   'application/x-www-form-urlencoded, or as a GET or POST with its Action in the query string.';
 
+const VERSIONS = `It has only these versions of Query APIs: ${QUERY_APIS.map(
+  ({ signingName, version }) => `${signingName} ${version}`,
+).join(', ')}.`;
+
 /** Whether a request uses the Query protocol, or should because of the service it is signed for. */
 export const isForQueryCodec = (head: RequestHead): boolean =>
   readTarget(head) === '' &&
@@ -38,10 +43,10 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     const { key, region } = verifySignature({ ...head, body }, check);
     if (!isQueryRequest(head)) throw new KeyspanError('UnknownOperationException', NOT_A_QUERY);
     const action = params.get('Action') ?? '';
+    if (action === '') throw new KeyspanError('UnknownOperationException', 'The request names no Action.');
     const service = services.find(({ signingName }) => signingName === api?.signingName);
     if (!api || !service) {
-      const message = `Could not find operation ${action.slice(0, 128)} for this version`;
-      throw new KeyspanError('UnknownOperationException', message);
+      throw missingAction(action, VERSIONS);
     }
     return { requestId, api, service, action, params, caller: toAwsCaller(key, region, origin) };
   },
@@ -58,7 +63,7 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
 });
 
 /** Unlike `readQuery`, this accepts a malformed request. */
-function findParameter({ head, body }: Received, name: string): string | null {
+export function findParameter({ head, body }: Received, name: string): string | null {
   const text = `${extractQuery(head.target)}&${asBuffer(body).toString('latin1')}`;
   return new URLSearchParams(text).get(name);
 }

@@ -78,6 +78,8 @@ export interface QueryApi {
   readonly version: string;
   readonly namespace: string;
   readonly dialect: Dialect;
+  /** actions that clients do not sign, none of which Keyspan has */
+  readonly unsigned?: readonly string[];
 }
 
 /** The name and the HTTP status that an API gives an error, which an injected one has already. */
@@ -103,6 +105,7 @@ export const QUERY_APIS: readonly QueryApi[] = [
     version: '2011-06-15',
     namespace: 'https://sts.amazonaws.com/doc/2011-06-15/',
     dialect: QUERY,
+    unsigned: ['AssumeRoleWithSAML', 'AssumeRoleWithWebIdentity'],
   },
   {
     signingName: 'ec2',

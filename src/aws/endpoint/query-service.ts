@@ -1,7 +1,7 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
-import { KeyspanError } from '../../core/errors.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
+import { missingAction } from '../../protocol/aws/missing-action.js';
 import { parseStructure, getPlan } from '../../protocol/aws/parser.js';
 import { queryFields, type QueryParameters } from '../../protocol/aws/query.js';
 import type { XmlValue } from '../../protocol/aws/xml.js';
@@ -77,10 +77,7 @@ export function queryService<Parts>(options: QueryServiceOptions<Parts>): AwsOpe
     isKnown: (name) => find(name) !== undefined,
     parse: ({ action: name, caller }, parameters) => {
       const found = find(name);
-      if (!found) {
-        const message = `Could not find operation ${name.slice(0, 128)}`;
-        throw new KeyspanError('UnknownOperationException', message);
-      }
+      if (!found) throw missingAction(name);
       admit?.(caller);
       const given = queryFields(found.fields, parameters as QueryParameters);
       const params = parseStructure(getPlan(found.fields), given, 'json', { isQuoting });

@@ -67,3 +67,20 @@ export function readCredential(
   const [, accessKeyId, region] = CREDENTIAL.exec(signature) ?? VERSION_2_KEY.exec(signature) ?? [];
   return { accessKeyId, region };
 }
+
+/** The paths to which the clients of AWS's sign-in services post JSON without a signature. */
+const SIGN_IN_PATHS: ReadonlyMap<string, string> = new Map([
+  ['/client/register', 'sso-oidc'],
+  ['/device_authorization', 'sso-oidc'],
+  ['/token', 'sso-oidc'],
+  ['/v1/token', 'signin'],
+]);
+
+/** The service of a REST request that is never signed, and would pass for an anonymous one to S3. */
+export function findUnsignedService({ method, target, headers }: RequestHead): string | undefined {
+  if (headers.has('x-amz-sso_bearer_token')) return 'sso';
+  const [authorization] = headers.get('authorization') ?? [];
+  if (authorization === undefined) return method === 'POST' ? SIGN_IN_PATHS.get(target) : undefined;
+  if (!authorization.startsWith('Bearer ')) return undefined;
+  return /^\/(?:model|foundation-models)\b/.test(target) ? 'bedrock' : undefined;
+}

@@ -1,5 +1,6 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { describeMissingAction, missingAction } from '../../protocol/aws/missing-action.js';
 import type { Encoding } from '../../protocol/aws/parser.js';
 import type { Codec, Received } from './codec.js';
 import type { RequestHead } from './request-head.js';
@@ -39,7 +40,9 @@ export function rpcCodec(protocol: RpcProtocol, services: readonly AwsService[])
         { method, target: url, headers, body },
         { keys, service: service?.signingName, nowMs },
       );
-      if (!service) throw new KeyspanError('UnknownOperationException');
+      if (!service) {
+        throw action === '' ? new KeyspanError('UnknownOperationException') : missingAction(`${target}.${action}`);
+      }
       const caller = toAwsCaller(key, region, origin);
       const params = body.length === 0 ? {} : protocol.parse(body, head);
       return { requestId, service, action, params, encoding, caller };
@@ -51,7 +54,13 @@ export function rpcCodec(protocol: RpcProtocol, services: readonly AwsService[])
       return service && { service: service.signingName, action };
     },
     toPublicError: publicError,
-    encodeError: (error, received) => protocol.encodeError(error, received),
+    encodeError(error, received) {
+      // the services leave the message to their endpoints
+      const isBare = error.code === 'UnknownOperationException' && error.message === '';
+      const { action } = protocol.readOperation(received.head);
+      const message = isBare && action !== '' ? describeMissingAction(action) : error.message;
+      return protocol.encodeError({ code: error.code, message }, received);
+    },
   };
 }
 

@@ -3,6 +3,7 @@ import type { ClusterHsm } from '../../cluster/records/cluster-records.js';
 import type { AccountRegion } from '../../cluster/records/subnets.js';
 import { isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { missingAction } from '../../protocol/aws/missing-action.js';
 import { getPlan, parseStructure } from '../../protocol/aws/parser.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
 import { authorize, type AccessParts, type Permission } from '../endpoint/account-access.js';
@@ -86,10 +87,8 @@ function parse(
 ): Omit<Request, 'caller'> {
   const declared = Object.hasOwn(actions, name) ? actions[name] : undefined;
   if (!declared) {
-    const message =
-      `Keyspan does not emulate the action ${name.slice(0, 128)}. Of ${title}, it has only ` +
-      `${Object.keys(actions).join(', ')}, to read its own audit logs.`;
-    throw new KeyspanError('UnknownOperationException', message);
+    const known = Object.keys(actions).join(', ');
+    throw missingAction(name, `Of ${title}, it has only ${known}, to read its own audit logs.`);
   }
   try {
     const params = parseStructure(getPlan(declared.request), given ?? {}, 'json') as never;

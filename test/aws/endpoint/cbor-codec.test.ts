@@ -144,6 +144,7 @@ test.each<[string, Changes, string]>([
   ['a missing field', {}, 'ValidationException'],
   ['X-Amz-Target', { headers: { 'x-amz-target': 'TrentService.ListKeys' } }, UNKNOWN],
   ['X-Amzn-Target', { headers: { 'x-amzn-target': 'TrentService.ListKeys' } }, UNKNOWN],
+  ['an unknown action', { path: `${OPERATIONS}/Dance` }, UNKNOWN],
   ['another method', { method: 'PUT' }, UNKNOWN],
   ['an action with a namespace', { path: `${OPERATIONS}/com.amazonaws.kms.ListKeys` }, UNKNOWN],
   ['another content type', { headers: { 'content-type': 'application/json' } }, UNREADABLE],

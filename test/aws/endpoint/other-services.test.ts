@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decodeCborItem } from '../../../src/core/cbor/decode.js';
 import { awsCli } from '../../support/aws/aws-cli.js';
+import { awsRequest, wire } from '../../support/aws/aws-request.js';
+import { signedHeaders } from '../../support/aws/sigv4-signer.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { awsEnvironment } from '../../support/kms/kms-client.js';
 
@@ -34,8 +36,10 @@ test.each([
   [
     'cognito-idp initiate-auth --auth-flow USER_PASSWORD_AUTH --client-id a',
     'AWSCognitoIdentityProviderService',
-    'MissingAuthenticationTokenException',
+    'UnknownOperationException',
   ],
+  ['sso list-accounts --access-token a', 'sso', 'UnknownOperationException'],
+  ['sso-oidc register-client --client-name a --client-type public', 'sso-oidc', 'UnknownOperationException'],
 ])(
   'aws %s says that Keyspan lacks the service',
   { tags: 'aws-cli' },
@@ -49,6 +53,34 @@ test.each([
     expect(stderr).toContain(`operation: ${lacks(service)}`);
   },
 );
+
+test.each([
+  ['AssumeRoleWithWebIdentity', '2011-06-15', undefined],
+  ['AssumeRoleWithSAML', '2011-06-15', undefined],
+  ['ConfirmSubscription', '2010-03-31', undefined],
+  ['GetFederationToken', '2011-06-15', 'sts'],
+  ['CreateSAMLProvider', '2010-05-08', 'iam'],
+  ['DescribeVpcs', '2014-10-01', 'ec2'],
+])('says that it lacks %s of %s, signed for %s', async (action, version, service) => {
+  const form = { host: 'a', 'content-type': 'application/x-www-form-urlencoded' };
+  const body = `Action=${action}&Version=${version}`;
+  const request = { method: 'POST', path: '/', headers: form, body };
+  const headers = service ? await signedHeaders(request, { service }) : form;
+  const { status, text } = await wire(`${env['AWS_ENDPOINT_URL']}/`, { ...request, headers });
+  expect(status).toBe(400);
+  expect(text).toContain(`InvalidAction</Code><Message>Keyspan does not emulate the action ${action}.`);
+});
+
+test.each([
+  ['kms', 'TrentService.Dance', 'Dance'],
+  ['cloudhsm', 'BaldrApiService.Dance', 'Dance'],
+  ['cloudhsm', 'CloudHsmFrontendService.ListHapgs', 'CloudHsmFrontendService.ListHapgs'],
+])('%s says that it lacks %s', async (service, target, action) => {
+  expect((await awsRequest(env['AWS_ENDPOINT_URL'] ?? '', { service, target })).json).toEqual({
+    __type: 'UnknownOperationException',
+    message: `Keyspan does not emulate the action ${action}.`,
+  });
+});
 
 const scope = (service: string): string => `test/20300101/us-east-1/${service}/aws4_request`;
 

@@ -224,7 +224,7 @@ describe('a refusal', () => {
     [
       'no signature and an unknown target',
       { signed: false, target: 'X.Y' },
-      'MissingAuthenticationTokenException',
+      'UnknownOperationException',
     ],
     ['an unknown access key', { accessKeyId: 'AKIAOTHER' }, 'UnrecognizedClientException'],
     ['the wrong secret', { secretAccessKey: 'x' }, 'InvalidSignatureException'],
