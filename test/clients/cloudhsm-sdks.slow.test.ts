@@ -114,7 +114,9 @@ async function useCluster(call: Call): Promise<string | undefined> {
   await reach(({ State }) => State === 'INITIALIZED');
   await account.activate(ClusterId);
   const retention = { BackupRetentionPolicy: { Type: 'DAYS', Value: '30' } };
-  expect(await call('ModifyCluster', { ClusterId, ...retention })).toMatchObject({ Cluster: retention });
+  expect(await call('ModifyCluster', { ClusterId, ...retention })).toMatchObject({
+    Cluster: retention,
+  });
   const [ResourceId, kept] = [ClusterId, { Key: 'owner', Value: 'Zoë' }];
   await call('TagResource', { ResourceId, TagList: [kept, { Key: 'old', Value: 'x' }] });
   await call('UntagResource', { ResourceId, TagKeyList: ['old'] });
@@ -130,11 +132,18 @@ async function useBackup(call: Call, cluster: string | undefined): Promise<void>
     const { Backups } = await call('DescribeBackups', { Filters: { clusterIds: [cluster] } });
     return Backups.find(({ BackupState }) => BackupState === 'READY');
   }, 'the backup is ready');
-  expect(await call('CopyBackupToRegion', { BackupId, DestinationRegion: 'eu-west-1' })).toMatchObject({
+  expect(
+    await call('CopyBackupToRegion', { BackupId, DestinationRegion: 'eu-west-1' }),
+  ).toMatchObject({
     DestinationBackup: { SourceBackup: BackupId, CreateTimestamp },
   });
   const ResourceArn = `arn:aws:cloudhsm:${REGION}:123456789012:backup/${BackupId}`;
-  const Statement = { Effect: 'Allow', Principal: { AWS: '999999999999' }, Action: 'cloudhsm:DescribeBackups', Resource: ResourceArn };
+  const Statement = {
+    Effect: 'Allow',
+    Principal: { AWS: '999999999999' },
+    Action: 'cloudhsm:DescribeBackups',
+    Resource: ResourceArn,
+  };
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
   expect(await call('PutResourcePolicy', { ResourceArn, Policy })).toMatchObject({ Policy });
   expect(await call('GetResourcePolicy', { ResourceArn })).toMatchObject({ Policy });
@@ -142,7 +151,9 @@ async function useBackup(call: Call, cluster: string | undefined): Promise<void>
   expect(await call('DeleteBackup', { BackupId })).toMatchObject({
     Backup: { BackupState: 'PENDING_DELETION', DeleteTimestamp: expect.any(String) as string },
   });
-  expect(await call('RestoreBackup', { BackupId })).toMatchObject({ Backup: { BackupState: 'READY' } });
+  expect(await call('RestoreBackup', { BackupId })).toMatchObject({
+    Backup: { BackupState: 'READY' },
+  });
   const kept = { BackupId, NeverExpires: true };
   expect(await call('ModifyBackupAttributes', kept)).toMatchObject({ Backup: kept });
 }
@@ -170,7 +181,9 @@ test.each(Object.entries(SDKS))(
     const requests = sent.join('');
     const paths = new Set([...requests.matchAll(/POST (\S+) HTTP/g)].map(([, path]) => path));
     const actions = Object.keys(CLOUDHSM_ACTIONS);
-    expect(paths).toEqual(new Set(actions.map((one) => `/service/BaldrApiService/operation/${one}`)));
+    expect(paths).toEqual(
+      new Set(actions.map((one) => `/service/BaldrApiService/operation/${one}`)),
+    );
     expect(requests).not.toMatch(/x-amz-target|x-amz-json/i);
   },
   INSTALL_TIMEOUT_MS,

@@ -7,9 +7,19 @@ import { isKeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 import { minimalParams } from '../support/aws/minimal-params.js';
-import { Dice, flippedBytes, fuzzFrames, fuzzSeed, mutatedBytes } from '../support/faults/mutation.js';
+import {
+  Dice,
+  flippedBytes,
+  fuzzFrames,
+  fuzzSeed,
+  mutatedBytes,
+} from '../support/faults/mutation.js';
 
-const HEAD = { method: 'POST', target: '/', headers: new Map([['content-type', ['application/cbor']]]) };
+const HEAD = {
+  method: 'POST',
+  target: '/',
+  headers: new Map([['content-type', ['application/cbor']]]),
+};
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
 /** @returns the error's code, or the error itself if a caller would get InternalFailure */

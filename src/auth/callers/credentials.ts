@@ -1,3 +1,4 @@
+import { isRegion } from '../../core/arn.js';
 import { decodeCborItem } from '../../core/cbor/decode.js';
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -48,6 +49,13 @@ export interface AccessKeys<Key extends SigningKey = AccessKey> {
   /** The signer assumed for unsigned requests. If absent, they are rejected. */
   readonly unsigned?: Signer<Key>;
 }
+
+/**
+ * The region of a signature, or undefined if it is invalid. Where any credentials are accepted, a
+ * made-up region such as `local` stands for the installation's.
+ */
+export const resolveRegion = (keys: AccessKeys<SigningKey>, signed: string): string | undefined =>
+  isRegion(signed) ? signed : keys.unsigned?.region;
 
 export const INVALID_TOKEN = 'The security token included in the request is invalid.';
 

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { isRegion } from '../../core/arn.js';
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -21,6 +20,7 @@ import {
 import { incomplete, readPresigned, unsignedPayload } from './presigned.js';
 import {
   INVALID_TOKEN,
+  resolveRegion,
   signerFor,
   type AccessKey,
   type AccessKeys,
@@ -88,9 +88,9 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
     if (keys.unsigned) return keys.unsigned;
     throw new KeyspanError('MissingAuthenticationTokenException', 'Missing Authentication Token');
   }
-  checkScope(claim, service ?? claim.scope.service);
+  const region = checkScope(claim, service ?? claim.scope.service, keys);
   const unverified = unverifiedKey(claim, keys);
-  if (unverified) return toSigner(claim, unverified);
+  if (unverified) return { key: unverified, region, token: claim.token };
   checkSignedHeaders(claim, headers);
   checkTime(claim, nowMs);
   const key = keys.find(claim.accessKeyId, claim.token);
@@ -100,14 +100,8 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   const signature = mac.hex(stringToSign(canonical, claim.date, scope));
   const expected = Buffer.from(signature, 'latin1');
   if (!equalConstantTime(expected, Buffer.from(claim.signature, 'latin1'))) throw invalid(MISMATCH);
-  return toSigner(claim, key);
+  return { key, region, token: claim.token };
 }
-
-const toSigner = <Key extends SigningKey>({ scope, token }: Claim, key: Key): Signer<Key> => ({
-  key,
-  region: scope.region,
-  token,
-});
 
 /** Returns the substitute for an unknown access key, if unknown keys are accepted. */
 function unverifiedKey<Key extends SigningKey>(
@@ -246,14 +240,22 @@ function parseBasic(text: string): number {
 const CREDENTIALS = new Memo(readCredential, LIMITS.signing_cache_max);
 const DATES = new Memo(readDate, LIMITS.signing_cache_max);
 
-/** Like AWS, reports all problems of a scope at once, each message followed by a space. */
-function checkScope({ scope, terminator, date }: Claim, service: string): void {
+/**
+ * Like AWS, reports all problems of a scope at once, each message followed by a space.
+ * @returns the region
+ */
+function checkScope(
+  { scope, terminator, date }: Claim,
+  service: string,
+  keys: AccessKeys<SigningKey>,
+): string {
+  const region = resolveRegion(keys, scope.region);
   const day = date.slice(0, 8);
   const isValid =
     scope.service === service && terminator === SCOPE_TERMINATOR && scope.date === day;
-  if (isValid && isRegion(scope.region)) return;
+  if (isValid && region !== undefined) return region;
   const wrong: string[] = [];
-  if (!isRegion(scope.region)) {
+  if (region === undefined) {
     wrong.push(`Credential should be scoped to a valid region, not '${scope.region}'. `);
   }
   if (scope.service !== service) {
@@ -269,7 +271,7 @@ function checkScope({ scope, terminator, date }: Claim, service: string): void {
         `'${scope.date}' != '${day}', from '${date}'. `,
     );
   }
-  if (wrong.length > 0) throw invalid(wrong.join(''));
+  throw invalid(wrong.join(''));
 }
 
 /**

@@ -30,11 +30,19 @@ export const RPC_V2_CBOR: RpcProtocol = {
   encoding: PROTOCOL,
   readOperation,
   checkHead(head) {
-    if (head.method !== 'POST' || !hasValidQuery(head.target) || readOperation(head).action === '') {
+    if (
+      head.method !== 'POST' ||
+      !hasValidQuery(head.target) ||
+      readOperation(head).action === ''
+    ) {
       throw malformed('must be a POST to /service/SERVICE/operation/ACTION');
     }
     // otherwise the path and the header could name two actions
-    if (readTarget(head) !== '' || head.headers.has('x-amz-target') || head.headers.has('x-amzn-target')) {
+    if (
+      readTarget(head) !== '' ||
+      head.headers.has('x-amz-target') ||
+      head.headers.has('x-amzn-target')
+    ) {
       throw malformed('must not have the header X-Amz-Target or X-Amzn-Target');
     }
   },
@@ -92,11 +100,11 @@ function toItem(value: unknown, shape: Shape | undefined): unknown {
  * but for an error outside the model, such as AccessDeniedException, the Go SDK reads `message`.
  */
 function cborError({ code, message }: Failure, { head, requestId }: Received): AwsAnswer {
-  const namespace = NAMESPACES.get(readOperation(head).target);
+  const model = NAMESPACES.get(readOperation(head).target);
   const fields = code.startsWith('CloudHsm')
     ? { Message: message }
-    : { message, ...(namespace === CLOUDTRAIL && { Message: message }) };
-  const type = namespace === undefined ? code : `${namespace}#${code}`;
+    : { message, ...(model === CLOUDTRAIL && { Message: message }) };
+  const type = model === undefined ? code : `${model}#${code}`;
   return toCborAnswer(findStatus(code), { __type: type, ...(message !== '' && fields) }, requestId);
 }
 

@@ -4,7 +4,12 @@ import { formatXml, REST_XML, type XmlFields } from '../../protocol/aws/xml.js';
 import { isCborRequest, RPC_V2_CBOR } from './cbor-codec.js';
 import type { Received } from './codec.js';
 import { findParameter, findQueryApi, queryError } from './query-codec.js';
-import { findUnsignedService, isQueryRequest, readSigningName, readTarget } from './request-head.js';
+import {
+  findUnsignedService,
+  isQueryRequest,
+  readSigningName,
+  readTarget,
+} from './request-head.js';
 import { toAnswer, type AwsAnswer } from './response.js';
 import type { AwsService } from './service.js';
 
@@ -75,7 +80,8 @@ function encodeRefusal(service: string, received: Received): AwsAnswer {
     const Error = { Type: 'Sender', Code: 'InvalidAction', Message };
     return xml(400, { ErrorResponse: { Error, RequestId } });
   }
-  if (isCborRequest(head)) return RPC_V2_CBOR.encodeError({ code: CODE, message: Message }, received);
+  if (isCborRequest(head))
+    return RPC_V2_CBOR.encodeError({ code: CODE, message: Message }, received);
   return encodeDocument(received, { __type: CODE, message: Message });
 }
 

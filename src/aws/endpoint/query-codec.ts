@@ -43,7 +43,8 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     const { key, region } = verifySignature({ ...head, body }, check);
     if (!isQueryRequest(head)) throw new KeyspanError('UnknownOperationException', NOT_A_QUERY);
     const action = params.get('Action') ?? '';
-    if (action === '') throw new KeyspanError('UnknownOperationException', 'The request names no Action.');
+    if (action === '')
+      throw new KeyspanError('UnknownOperationException', 'The request names no Action.');
     const service = services.find(({ signingName }) => signingName === api?.signingName);
     if (!api || !service) {
       throw missingAction(action, VERSIONS);

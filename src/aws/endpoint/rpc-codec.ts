@@ -5,7 +5,13 @@ import type { Encoding } from '../../protocol/aws/parser.js';
 import type { Codec, Received } from './codec.js';
 import type { RequestHead } from './request-head.js';
 import { publicError, type AwsAnswer, type Failure } from './response.js';
-import { performAction, toAwsCaller, type ActionRequest, type AwsOperations, type AwsService } from './service.js';
+import {
+  performAction,
+  toAwsCaller,
+  type ActionRequest,
+  type AwsOperations,
+  type AwsService,
+} from './service.js';
 
 /** What a request asks for. Both names are empty if it is malformed. */
 export interface Operation {
@@ -22,11 +28,18 @@ export interface RpcProtocol {
   checkHead(head: RequestHead): void;
   /** @throws SerializationException */
   parse(body: Uint8Array, head: RequestHead): unknown;
-  readonly encodeResult: (result: object, request: ActionRequest, operations: AwsOperations) => AwsAnswer;
+  readonly encodeResult: (
+    result: object,
+    request: ActionRequest,
+    operations: AwsOperations,
+  ) => AwsAnswer;
   encodeError(error: Failure, received: Received): AwsAnswer;
 }
 
-export function rpcCodec(protocol: RpcProtocol, services: readonly AwsService[]): Codec<ActionRequest> {
+export function rpcCodec(
+  protocol: RpcProtocol,
+  services: readonly AwsService[],
+): Codec<ActionRequest> {
   const { encoding, encodeResult } = protocol;
   const findService = (target: string): AwsService | undefined =>
     services.find((one) => one.target === target);
@@ -41,7 +54,9 @@ export function rpcCodec(protocol: RpcProtocol, services: readonly AwsService[])
         { keys, service: service?.signingName, nowMs },
       );
       if (!service) {
-        throw action === '' ? new KeyspanError('UnknownOperationException') : missingAction(`${target}.${action}`);
+        throw action === ''
+          ? new KeyspanError('UnknownOperationException')
+          : missingAction(`${target}.${action}`);
       }
       const caller = toAwsCaller(key, region, origin);
       const params = body.length === 0 ? {} : protocol.parse(body, head);

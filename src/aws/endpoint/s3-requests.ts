@@ -1,9 +1,15 @@
 import { formatXml, REST_XML, type XmlFields } from '../../protocol/aws/xml.js';
 import type { Received } from './codec.js';
-import { findUnsignedService, isQueryRequest, readSigningName, readTarget, type RequestHead } from './request-head.js';
+import {
+  findUnsignedService,
+  isQueryRequest,
+  readSigningName,
+  readTarget,
+  type RequestHead,
+} from './request-head.js';
 
-/** Keyspan's own unsigned routes. Buckets with these names are reached by signed requests. */
-const OWN_ROUTES = /^\/(?:ping$|public\/)/;
+/** Keyspan's own files. A bucket with this name is reached by signed requests. */
+const PUBLIC_FILES = '/public/';
 const VERSION_2_QUERY = /[?&]AWSAccessKeyId=/;
 
 /** Whether a request is for S3. Its signature says so, but is not verified here. */
@@ -17,7 +23,7 @@ export function isS3Request(head: RequestHead): boolean {
   const [authorization] = headers.get('authorization') ?? [];
   // only S3 still accepts Signature Version 2
   if (authorization?.startsWith('AWS ') ?? VERSION_2_QUERY.test(target)) return true;
-  if (OWN_ROUTES.test(target) || headers.has('smithy-protocol')) return false;
+  if (target.startsWith(PUBLIC_FILES) || headers.has('smithy-protocol')) return false;
   if (findUnsignedService(head) !== undefined) return false;
   // a malformed signature names no service, but S3's clients state the hash of the body
   return authorization === undefined ? target !== '/' : headers.has('x-amz-content-sha256');

@@ -7,6 +7,7 @@ import type { Codec } from './codec.js';
 import { Listener, type ListenerOptions } from './listener.js';
 import { Pipeline, type PipelineOptions } from './pipeline.js';
 import { isPublicRequest, servePublicFile, type PublicFiles } from './public-files.js';
+import { answerProbe, isBareRequest, isProbe } from './readiness.js';
 import { discardBody, limitBodyTime } from './request-body.js';
 import { readHead } from './request-head.js';
 import { askToRetry } from './retry-later.js';
@@ -17,8 +18,10 @@ export interface AwsServerOptions extends PipelineOptions, PublicFiles {
   /** returns S3's codec, which is loaded on first use */
   readonly s3?: (() => Promise<Codec>) | undefined;
   readonly identity: ListenerOptions['identity'];
-  /** determines the response to `GET /ping`, which load balancers and containers use */
+  /** determines the response to `GET /ping` and the other routes of readiness.ts */
   readonly isReady: () => boolean;
+  /** Keyspan's, which some of those routes report */
+  readonly version?: string | undefined;
   /** sees each request first, and returns true if it has passed it on to another daemon */
   readonly forward?: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined;
 }
@@ -77,10 +80,11 @@ export class AwsServer implements AsyncDisposable {
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {
-    const { forward, s3, isReady } = this.#options;
+    const { forward, s3, keys, isReady, version } = this.#options;
     if (forward?.(request, response)) return;
     const head = readHead(request);
-    if (s3 && isS3Request(head)) {
+    const isPolling = isProbe(head) || (keys.unsigned !== undefined && isBareRequest(head));
+    if (s3 && !isPolling && isS3Request(head)) {
       if (allowLocalPage(head, response)) discardBody(request, response);
       else void this.#pipeline.serve(request, response, head, s3());
       return;
@@ -89,8 +93,8 @@ export class AwsServer implements AsyncDisposable {
     if (head.headers.has('expect')) response.writeContinue();
     if (isPublicRequest(request)) {
       servePublicFile(this.#options, request, response).catch(() => response.destroy());
-    } else if (head.method === 'GET' && head.target === '/ping') {
-      response.writeHead(isReady() ? 200 : 503).end();
+    } else if (isPolling) {
+      answerProbe(head, response, { isReady: isReady(), version });
     } else if (!allowLocalPage(head, response)) {
       void this.#pipeline.serve(request, response, head);
     }

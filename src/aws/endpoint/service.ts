@@ -52,7 +52,13 @@ export interface AwsOperations {
    * @param params as received
    * @throws KeyspanError with an AWS code
    */
-  perform(action: string, params: unknown, caller: AwsCaller, call: Call, encoding?: Encoding): Promise<object>;
+  perform(
+    action: string,
+    params: unknown,
+    caller: AwsCaller,
+    call: Call,
+    encoding?: Encoding,
+  ): Promise<object>;
   /** The fields of an action's result, from which CBOR learns which numbers are times. */
   readonly findResultFields?: ((action: string) => Fields | undefined) | undefined;
 }

@@ -7,6 +7,8 @@ export interface S3Caller {
   readonly principal: Principal;
   /** the region of the signature; only Signature Version 4 names one */
   readonly region: string | undefined;
+  /** what the signature names instead of `region`, with `--auth any` */
+  readonly madeUpRegion?: string | undefined;
   readonly origin: RequestOrigin;
   readonly credentials?: CredentialAttributes | undefined;
   /** absent for an anonymous request */

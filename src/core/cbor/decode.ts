@@ -72,7 +72,8 @@ class Reader {
         return this.#isSmithy ? this.#string(major, info) : this.#slice(this.#length(info));
       case MAJOR.text:
         return this.#isSmithy
- ? this.#string(major, info).toString('utf8') : this.#text(this.#length(info));
+          ? this.#string(major, info).toString('utf8')
+          : this.#text(this.#length(info));
       case MAJOR.list:
         return this.#list(info, depth);
       case MAJOR.map:

@@ -1,4 +1,12 @@
-import { BIG_INTEGER_TAG, BIG_NEGATIVE_TAG, DEPTH_MAX, MAJOR, SIMPLE, TIME_TAG, UINT32 } from './format.js';
+import {
+  BIG_INTEGER_TAG,
+  BIG_NEGATIVE_TAG,
+  DEPTH_MAX,
+  MAJOR,
+  SIMPLE,
+  TIME_TAG,
+  UINT32,
+} from './format.js';
 
 const SCRATCH_BYTES = 32_768;
 /** spare capacity for a head and small items, which are written without a bounds check */

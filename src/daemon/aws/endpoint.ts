@@ -32,7 +32,7 @@ export async function openAwsEndpoint(options: AwsOptions): Promise<AwsServer> {
 type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
 
 export function createAwsServer(
-  { config, callers, secrets, state, clock, events, faults, log }: EndpointOptions,
+  { config, callers, secrets, state, clock, events, faults, log, version }: EndpointOptions,
   { isReady, ...services }: Pick<AwsServerOptions, 'services' | 'isReady' | 'forward'>,
 ): AwsServer {
   return new AwsServer({
@@ -47,6 +47,7 @@ export function createAwsServer(
     events,
     faults,
     log,
+    version,
   });
 }
 

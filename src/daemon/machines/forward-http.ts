@@ -6,6 +6,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { detectProtocol, RPC_PROTOCOLS } from '../../aws/endpoint/protocols.js';
+import { isProbe } from '../../aws/endpoint/readiness.js';
 import { discardBody } from '../../aws/endpoint/request-body.js';
 import { readHead, type RequestHead } from '../../aws/endpoint/request-head.js';
 import { askToRetry } from '../../aws/endpoint/retry-later.js';
@@ -15,10 +16,8 @@ import { AWS, CONFIRM } from './calls.js';
 import type { Machine } from './machine.js';
 
 /** The requests that a follower answers itself. KMS forwards its own changes. */
-function isOwn(request: IncomingMessage): boolean {
-  const { method, url = '', headers } = request;
-  return method === 'POST' ? isKms(readHead(request)) : isOwnRoute(url, headers);
-}
+const isOwn = (head: RequestHead): boolean =>
+  head.method === 'POST' ? isKms(head) : isProbe(head) || isPublicFile(head);
 
 function isKms(head: RequestHead): boolean {
   const protocol = detectProtocol(head);
@@ -27,8 +26,8 @@ function isKms(head: RequestHead): boolean {
 }
 
 /** A signed request with such a path is for a bucket of that name. */
-const isOwnRoute = (url: string, { authorization }: IncomingMessage['headers']): boolean =>
-  authorization === undefined && /^\/(?:ping|public\/[^?]*)$/.test(url);
+const isPublicFile = ({ target, headers }: RequestHead): boolean =>
+  !headers.has('authorization') && /^\/public\/[^?]*$/.test(target);
 
 /**
  * Passes a request of the AWS endpoint on to the leader as it is, whatever its service.
@@ -39,7 +38,7 @@ export function forwardHttp(
   request: IncomingMessage,
   response: ServerResponse,
 ): boolean {
-  const isLocal = isOwn(request);
+  const isLocal = isOwn(readHead(request));
   if (isLocal && (machine.lease.isHeld || request.method !== 'POST')) return false;
   // without a lease not even a refusal can be trusted, because an access key may be new
   if (isLocal) refuse(request, response, CUT_OFF);

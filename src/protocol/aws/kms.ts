@@ -447,7 +447,8 @@ const SCHEMAS: ReadonlyMap<string, Schema> = new Map(Object.entries(KMS_SCHEMAS)
 
 export const isKmsAction = (action: string): action is KmsAction => SCHEMAS.has(action);
 export const isMutating = (action: string): boolean => SCHEMAS.get(action)?.isMutating === true;
-export const findResultFields = (action: string): Fields | undefined => SCHEMAS.get(action)?.response;
+export const findResultFields = (action: string): Fields | undefined =>
+  SCHEMAS.get(action)?.response;
 export const isSilent = (action: string): boolean => SCHEMAS.get(action)?.isSilent === true;
 
 /** Whether a KMS request may generate an RSA key, which can take seconds. */

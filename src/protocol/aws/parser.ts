@@ -122,7 +122,10 @@ const problemAt = (path: string, constraint: string, shown?: string): string =>
   constraint;
 
 const isMap = (value: unknown): value is object =>
-  typeof value === 'object' && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
+  typeof value === 'object' &&
+  value !== null &&
+  !Array.isArray(value) &&
+  !ArrayBuffer.isView(value);
 
 function readFields(
   plan: Plan,

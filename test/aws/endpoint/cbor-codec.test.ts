@@ -81,7 +81,10 @@ describe("AWS's SDK for JavaScript, set to CBOR,", () => {
 
   test('sends and receives blobs and times in a change', async () => {
     const KeyId = await createKey({ Origin: 'EXTERNAL' });
-    const wrapping = { WrappingAlgorithm: 'RSAES_OAEP_SHA_1', WrappingKeySpec: 'RSA_2048' } as const;
+    const wrapping = {
+      WrappingAlgorithm: 'RSAES_OAEP_SHA_1',
+      WrappingKeySpec: 'RSA_2048',
+    } as const;
     const { PublicKey = [], ImportToken } = await kms.send(
       new sdk.GetParametersForImportCommand({ KeyId, ...wrapping }),
     );
@@ -99,14 +102,21 @@ describe("AWS's SDK for JavaScript, set to CBOR,", () => {
 test.each([
   ['cloudhsm:DescribeClusters', {}],
   ['kms:ListAliases', {}],
-  ['cloudtrail:LookupEvents', { LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'CreateAlias' }] }],
+  [
+    'cloudtrail:LookupEvents',
+    { LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'CreateAlias' }] },
+  ],
   ['logs:DescribeLogGroups', {}],
 ] as const)('%s has the result of JSON, with tagged times', async (name, body) => {
   const [service, action] = name.split(':') as [keyof typeof TARGETS, string];
   const alias = { AliasName: `alias/${action}`, TargetKeyId: await createKey() };
   await kms.send(new sdk.CreateAliasCommand(alias));
   await expect.poll(() => daemon.auditLog()).toContain(alias.AliasName);
-  const { text } = await awsRequest(url, { service, target: `${TARGETS[service]}.${action}`, body });
+  const { text } = await awsRequest(url, {
+    service,
+    target: `${TARGETS[service]}.${action}`,
+    body,
+  });
   const expected: unknown = JSON.parse(text, (field, value: unknown) => {
     if (field === 'storedBytes') return expect.any(Number) as unknown;
     // cbor-x reads integers of 64 bits as BigInt
@@ -127,7 +137,10 @@ test.each<[string, Changes]>([
   ['a map of indefinite length', { body: hex('bf ff') }],
   ['a 16-bit float as the Limit', { body: hex('a1 654c696d6974 f93c00') }],
   ['a name in chunks, and undefined', { body: hex('a1 7f 624c69 636d6974 ff f7') }],
-  ["the service's namespace", { path: '/service/com.amazonaws.kms.TrentService/operation/ListKeys' }],
+  [
+    "the service's namespace",
+    { path: '/service/com.amazonaws.kms.TrentService/operation/ListKeys' },
+  ],
   ['an endpoint with a path', { path: '/aws/kms/service/TrentService/operation/ListKeys' }],
 ])('accepts %s', async (_, changes) => {
   expect(await ask('kms:ListKeys', changes)).toMatchObject({ status: 200, item: { Keys: {} } });
@@ -164,7 +177,12 @@ test.each<[string, Changes, string]>([
 
 describe.each([
   ['kms:ListKeys', 'com.amazonaws.kms', 'KMSInternalException', 'message'],
-  ['cloudhsm:DescribeClusters', 'com.amazonaws.cloudhsmv2', 'CloudHsmInternalFailureException', 'Message'],
+  [
+    'cloudhsm:DescribeClusters',
+    'com.amazonaws.cloudhsmv2',
+    'CloudHsmInternalFailureException',
+    'Message',
+  ],
 ] as const)('%s answers in CBOR', (action, namespace, internal, field) => {
   const failure = (status: number, code: string, name = 'message') => ({
     status,

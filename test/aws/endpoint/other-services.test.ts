@@ -39,7 +39,11 @@ test.each([
     'UnknownOperationException',
   ],
   ['sso list-accounts --access-token a', 'sso', 'UnknownOperationException'],
-  ['sso-oidc register-client --client-name a --client-type public', 'sso-oidc', 'UnknownOperationException'],
+  [
+    'sso-oidc register-client --client-name a --client-type public',
+    'sso-oidc',
+    'UnknownOperationException',
+  ],
 ])(
   'aws %s says that Keyspan lacks the service',
   { tags: 'aws-cli' },
@@ -68,7 +72,9 @@ test.each([
   const headers = service ? await signedHeaders(request, { service }) : form;
   const { status, text } = await wire(`${env['AWS_ENDPOINT_URL']}/`, { ...request, headers });
   expect(status).toBe(400);
-  expect(text).toContain(`InvalidAction</Code><Message>Keyspan does not emulate the action ${action}.`);
+  expect(text).toContain(
+    `InvalidAction</Code><Message>Keyspan does not emulate the action ${action}.`,
+  );
 });
 
 test.each([

@@ -18,7 +18,7 @@ import {
   type Bucket,
 } from '../records/buckets.js';
 import { OWNERSHIPS } from '../records/schemas.js';
-import { NO_CONTENT, parseCount, readChoice, type S3Request } from '../request.js';
+import { NO_CONTENT, parseCount, readChoice, type S3Caller, type S3Request } from '../request.js';
 import { accessBucket, findBucket, formatOwner } from './lookup.js';
 import { noteOwnership } from './public-access.js';
 import { abortAllUploads } from './uploads.js';
@@ -37,7 +37,10 @@ async function readConfiguration(
   return { constraint, tags: tags ? readTagSet(tags, 'Bucket') : [] };
 }
 
-function chooseRegion(constraint: string | undefined, endpoint: string): string {
+function chooseRegion(constraint: string | undefined, caller: S3Caller): string {
+  const { region: endpoint = FIRST_REGION, madeUpRegion } = caller;
+  // clients repeat their region as the constraint
+  if (madeUpRegion !== undefined && (constraint ?? madeUpRegion) === madeUpRegion) return endpoint;
   const region = constraint === 'EU' ? 'eu-west-1' : (constraint ?? FIRST_REGION);
   if (endpoint !== FIRST_REGION && region !== endpoint) {
     throw new S3Error(
@@ -105,7 +108,7 @@ export const BUCKET_ACTIONS: S3Actions = {
       const conditions = toConditions([['s3:locationconstraint', constraint]]);
       authorize(s3, request, { action: 'CreateBucket', bucket: name, conditions });
       if (tags.length > 0) authorize(s3, request, { action: 'TagResource', bucket: name });
-      const region = chooseRegion(constraint, caller.region ?? FIRST_REGION);
+      const region = chooseRegion(constraint, caller);
       const { account } = caller.principal;
       const record = { ...NEW_BUCKET, account, region, createdAt: s3.simulated(), tags, ownership };
       const existing = await s3.buckets.create(name, record);

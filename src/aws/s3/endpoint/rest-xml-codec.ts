@@ -68,8 +68,8 @@ function verifyEither(
 function describeCaller({ request, origin }: Exchange, signed: Signed | undefined): S3Caller {
   const tlsVersion = (request.socket as Partial<TLSSocket>).getProtocol?.()?.replace('TLSv', '');
   if (!signed) return { principal: ANONYMOUS, region: undefined, origin, tlsVersion };
-  const { key, region, signature } = signed;
-  return { ...toAwsCaller(key, '', origin), region, signature, tlsVersion };
+  const { key, region, madeUpRegion, signature } = signed;
+  return { ...toAwsCaller(key, '', origin), region, madeUpRegion, signature, tlsVersion };
 }
 
 /**

@@ -1,8 +1,12 @@
-import { isRegion } from '../../../core/arn.js';
 import { equalConstantTime } from '../../../core/bytes.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { signerFor, type AccessKey, type AccessKeys } from '../../../auth/callers/credentials.js';
+import {
+  resolveRegion,
+  signerFor,
+  type AccessKey,
+  type AccessKeys,
+} from '../../../auth/callers/credentials.js';
 import type { HmacSha256 } from '../../../auth/callers/hmac-sha256.js';
 import { readClaim, type Claim } from '../../../auth/callers/sigv4.js';
 import {
@@ -32,7 +36,7 @@ export interface ChunkSigning {
   readonly seed: string;
 }
 
-export interface Signed extends Pick<S3Caller, 'region' | 'signature'> {
+export interface Signed extends Pick<S3Caller, 'region' | 'madeUpRegion' | 'signature'> {
   readonly key: AccessKey;
   /** absent if the signature was not verified, because any key is accepted */
   readonly chunks?: ChunkSigning;
@@ -57,11 +61,13 @@ export function verifyVersion4(
   const claim = parseClaim(head);
   if (!claim) return undefined;
   const { accessKeyId, scope, token, presigned, dateMs } = claim;
-  checkScope(claim);
+  const region = resolveRegion(keys, scope.region);
+  checkScope(claim, region);
+  const madeUpRegion = region === scope.region ? undefined : scope.region;
   const signature = { version: 4, isPresigned: !!presigned, ageMs: nowMs - dateMs } as const;
   const { key, isVerifiable } = findAccessKey(keys, accessKeyId, token);
   if (isVerifiable || presigned) checkTime(claim, nowMs);
-  if (!isVerifiable) return { key, region: scope.region, signature };
+  if (!isVerifiable) return { key, region, madeUpRegion, signature };
   requireSignedHeaders(claim, head);
   const payload = address.headers.get(CONTENT_SHA256) ?? (presigned && UNSIGNED_PAYLOAD);
   if (!payload) throw invalidRequest(`Missing required header for this request: ${CONTENT_SHA256}`);
@@ -77,7 +83,7 @@ export function verifyVersion4(
     throw s3Error('SignatureDoesNotMatch', { AWSAccessKeyId: accessKeyId });
   }
   const chunks = { mac, context: `${claim.date}\n${text}`, seed: claim.signature };
-  return { key, region: scope.region, signature, chunks };
+  return { key, region, madeUpRegion, signature, chunks };
 }
 
 const encodePath = (path: string): string => uriEncode(percentDecode(path)).replaceAll('%2F', '/');
@@ -123,10 +129,13 @@ function malformed(
   return new S3Error('AuthorizationHeaderMalformed', message, options);
 }
 
-function checkScope({ scope, terminator, date, presigned }: Claim): void {
+function checkScope(
+  { scope, terminator, date, presigned }: Claim,
+  region: string | undefined,
+): void {
   const refuse = (reason: string, Region?: string): S3Error =>
     malformed({ isPresigned: !!presigned, Region }, reason);
-  if (!isRegion(scope.region)) {
+  if (region === undefined) {
     // s3cmd signs for "US" first, and tries again with the region that the error names
     throw refuse(
       `the region '${scope.region}' is wrong; expecting '${FIRST_REGION}'`,
