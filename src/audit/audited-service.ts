@@ -3,10 +3,12 @@ import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
 import { ExplainedError } from '../core/errors/explained-error.js';
 import type { Logger } from '../core/system/log.js';
-import type { Encoding } from '../protocol/aws/parser.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
 import { findFileName, isAboutValue } from './file-names.js';
+
+/** How the parameters arrived. */
+type Encoding = 'json' | 'cbor' | 'rpc-v2-cbor';
 
 /** The parts of a valid request that appear in its audit line. */
 export interface ServiceRequest {

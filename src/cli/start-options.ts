@@ -1,5 +1,7 @@
 import { resolve } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
+import { isFreeAccount } from '../core/arn.js';
+import { KeyspanError } from '../core/errors.js';
 import { FLAGS } from '../settings/flags.js';
 import type { SettingType } from '../settings/setting-types.js';
 import type { Command } from './command.js';
@@ -38,7 +40,13 @@ export function withStartOptions(command: Command, flags: typeof FLAGS): Command
   const help = 'how long to wait until it is ready; 660 by default';
   command.option('--timeout <seconds>', help, integer(1, 3600));
   groupOptions(command, GROUPS);
-  return command;
+  return command.hook('preAction', () => checkAccount(command.opts()));
+}
+
+function checkAccount({ account, seed }: { account?: string; seed?: string }): void {
+  if (account === undefined || !isFreeAccount(account) || seed !== undefined) return;
+  const message = '--account must be 12 digits, unless --seed names a seed of local-kms.';
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 function parseValue({ schema, expected }: SettingType, text: string): unknown {

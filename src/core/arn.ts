@@ -26,6 +26,8 @@ export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/
 
 /** Whether `text` is an AWS account id: twelve digits. */
 export const isAccount = (text: string): boolean => ACCOUNT.test(text);
+/** Whether `text` has too few or too many digits for an account, which local-kms does not mind. */
+export const isFreeAccount = (text: string): boolean => /^\d{1,20}$/.test(text) && !isAccount(text);
 export const isRegion = (text: string): boolean => REGION.test(text);
 
 /** `arn:aws:iam::ACCOUNT:root` */

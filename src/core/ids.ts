@@ -12,7 +12,10 @@ export type HsmId = Branded<'HsmId'>;
  * reused.
  */
 export type HsmKeyId = Branded<'HsmKeyId'>;
-/** A UUID, the last part of a KMS key's ARN (`mrk-` and 32 hex digits for multi-Region keys) */
+/**
+ * A UUID, the last part of a KMS key's ARN (`mrk-` and 32 hex digits for multi-Region keys). A key
+ * from a seed of local-kms may have a free id: one that is not in AWS's form.
+ */
 export type KmsKeyId = Branded<'KmsKeyId'>;
 /** 64 hex digits (KMS API, BackingKeyIdType) */
 export type MaterialId = Branded<'MaterialId'>;
@@ -45,6 +48,7 @@ const HEX_32 = /^[0-9a-f]{32}$/;
 const HEX_64 = /^[0-9a-f]{64}$/;
 const MULTI_REGION = 'mrk-';
 const KMS_KEY_ID = /^(mrk-[0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
+const STORED_KEY_ID = /^\w[\w.-]{0,63}$/;
 
 export const newClusterId = (): ClusterId => `cluster-${base32(11)}` as ClusterId;
 export const newHsmId = (): HsmId => `hsm-${base32(11)}` as HsmId;
@@ -85,8 +89,11 @@ export const isHsmId = (text: string): text is HsmId => HSM_ID.test(text);
 export const isBackupId = (text: string): text is BackupId => BACKUP_ID.test(text);
 export const isHsmKeyId = (text: string): text is HsmKeyId => HEX_32.test(text);
 export const isKmsKeyId = (text: string): text is KmsKeyId => KMS_KEY_ID.test(text);
+/** Whether a key can have this id, which may be a free one. */
+export const isStoredKeyId = (text: string): text is KmsKeyId => STORED_KEY_ID.test(text);
 /** Whether several regions can have a key with this id. */
-export const isMultiRegionKeyId = (id: KmsKeyId): boolean => id.startsWith(MULTI_REGION);
+export const isMultiRegionKeyId = (id: KmsKeyId): boolean =>
+  id.startsWith(MULTI_REGION) && isKmsKeyId(id);
 export const isMaterialId = (text: string): text is MaterialId => HEX_64.test(text);
 export const isGrantId = (text: string): text is GrantId => HEX_64.test(text);
 export const isKeyStoreId = (text: string): text is KeyStoreId => KEY_STORE_ID.test(text);

@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { isAccount } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable } from '../core/system/environment.js';
 import { newHome, type Home } from '../core/system/home.js';
@@ -13,6 +14,8 @@ import { ALL_SETTINGS, SETTINGS, type SettingName, type Settings } from '../sett
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
   readonly home: Home;
+  /** the setting `account` if it is not in AWS's form; `account` is then the default */
+  readonly arnAccount?: string | undefined;
   /** false if `hsms` is only the default */
   readonly hsmsGiven: boolean;
   /** false if `pkcs11Profile` is only the default */
@@ -45,8 +48,21 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const hsmsGiven = sources.hsms !== 'default';
   const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
   const startedWith = { ...listOrigins(settings, sources), isDetached: 'detached' in values };
-  return { ...others, home, accessKey, hsmsGiven, pkcs11ProfileGiven, startedWith };
+  const given = { hsmsGiven, pkcs11ProfileGiven };
+  return { ...others, ...splitAccount(settings), ...given, home, accessKey, startedWith };
 }
+
+function splitAccount({ account, seed }: Settings): Pick<DaemonConfig, 'account' | 'arnAccount'> {
+  if (isAccount(account)) return { account };
+  if (seed === undefined) throw invalidAccount();
+  return { account: SETTINGS.account.default, arnAccount: account };
+}
+
+export const invalidAccount = (): KeyspanError =>
+  new KeyspanError(
+    'KeyspanConfig',
+    'The setting account must be twelve digits, unless the seed is one of local-kms.',
+  );
 
 /** The variables that change what a daemon does, except those that hold secrets. */
 const VARIABLES = [

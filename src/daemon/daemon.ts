@@ -12,7 +12,7 @@ import { CallFaults } from './faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
-import { warnOfEmptySeed } from './seed/apply-seed.js';
+import { warnOfSeed } from './seed/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
 
 export interface Daemon {
@@ -69,7 +69,7 @@ export async function startDaemon(
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    return { warnings: seed ? warnOfEmptySeed(seed) : [], status, stop };
+    return { warnings: seed ? warnOfSeed(seed) : [], status, stop };
   } catch (error) {
     await stop();
     throw error;

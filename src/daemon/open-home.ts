@@ -6,7 +6,7 @@ import { removeHome } from '../core/system/home-contents.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from './cleanup.js';
-import type { DaemonConfig } from './config.js';
+import { invalidAccount, type DaemonConfig } from './config.js';
 import type { Seed } from './seed/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
 import { locatePkcs11Port } from './pkcs11/port.js';
@@ -50,7 +50,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
 
 /** Reads the seed, if there is one, and checks that tokens can be served if any are needed. */
 export async function prepareSeed(config: DaemonConfig): Promise<Seed | undefined> {
-  const seed = config.seed === undefined ? undefined : await loadSeed(config.seed);
+  const seed = config.seed === undefined ? undefined : await loadSeed(config.seed, config);
   if (seed?.tokens?.length) checkProfileForTokens(config);
   // an HSM would notice only at an application's call, which would then blame the token
   if (config.softhsm || config.pkcs11Profile === 'softhsm' || seed?.tokens?.length) {
@@ -66,8 +66,12 @@ export const loadKey = ({ home }: DaemonConfig): Promise<InstallationKey> =>
   });
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
-const loadSeed = async (path: string): Promise<Seed> =>
-  (await import('./seed/seed-file.js')).readSeed(path);
+async function loadSeed(path: string, { arnAccount }: DaemonConfig): Promise<Seed> {
+  const seed = await (await import('./seed/seed-file.js')).readSeed(path);
+  if (arnAccount === undefined) return seed;
+  if (!seed.isOfLocalKms) throw invalidAccount();
+  return { ...seed, keys: seed.keys.map((key) => ({ ...key, arnAccount })) };
+}
 
 /** A seed's tokens select the `softhsm` profile, unless the user chose another one. */
 function checkProfileForTokens({ pkcs11Profile, pkcs11ProfileGiven }: DaemonConfig): void {

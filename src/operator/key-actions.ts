@@ -5,7 +5,7 @@ import { newRequestId, type HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Kms } from '../aws/kms/kms.js';
 import { isSlow } from '../protocol/aws/kms.js';
-import { toKeyReference, type KeyResults } from '../protocol/keyspan/key-actions.js';
+import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import type { OperatorHandlers } from './server.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
@@ -28,7 +28,7 @@ export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyRe
   return {
     KeyList: async (query) => kms.inventory.list(query),
     KeyShow: async ({ key, ...place }) => {
-      const found = kms.inventory.find(toKeyReference(key), place, parts);
+      const found = kms.inventory.find(kms.inventory.toReference(key), place, parts);
       return kms.inventory.describe(found, (vault, id) =>
         listHolders(clusters, vault, id as HsmKeyId),
       );

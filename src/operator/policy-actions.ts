@@ -2,7 +2,6 @@ import { KeyspanError } from '../core/errors.js';
 import { parsePrincipal } from '../auth/principal.js';
 import type { Kms } from '../aws/kms/kms.js';
 import type { S3 } from '../aws/s3/s3.js';
-import { toKeyReference } from '../protocol/keyspan/key-actions.js';
 import type { OperatorHandlers } from './server.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
@@ -27,7 +26,7 @@ export function policyHandlers(
       if (!isS3 && question.resource !== undefined) {
         throw new KeyspanError('ValidationException', 'Only S3 actions take a resource.');
       }
-      const key = question.key && toKeyReference(question.key);
+      const key = question.key && kms.inventory.toReference(question.key);
       const service = isS3 ? await s3.load() : kms;
       return service.explain({ ...question, key }, { principal, region, origin: LOCAL_ORIGIN });
     },

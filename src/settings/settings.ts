@@ -1,4 +1,4 @@
-import { isRegion } from '../core/arn.js';
+import { isFreeAccount, isRegion } from '../core/arn.js';
 import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { accountId, looseInt, strictObject, toFlag, toNumber } from '../protocol/file-schemas.js';
@@ -6,6 +6,10 @@ import { anything, mapOf, number, optional, SchemaError } from '../protocol/sche
 import { XKS_BOUNDS } from '../protocol/xks/limits.js';
 import { isAddressRange, LOOPBACK } from '../core/text/address-range.js';
 import * as types from './setting-types.js';
+
+/** Only a seed of local-kms can use an account of another length, which the daemon checks. */
+const accountOfKeys = (value: unknown): string =>
+  typeof value === 'string' && isFreeAccount(value) ? value : accountId(value);
 
 /** One row of the table below. Its name is the key in `keyspan.yaml`. */
 export interface Setting {
@@ -88,7 +92,7 @@ export const SETTINGS = {
   },
   regions: { type: { schema: clustersByRegion }, default: {} },
   account: {
-    type: { schema: accountId, expected: '12 digits' },
+    type: { schema: accountOfKeys, expected: '12 digits' },
     default: '123456789012',
     flag: '--account <id>',
     help: 'the AWS account',

@@ -2,6 +2,7 @@ import type { ServiceRequest } from '../../audit/audited-service.js';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { invalidValue, parseEc2Request } from '../../protocol/aws/ec2-query.js';
+import { missingAction } from '../../protocol/aws/missing-action.js';
 import type { QueryParameters } from '../../protocol/aws/query.js';
 import { BOOLEAN, type ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Network, Scope } from '../../cluster/vpc/network.js';
@@ -97,10 +98,8 @@ export const ec2Service = (options: Ec2Options): AwsOperations =>
 function parse(name: string, given: QueryParameters, caller: AwsCaller): Request {
   const action = isKnown(name) ? EC2_ACTIONS[name] : undefined;
   if (!action) {
-    const message =
-      `Keyspan does not emulate the action ${name.slice(0, 128)}. Of EC2, it has only the VPCs, ` +
-      'subnets, security groups and related resources that CloudHSM needs.';
-    throw new KeyspanError('UnknownOperationException', message);
+    const kept = 'the VPCs, subnets, security groups and related resources that CloudHSM needs';
+    throw missingAction(name, `Of EC2, it has only ${kept}.`);
   }
   const { principal, region } = caller;
   if (!isRegion(region)) throw invalidValue('region', region, 'This is not the name of a region.');

@@ -30,7 +30,7 @@ interface Refusal {
  * `AWS_ENDPOINT_URL` sends every service to Keyspan. A request for one that Keyspan lacks is
  * refused in that service's protocol, because clients cannot show any other error to their users.
  * The signature is not verified: services sign in their own ways, and this reveals nothing.
- * @returns undefined unless the request is for such a service, or for an action that is never signed
+ * @returns undefined unless the request is for such a service, or an action that is never signed
  */
 export function refuseOtherService(
   received: Received,
@@ -80,8 +80,9 @@ function encodeRefusal(service: string, received: Received): AwsAnswer {
     const Error = { Type: 'Sender', Code: 'InvalidAction', Message };
     return xml(400, { ErrorResponse: { Error, RequestId } });
   }
-  if (isCborRequest(head))
+  if (isCborRequest(head)) {
     return RPC_V2_CBOR.encodeError({ code: CODE, message: Message }, received);
+  }
   return encodeDocument(received, { __type: CODE, message: Message });
 }
 

@@ -25,6 +25,7 @@ const NOT_A_QUERY =
   'A request must go to the path /, either as a POST with the Content-Type ' +
   'application/x-www-form-urlencoded, or as a GET or POST with its Action in the query string.';
 
+const NO_ACTION = 'The request names no Action.';
 const VERSIONS = `It has only these versions of Query APIs: ${QUERY_APIS.map(
   ({ signingName, version }) => `${signingName} ${version}`,
 ).join(', ')}.`;
@@ -43,12 +44,9 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     const { key, region } = verifySignature({ ...head, body }, check);
     if (!isQueryRequest(head)) throw new KeyspanError('UnknownOperationException', NOT_A_QUERY);
     const action = params.get('Action') ?? '';
-    if (action === '')
-      throw new KeyspanError('UnknownOperationException', 'The request names no Action.');
+    if (action === '') throw new KeyspanError('UnknownOperationException', NO_ACTION);
     const service = services.find(({ signingName }) => signingName === api?.signingName);
-    if (!api || !service) {
-      throw missingAction(action, VERSIONS);
-    }
+    if (!api || !service) throw missingAction(action, VERSIONS);
     return { requestId, api, service, action, params, caller: toAwsCaller(key, region, origin) };
   },
   perform: (request) => performAction(request, encodeResult),

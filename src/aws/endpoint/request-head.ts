@@ -76,7 +76,7 @@ const SIGN_IN_PATHS: ReadonlyMap<string, string> = new Map([
   ['/v1/token', 'signin'],
 ]);
 
-/** The service of a REST request that is never signed, and would pass for an anonymous one to S3. */
+/** The service of a REST request that is never signed, and looks like an anonymous one to S3. */
 export function findUnsignedService({ method, target, headers }: RequestHead): string | undefined {
   if (headers.has('x-amz-sso_bearer_token')) return 'sso';
   const [authorization] = headers.get('authorization') ?? [];

@@ -1,5 +1,5 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
-import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { ERRORS, KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { describeMissingAction, missingAction } from '../../protocol/aws/missing-action.js';
 import type { Encoding } from '../../protocol/aws/parser.js';
 import type { Codec, Received } from './codec.js';
@@ -70,8 +70,8 @@ export function rpcCodec(
     },
     toPublicError: publicError,
     encodeError(error, received) {
-      // the services leave the message to their endpoints
-      const isBare = error.code === 'UnknownOperationException' && error.message === '';
+      // for Keyspan's own clients it is a typing error, but AWS may have added the action
+      const isBare = error.message === ERRORS.UnknownOperationException;
       const { action } = protocol.readOperation(received.head);
       const message = isBare && action !== '' ? describeMissingAction(action) : error.message;
       return protocol.encodeError({ code: error.code, message }, received);

@@ -5,7 +5,6 @@ import { LOCAL_ORIGIN } from '../../aws/endpoint/service.js';
 import { LoadGenerator, newLoadCall } from '../../operator/load-generator.js';
 import { parsePrincipal } from '../../auth/principal.js';
 import type { CONSOLE_ACTIONS } from '../../protocol/keyspan/console-actions.js';
-import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
 import type { Infer } from '../../protocol/schema.js';
 import type { ConsoleParts } from './console-parts.js';
 
@@ -21,7 +20,7 @@ export async function startLoad(
   { key: given, rate, seconds }: Infer<typeof CONSOLE_ACTIONS.LoadStart>,
 ): Promise<LoadGenerator> {
   const found =
-    given === undefined ? undefined : kms.inventory.find(toKeyReference(given), {}, own);
+    given === undefined ? undefined : kms.inventory.find(kms.inventory.toReference(given), {}, own);
   const [{ account, region }, key] = [found ?? own, found?.arn];
   const caller = { principal: parsePrincipal(rootArn(account)), region, origin: LOCAL_ORIGIN };
   const action = key === undefined ? 'GenerateRandom' : 'Encrypt';

@@ -17,6 +17,7 @@ import type { S3Service } from '../s3/s3-service.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './seed-accounts.js';
 import type { SeededKey } from './seed-keys.js';
+import { warnOfSeed } from './seed-warnings.js';
 
 /** The default account and region. */
 interface AccountRegion {
@@ -42,19 +43,12 @@ export interface SeedTarget {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-/** An empty seed is usually the wrong file, or the output of a script that failed. */
-export function warnOfEmptySeed({ accounts, keys, tokens = [], buckets = [] }: Seed): string[] {
-  const parts = [...Object.values(accounts), keys, tokens, buckets];
-  if (parts.some((part) => part.length > 0)) return [];
-  return ['Warning: the seed is empty. It has no accounts, keys, tokens or buckets to create.'];
-}
-
 /** The operator handlers that apply a seed, or only tokens, to a running daemon. */
 export const seedHandlers = (target: SeedTarget): Pick<OperatorHandlers, 'Seed' | 'TokenSeed'> => ({
   TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
   Seed: async ({ path }) => {
     const seed = await (await import('./seed-file.js')).readSeed(path);
-    const [warning] = warnOfEmptySeed(seed);
+    const warning = warnOfSeed(seed).join('\n');
     return { ...(await applySeed(seed, target)), ...(warning && { warning }) };
   },
 });

@@ -1,5 +1,5 @@
 // The kinds of keys in a seed file of local-kms.
-import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js';
+import { isMultiRegionKeyId, isStoredKeyId, type KmsKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { deriveSpki, detectPairSpec } from '../../core/cryptography/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
@@ -34,7 +34,7 @@ const OVERWRITTEN = Object.fromEntries(
 );
 
 const metadataFields = {
-  KeyId: checked<KmsKeyId>(isKmsKeyId, 'a UUID in lower case, or mrk- and 32 hex digits'),
+  KeyId: checked<KmsKeyId>(isStoredKeyId, 'at most 64 letters, digits, _, . and -'),
   Description: optional(text({ min: 0, max: 8_192 })),
   Origin: optional(oneOf('AWS_KMS', 'EXTERNAL')),
   KeySpec: optional(oneOf(...KEY_SPECS)),

@@ -20,6 +20,7 @@ export interface Seed {
   readonly keys: readonly SeededKey[];
   readonly tokens?: readonly TokenSpec[];
   readonly buckets?: readonly SeededBucket[];
+  readonly isOfLocalKms?: true;
 }
 
 const SECTIONS = {
@@ -67,7 +68,7 @@ export async function parseSeed(content: string): Promise<Seed> {
 
 async function parseLocalKmsSeed(content: string): Promise<Seed> {
   const value = dropIgnoredSections(await parseInputYaml(content, 'failsafe'));
-  return { accounts: readAccounts({}), keys: readLocalKmsSeed(value) };
+  return { accounts: readAccounts({}), keys: readLocalKmsSeed(value), isOfLocalKms: true };
 }
 
 /** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */

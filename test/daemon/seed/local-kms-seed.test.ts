@@ -116,7 +116,7 @@ test.each(
     [`BackingKeys: [${HEX}]`, `BackingKeys: [${HEX}, ${DIGITS}]`, 'Aes[1].BackingKeys: '],
     ['2030-01-01T01:00:00+01:00', '1/2/2030', 'Aes[0].NextKeyRotation: must be a date'],
     ['Description', 'Descripton', 'Aes[0].Metadata.Descripton: is unknown'],
-    [`KeyId: ${id(0)}`, 'KeyId: my-key', 'Aes[0].Metadata.KeyId: must be a UUID'],
+    [`KeyId: ${id(0)}`, 'KeyId: my/key', 'Aes[0].Metadata.KeyId: must be at most 64'],
     [id(3), id(2), `Keys: has the key ${id(2)} twice`],
     ['HMAC_256', 'RSA_2048', 'Hmac[0].Metadata.KeySpec: does not fit its section'],
     [RSA_PEM, ECC_PEM, 'Rsa[0].PrivateKeyPem: must be an unencrypted private key that fits'],

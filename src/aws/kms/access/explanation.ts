@@ -1,6 +1,5 @@
 import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
-import { isKmsKeyId } from '../../../core/ids.js';
 import { formatDenial } from '../../../auth/policies/denial.js';
 import { explain, type Explanation } from '../../../auth/policies/explain.js';
 import { parsePolicy } from '../../../auth/policies/policy-document.js';
@@ -94,7 +93,9 @@ function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
 
 /** Finds a key as the caller names it, or by id or ARN in any account. */
 function findAnyKey(kms: KmsContext, caller: KmsCaller, given: string): FoundKey {
-  const account = isKmsKeyId(given) ? kms.records.findKeyAccount(given) : parseArn(given)?.account;
+  const account = kms.records.isKeyId(given)
+    ? kms.records.findKeyAccount(given)
+    : parseArn(given)?.account;
   const isAccountKnown = account !== undefined && isAccount(account);
   const principal = isAccountKnown ? parsePrincipal(rootArn(account)) : caller.principal;
   const owner = { principal, region: caller.region };

@@ -221,7 +221,7 @@ function findSource(
   const { blob, keyId, ignored } = given;
   if (!ignored && !blob) throw validationError([missingField('ciphertextBlob')]);
   if (ignored && keyId === undefined) throw validationError([missingField(given.keyField)]);
-  const ciphertext = blob && !ignored ? parseCiphertext(blob) : undefined;
+  const ciphertext = blob && !ignored ? parseCiphertext(blob, kms.records) : undefined;
   const lookup = { caller, action: given.permission };
   const common = { blob, ciphertext, ignored };
   if (keyId !== undefined) {

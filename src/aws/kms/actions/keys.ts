@@ -324,7 +324,7 @@ export function toKeyMetadata(key: ShownKey, replicaRegions: readonly string[] =
   return {
     AWSAccountId: key.account,
     KeyId: key.id,
-    Arn: keyArn(key.region, key.account, key.id),
+    Arn: keyArn(key.region, key.arnAccount ?? key.account, key.id),
     CreationDate: key.createdAt,
     Enabled: state === 'Enabled',
     Description: key.description,

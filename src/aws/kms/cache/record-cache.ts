@@ -6,6 +6,7 @@ import { completionPart, type CompletionResult } from '../../../core/completion.
 import { within, type Deadline } from '../../../core/deadline.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import {
+  isKmsKeyId,
   isMultiRegionKeyId,
   type KeyStoreId,
   type KmsKeyId,
@@ -221,6 +222,15 @@ export class RecordCache implements AsyncDisposable {
       const record = this.#cache.get(path)?.value;
       return record?.kind === 'alias' && record.targetPath === key.path ? [record] : [];
     });
+  }
+
+  findFreeId(digest: string): KmsKeyId | undefined {
+    return this.#index.freeIds.get(digest);
+  }
+
+  /** Whether a text is in the form of AWS's key ids, or is the free id of a seeded key. */
+  isKeyId(text: string): text is KmsKeyId {
+    return isKmsKeyId(text) || this.#index.hasKeyWithId(text as KmsKeyId);
   }
 
   /** The account of a key id, for ciphertexts, which do not name their account. */

@@ -1,6 +1,7 @@
 import { isKeyspanError } from '../../../core/errors.js';
-import type { KmsKeyId } from '../../../core/ids.js';
+import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
 import type { Entry } from '../../../store/store.js';
+import { digestFreeId } from '../formats/ciphertext.js';
 import { GrantIndex } from '../grants/grant-index.js';
 import { decodeRecord, type StoredKey, type StoredMaterial } from '../records/records.js';
 
@@ -37,6 +38,8 @@ export class RecordIndex {
   readonly #keysByRegion = new Map<string, Set<string>>();
   readonly #aliasesByKey = new Map<string, Set<string>>();
   readonly #entries = new Map<string, Indexed>();
+  /** the ids that are not in AWS's form, by the digest that ciphertexts have */
+  readonly freeIds = new Map<string, KmsKeyId>();
   readonly grants = new GrantIndex();
 
   put(entry: Entry): void {
@@ -50,6 +53,7 @@ export class RecordIndex {
       const place = `${account}/${region}`;
       this.#entries.set(path, { kind, place });
       this.#putKey(id as KmsKeyId, account, region, path);
+      if (!isKmsKeyId(id)) this.freeIds.set(digestFreeId(id), id as KmsKeyId);
       addTo(this.#keysByRegion, place, path);
     } else if (kind === 'alias') {
       this.#putAlias(entry);

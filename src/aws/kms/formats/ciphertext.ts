@@ -1,7 +1,8 @@
+import { hash } from 'node:crypto';
 import { asBuffer, parseHex } from '../../../core/bytes.js';
 import { assert } from '../../../core/assert.js';
 import { KeyspanError } from '../../../core/errors.js';
-import type { KmsKeyId, MaterialId } from '../../../core/ids.js';
+import { isKmsKeyId, type KmsKeyId, type MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Sealed } from '../../../core/vault.js';
 
@@ -26,6 +27,7 @@ const VERSION_CLUSTER = 0x01;
 const MAGIC = Buffer.from([0x4b, 0x53, 0x50, VERSION_CLUSTER]);
 const KIND_UUID = 0x00;
 const KIND_MULTI_REGION = 0x01;
+const KIND_FREE = 0x02;
 const MRK = 'mrk-';
 
 /** Name-value pairs that must be given again, in any order, to decrypt. */
@@ -39,11 +41,23 @@ export interface ParsedCiphertext extends Sealed {
   readonly header: Uint8Array;
 }
 
+/** What stands for a free key id in a header: 16 bytes, in hex. */
+export const digestFreeId = (id: string): string => hash('sha256', id, 'hex').slice(0, 32);
+
+/** Finds the free id that has a digest. */
+export interface FreeIds {
+  findFreeId(digest: string): KmsKeyId | undefined;
+}
+
+function encodeKeyId(id: string): readonly [kind: number, hex: string] {
+  if (!isKmsKeyId(id)) return [KIND_FREE, digestFreeId(id)];
+  if (id.startsWith(MRK)) return [KIND_MULTI_REGION, id.slice(MRK.length)];
+  return [KIND_UUID, id.replaceAll('-', '')];
+}
+
 /** Encodes the first 53 bytes of every blob encrypted with this material. */
 export function encodeHeader(keyId: KmsKeyId, materialId: MaterialId): Uint8Array {
-  const multiRegion = keyId.startsWith(MRK);
-  const hex = multiRegion ? keyId.slice(MRK.length) : keyId.replaceAll('-', '');
-  const kind = multiRegion ? KIND_MULTI_REGION : KIND_UUID;
+  const [kind, hex] = encodeKeyId(keyId);
   const header = Buffer.concat([MAGIC, Buffer.from([kind]), parseHex(hex), parseHex(materialId)]);
   assert(header.length === CIPHERTEXT.header_bytes, 'a key id has 16 bytes, a material id 32');
   return header;
@@ -67,13 +81,13 @@ export function formatCiphertext(header: Uint8Array, sealed: Sealed): Uint8Array
 /**
  * Parses a blob without authenticating it. Returns `undefined` if it is not in Keyspan's format.
  */
-export function parseCiphertext(blob: Uint8Array): ParsedCiphertext | undefined {
+export function parseCiphertext(blob: Uint8Array, ids?: FreeIds): ParsedCiphertext | undefined {
   const { header_bytes, iv_bytes, tag_bytes } = CIPHERTEXT;
   if (blob.length > LIMITS.kms_ciphertext_max_bytes) return undefined;
   if (blob.length <= header_bytes + iv_bytes + tag_bytes) return undefined;
   const bytes = asBuffer(blob);
   if (bytes.compare(MAGIC, 0, MAGIC.length, 0, MAGIC.length) !== 0) return undefined;
-  const keyId = decodeKeyId(bytes);
+  const keyId = decodeKeyId(bytes, ids);
   if (keyId === undefined) return undefined;
   const tagAt = blob.length - tag_bytes;
   return {
@@ -86,10 +100,12 @@ export function parseCiphertext(blob: Uint8Array): ParsedCiphertext | undefined 
   };
 }
 
-function decodeKeyId(blob: Buffer): KmsKeyId | undefined {
+function decodeKeyId(blob: Buffer, ids: FreeIds | undefined): KmsKeyId | undefined {
   const kind = blob[4];
   const hex = blob.toString('hex', 5, 21);
   if (kind === KIND_MULTI_REGION) return `${MRK}${hex}` as KmsKeyId;
+  // no key has an id with a colon
+  if (kind === KIND_FREE) return ids?.findFreeId(hex) ?? (`sha256:${hex}` as KmsKeyId);
   if (kind !== KIND_UUID) return undefined;
   const parts = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20)];
   return `${parts.join('-')}-${hex.slice(20)}` as KmsKeyId;

@@ -32,6 +32,8 @@ import { enabledAt, type Rotation } from '../keys/rotation-schedule.js';
 export interface KeySeed {
   readonly id: KmsKeyId;
   readonly account: string;
+  /** what its ARN has in place of the account */
+  readonly arnAccount?: string | undefined;
   readonly region: string;
   /**
    * for a replica of a multi-Region key: the region of its primary key, which must already exist
@@ -96,7 +98,9 @@ export async function seedKey(
   seed: KeySeed,
 ): Promise<KmsResponse> {
   const isReplica = seed.primaryRegion !== undefined;
-  const base = newKey(kms, request, seed.id, { isSeeded: true, isReplica });
+  const { arnAccount } = seed;
+  const requested = newKey(kms, request, seed.id, { isSeeded: true, isReplica });
+  const base = arnAccount === undefined ? requested : { ...requested, arnAccount };
   checkAliases(kms, seed);
   const arn = keyArn(base.region, base.account, base.id);
   for (const terms of seed.grants) requireGrantable({ ...base, arn }, terms);

@@ -25,11 +25,11 @@ const FILE = 'KEYSPANENV';
 export function ciphertextFault(
   code: ErrorCode,
   request: KmsRequest,
-  records: Pick<RecordCache, 'findKeyAccount' | 'key'>,
+  records: Pick<RecordCache, 'findFreeId' | 'findKeyAccount' | 'key'>,
 ): string | undefined {
   const { blob, context } = getDecryptionInput(request);
   if (!blob) return undefined;
-  const ciphertext = parseCiphertext(blob);
+  const ciphertext = parseCiphertext(blob, records);
   if (code === 'InvalidCiphertextException') {
     if (!ciphertext) return diagnoseUnknownFormat(asBuffer(blob));
     if (wasConvertedToText(blob))

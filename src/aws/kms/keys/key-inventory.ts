@@ -1,14 +1,15 @@
-import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
-import { isKmsKeyId } from '../../../core/ids.js';
+import { isAccount, lastPart, parseArn, rootArn } from '../../../core/arn.js';
+import type { KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { sortRows, toSearchable } from '../../../core/text/list-order.js';
 import { parsePrincipal } from '../../../auth/principal.js';
-import type {
-  KEY_ACTIONS,
-  KeyDetails,
-  KeyPage,
-  KeySummary,
-  MaterialSummary,
+import {
+  toKeyReference,
+  type KEY_ACTIONS,
+  type KeyDetails,
+  type KeyPage,
+  type KeySummary,
+  type MaterialSummary,
 } from '../../../protocol/keyspan/key-actions.js';
 import type { Infer } from '../../../protocol/schema.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -69,10 +70,9 @@ export class KeyInventory {
 
   /** The names of a key's aliases; none if the ARN is not that of an existing key. */
   listAliases(arn: string): string[] {
-    const { account = '', region = '' } = parseArn(arn) ?? {};
-    const id = arn.slice(arn.lastIndexOf('/') + 1);
-    const key = isKmsKeyId(id) && this.#records.key(account, region, id);
-    return key ? this.#records.findAliases(key).map(({ name }) => name) : [];
+    const [id, region = ''] = [lastPart(arn) as KmsKeyId, arn.split(':')[3]];
+    const key = this.#records.key(this.#records.findKeyAccount(id) ?? '', region, id);
+    return key?.arn === arn ? this.#records.findAliases(key).map(({ name }) => name) : [];
   }
 
   #matches(key: StoredKey, wanted: string): boolean {
@@ -80,6 +80,11 @@ export class KeyInventory {
     return [key.arn, key.description, ...aliases].some((text) =>
       toSearchable(text, wanted).includes(wanted),
     );
+  }
+
+  /** Reads `app` as `alias/app`, unless a seeded key has that id. */
+  toReference(given: string): string {
+    return this.#records.isKeyId(given) ? given : toKeyReference(given);
   }
 
   /**
@@ -91,7 +96,7 @@ export class KeyInventory {
     const arn = parseArn(name);
     const place = arn && isAccount(arn.account) ? arn : given;
     const { account = usual.account, region = usual.region } = place;
-    if (isKmsKeyId(name) && !this.#records.key(account, region, name)) {
+    if (this.#records.isKeyId(name) && !this.#records.key(account, region, name)) {
       const fits = (key: StoredKey): boolean =>
         key.account === (given.account ?? key.account) &&
         key.region === (given.region ?? key.region);

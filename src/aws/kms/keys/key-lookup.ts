@@ -1,7 +1,7 @@
 import { aliasArn, isAccount, keyArn, parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
-import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
+import type { KmsKeyId } from '../../../core/ids.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -31,8 +31,10 @@ export function findKey(records: RecordCache, lookup: LookupContext, given: stri
   // fast path: most requests name an existing key by its id
   const key = records.key(own, caller.region, given as KmsKeyId);
   if (key) return { key };
-  if (isKmsKeyId(given)) return { key: keyById(records, own, lookup, given) };
+  if (records.isKeyId(given)) return { key: keyById(records, own, lookup, given) };
   if (given.startsWith('alias/')) return keyByAlias(records, own, caller, given);
+  const seeded = findByFreeArn(records, caller, given);
+  if (seeded) return seeded;
   const { account, resource } = splitArn(caller, given);
   if (resource.startsWith('alias/')) return keyByAlias(records, account, caller, resource);
   return { key: keyById(records, account, lookup, resource.slice('key/'.length)) };
@@ -48,7 +50,9 @@ export function findKeyById(
   given: string,
 ): StoredKey {
   const { caller, action, rules } = request;
-  if (isKmsKeyId(given)) return keyById(records, caller.principal.account, request, given);
+  if (records.isKeyId(given)) return keyById(records, caller.principal.account, request, given);
+  const seeded = findByFreeArn(records, caller, given);
+  if (seeded && seeded.alias === undefined) return seeded.key;
   const { account, resource } = splitArn(caller, given);
   if (!resource.startsWith('key/')) throw invalidKeyId(given);
   const key = keyById(records, account, request, resource.slice('key/'.length));
@@ -67,6 +71,24 @@ const undisclosed = ({ caller, action }: LookupContext, reason: string): Keyspan
     reason,
   );
 
+/** An ARN whose account does not have twelve digits. */
+const FREE_ARN = /^arn:aws:kms:([^:]+):(?!\d{12}:)(\d+):(?:key\/(.+)|(alias\/.+))$/;
+
+/** Only a key that was seeded with such an account is found under it. */
+function findByFreeArn(
+  records: RecordCache,
+  caller: KmsCaller,
+  given: string,
+): FoundKey | undefined {
+  const [, region, arnAccount, id = '', alias] = FREE_ARN.exec(given) ?? [];
+  if (region !== caller.region) return undefined;
+  const { account } = caller.principal;
+  const named = alias === undefined ? undefined : records.effectiveAlias(account, region, alias);
+  const key = named ? records.findAliasTarget(named) : records.key(account, region, id as KmsKeyId);
+  if (!key || key.arnAccount !== arnAccount) return undefined;
+  return alias === undefined ? { key } : { key, alias };
+}
+
 function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
   const arn = parseArn(given);
   const isOurs = arn?.partition === 'aws' && arn.service === 'kms' && isAccount(arn.account);
@@ -83,7 +105,7 @@ function keyById(
   lookup: LookupContext,
   id: string,
 ): StoredKey {
-  if (!isKmsKeyId(id)) throw invalidKeyId(id);
+  if (!records.isKeyId(id)) throw invalidKeyId(id);
   const { principal, region } = lookup.caller;
   const key = records.key(account, region, id);
   if (key) return key;

@@ -1,5 +1,6 @@
+import { isAccount } from '../../../core/arn.js';
 import type { CommitPart, Write } from '../../../core/commit.js';
-import { isHsmKeyId, isKmsKeyId, type HsmKeyId, type KmsKeyId } from '../../../core/ids.js';
+import { isHsmKeyId, isStoredKeyId, type HsmKeyId, type KmsKeyId } from '../../../core/ids.js';
 import type { RsaSpec } from '../../../core/vault.js';
 import { object, oneOf } from '../../../protocol/schema.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
@@ -155,7 +156,8 @@ export class DueKeys implements AsyncDisposable {
 function parse(path: string): Due | undefined {
   const [, at, owner = '', place = '', id = ''] = path.split('/');
   const atMs = Number(at);
-  if (isKmsKeyId(id)) return { path, atMs, account: owner, region: place, id };
+  if (isAccount(owner) && isStoredKeyId(id))
+    return { path, atMs, account: owner, region: place, id };
   if (!isHsmKeyId(id)) return undefined;
   return { path, atMs, vault: owner, spec: place as RsaSpec, hsmKey: id };
 }

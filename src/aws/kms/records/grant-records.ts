@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { isAccount, isRegion, keyArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import type { CommitPart } from '../../../core/commit.js';
-import { isGrantId, isKmsKeyId, type GrantId, type KmsKeyId } from '../../../core/ids.js';
+import { isGrantId, isStoredKeyId, type GrantId, type KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import {
   id,
@@ -41,7 +41,7 @@ const time = number;
 const grantFields = {
   v: oneOf(GRANT_VERSION),
   id: id<GrantId>(isGrantId),
-  key: id<KmsKeyId>(isKmsKeyId),
+  key: id<KmsKeyId>(isStoredKeyId),
   name: optional(text({ max: 256 })),
   /**
    * the ARN of an account root, a user, a role or a session, or a service's name; either this or

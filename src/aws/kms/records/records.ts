@@ -1,7 +1,13 @@
-import { isAccount, isRegion, aliasArn, keyArn } from '../../../core/arn.js';
+import { isAccount, isFreeAccount, isRegion, aliasArn, keyArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import type { Clock } from '../../../core/clock.js';
-import { isHsmKeyId, isKeyStoreId, isKmsKeyId, isMaterialId } from '../../../core/ids.js';
+import {
+  isHsmKeyId,
+  isKeyStoreId,
+  isKmsKeyId,
+  isStoredKeyId,
+  isMaterialId,
+} from '../../../core/ids.js';
 import type { HsmKeyId, KeyStoreId, KmsKeyId, MaterialId } from '../../../core/ids.js';
 import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
 import {
@@ -35,6 +41,8 @@ const KEY_VERSION = 1;
 const LARGER_KEY_VERSION = 2;
 /** The record version for keys in custom key stores. */
 const KEY_STORE_VERSION = 3;
+/** The record version for seeded keys whose id or ARN is not in AWS's form. */
+const FREE_NAME_VERSION = 4;
 const MATERIAL_VERSION = 1;
 /** The record version for materials of key pairs, which have a public key. */
 const PAIR_VERSION = 2;
@@ -44,7 +52,7 @@ const ALIAS_VERSION = 1;
 
 const account = id<string>((value): value is string => isAccount(value));
 const region = id<string>((value): value is string => isRegion(value));
-const keyId = id<KmsKeyId>(isKmsKeyId);
+const keyId = id<KmsKeyId>(isStoredKeyId);
 const materialId = id<MaterialId>(isMaterialId);
 const hsmKeyId = id<HsmKeyId>(isHsmKeyId);
 /** simulated time in seconds since 1970, with fractions like AWS's timestamps */
@@ -72,9 +80,11 @@ const importedMaterials = object({
 });
 
 const keyFields = {
-  v: oneOf(KEY_VERSION, LARGER_KEY_VERSION, KEY_STORE_VERSION),
+  v: oneOf(KEY_VERSION, LARGER_KEY_VERSION, KEY_STORE_VERSION, FREE_NAME_VERSION),
   id: keyId,
   account,
+  /** for a key from a seed of local-kms: what its ARN has in place of the account */
+  arnAccount: optional(id<string>((value): value is string => isFreeAccount(value))),
   region,
   description: content,
   spec: oneOf(...KEY_SPECS),
@@ -260,7 +270,9 @@ export function encodeKey(key: KeyRecord): Uint8Array {
   return encodeValue(version, record);
 }
 
-function getKeyVersion({ origin, multiRegion, keyStore }: KeyRecord): number {
+function getKeyVersion(key: KeyRecord): number {
+  const { origin, multiRegion, keyStore } = key;
+  if (key.arnAccount !== undefined || !isKmsKeyId(key.id)) return FREE_NAME_VERSION;
   if (keyStore !== undefined) return KEY_STORE_VERSION;
   return origin === 'EXTERNAL' || multiRegion ? LARGER_KEY_VERSION : KEY_VERSION;
 }
@@ -310,6 +322,7 @@ function decodeKey(entry: Entry): StoredKey {
     kind: 'key',
     id: key.id,
     account: key.account,
+    arnAccount: key.arnAccount,
     region: key.region,
     description: key.description,
     spec: key.spec,
@@ -336,7 +349,7 @@ function decodeKey(entry: Entry): StoredKey {
     goneAtMs: goneAtMs(key),
     trueUntilMs: trueUntilMs(key),
     keyStorePath: key.keyStore ? KEYSPACE.kmsKeyStore(key.account, key.region, key.keyStore) : '',
-    arn: keyArn(key.region, key.account, key.id),
+    arn: keyArn(key.region, key.arnAccount ?? key.account, key.id),
     path: entry.key,
     modRevision: entry.modRevision,
     materialPath: currentPath(key),

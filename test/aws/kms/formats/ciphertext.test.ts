@@ -112,7 +112,7 @@ describe('parseCiphertext', () => {
     external[3] = VERSION_EXTERNAL;
     expect(parseCiphertext(external)).toBeUndefined();
     const kind = Buffer.from(good);
-    kind[4] = 2;
+    kind[4] = 3;
     expect(parseCiphertext(kind)).toBeUndefined();
   });
 
