@@ -11,7 +11,6 @@ import { CLOUDHSM_ACTIONS } from '../../src/aws/cloudhsm/cloudhsm.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { CloudHsmAccount, REGION, SUBNETS } from '../support/aws/cloudhsm-account.js';
 import { OpensslAuthorities } from '../support/cryptography/openssl-authorities.js';
-import { keyspan } from '../support/daemon/command.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { INSTALL_TIMEOUT_MS, installOnce } from '../support/programs/installed-programs.js';
 
@@ -52,7 +51,7 @@ const SDKS = {
 };
 
 let account: CloudHsmAccount;
-beforeAll(async () => void (account = await CloudHsmAccount.open({ faults: true })));
+beforeAll(async () => void (account = await CloudHsmAccount.open()));
 afterAll(() => account?.[Symbol.asyncDispose]());
 
 interface Answer {
@@ -170,12 +169,11 @@ test.each(Object.entries(SDKS))(
       code: 'CloudHsmResourceNotFoundException',
       message: expect.stringContaining(unknown.BackupId) as string,
     });
-    const fault = ['--action', 'cloudhsm:DeleteBackup', '--error', 'AccessDeniedException'];
-    await keyspan(['fault', 'add', ...fault], { home: account.daemon.home.root });
-    expect(await call('DeleteBackup', unknown)).toEqual({
+    // an error that is not in CloudHSM's model
+    expect(await call('DeleteBackup', { BackupId: 'x' })).toEqual({
       type: sdk.other,
-      code: 'AccessDeniedException',
-      message: expect.stringMatching(/\w \w/) as string,
+      code: 'ValidationException',
+      message: expect.stringContaining('backupId') as string,
     });
 
     const requests = sent.join('');

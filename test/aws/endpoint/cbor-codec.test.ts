@@ -14,6 +14,7 @@ import { signedHeaders, type SigningOptions } from '../../support/aws/sigv4-sign
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { kmsClient } from '../../support/kms/kms-client.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 
 const [encoder, decoder] = [new Encoder({ useRecords: false }), new Decoder({ useRecords: false })];
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
@@ -193,6 +194,7 @@ describe.each([
     ['ThrottlingException', 400, 'message'],
     [internal, 500, field],
   ])('with an injected %s', async (code, status, name) => {
+    needsOneMachine('the daemons start without --faults');
     const words = ['fault', 'add', '--action', action, '--error', code];
     expect(await keyspan(words, { home: daemon.home.root })).toMatchObject({ code: 0 });
     expect(await ask(action)).toEqual(failure(status, code, name));
