@@ -111,15 +111,21 @@ export function object<M extends Record<string, Schema<unknown>>>(
   };
 }
 
-/** An object with at least these fields. Any others are dropped. */
+/**
+ * An object from another party, with at least these fields. Any others are dropped, and null in an
+ * optional field counts as absent.
+ */
 export function open<M extends Record<string, Schema<unknown>>>(fields: M): Schema<ObjectOf<M>> {
   const schema = object(fields);
-  const names = Object.keys(fields);
+  const entries = Object.entries(fields);
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return schema(value);
     const given = value as Record<string, unknown>;
     const known: Record<string, unknown> = {};
-    for (const name of names) if (Object.hasOwn(given, name)) known[name] = given[name];
+    for (const [name, field] of entries) {
+      const isAbsent = !Object.hasOwn(given, name) || (given[name] === null && 'optional' in field);
+      if (!isAbsent) known[name] = given[name];
+    }
     return schema(known);
   };
 }

@@ -21,3 +21,8 @@ test.each([
 ])('%j is not an error of the API', (value) => {
   expect(readXksError(value)).toBeUndefined();
 });
+
+test('a message that is null counts as absent', () => {
+  const errorName = 'KeyNotFoundException';
+  expect(readXksError({ errorName, errorMessage: null })).toEqual({ errorName });
+});
