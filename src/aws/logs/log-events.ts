@@ -21,7 +21,13 @@ import {
   STREAM_NAME,
   type LogStream,
 } from './log-groups.js';
-import { formatPageToken, readPage, readPageToken, type LogSource } from './paging.js';
+import {
+  formatPageToken,
+  readPage,
+  readPageToken,
+  type LogSource,
+  type Positions,
+} from './paging.js';
 
 const PER_PAGE = 10_000;
 const COMMON = {
@@ -117,18 +123,31 @@ function toSource(
   };
 }
 
+/** Reads where a page of a search begins. A token's direction overrides `startFromHead`. */
+function readFilterStart(
+  { nextToken, startFromHead = true }: ParamsOf<typeof FILTER>,
+  group: string,
+): { direction: Direction; from: Positions } {
+  if (nextToken === undefined) {
+    return { direction: startFromHead ? 'forward' : 'backward', from: {} };
+  }
+  for (const direction of ['forward', 'backward'] as const) {
+    const from = readPageToken(nextToken, [group, direction]);
+    if (from) return { direction, from };
+  }
+  throw invalidToken();
+}
+
 async function filterEvents(parts: LogParts, params: ParamsOf<typeof FILTER>, caller: AwsCaller) {
   const { logStreamNames: names, logStreamNamePrefix: prefix = '', nextToken } = params;
   allowOne(params, 'logStreamNames', 'logStreamNamePrefix');
   const { startTime: startMs, endTime } = readRange(params);
-  const direction = params.startFromHead === false ? 'backward' : 'forward';
+  const group = readGroupName(params, caller);
+  const { direction, from } = readFilterStart(params, group);
   if (direction === 'backward' && startMs < BACKWARD_SINCE_MS) {
     throw invalidParameter('startFromHead can be false only with a startTime in 2024 or later.');
   }
   const pattern = parseFilterPattern(params.filterPattern);
-  const request = [readGroupName(params, caller), direction];
-  const from = nextToken === undefined ? {} : readPageToken(nextToken, request);
-  if (!from) throw invalidToken();
   // `aws logs tail --follow` goes on from the newest time that it got, so no HSM may still be
   // writing an earlier entry
   const endMs = Math.min(endTime, parts.real()) + 1;
@@ -139,7 +158,8 @@ async function filterEvents(parts: LogParts, params: ParamsOf<typeof FILTER>, ca
     .map((stream) => toSource(stream, { startMs, endMs, pattern }));
   const limit = params.limit ?? PER_PAGE;
   const { events, next } = await readPage(sources, { direction, from, limit });
-  return { events, searchedLogStreams: [], nextToken: next && formatPageToken(next, request) };
+  const token = next && formatPageToken(next, [group, direction]);
+  return { events, searchedLogStreams: [], nextToken: token };
 }
 
 export const EVENT_ACTIONS: LogActions = {

@@ -131,6 +131,17 @@ describe('CloudWatch Logs', () => {
     expect((await call('GetLogEvents', { ...first, endTime: startTime })).events).toEqual([]);
   });
 
+  test.each([true, false])("a search's token keeps startFromHead=%s", async (startFromHead) => {
+    const search = { logGroupName, startTime: Date.UTC(2024, 0, 1), limit: 1 };
+    const { nextToken } = await call('FilterLogEvents', { ...search, startFromHead });
+    const readOn = async (more: object) =>
+      (await call('FilterLogEvents', { ...search, nextToken, ...more })).events;
+    const second = await readOn({ startFromHead });
+    expect(second).toHaveLength(1);
+    expect(await readOn({})).toEqual(second);
+    expect(await readOn({ startFromHead: !startFromHead })).toEqual(second);
+  });
+
   test(
     '`aws logs tail --follow` prints each new entry once',
     { tags: 'aws-cli' },
