@@ -35,9 +35,15 @@ export function findAccess(permission: string): ActionAccess {
   return declared.access;
 }
 
+/**
+ * IAM's one endpoint is in this region. CloudTrail and aws:RequestedRegion name it, whichever
+ * region the client is set to.
+ */
+const GLOBAL_REGION = 'us-east-1';
+
 /** AWS Identity and Access Management (2010-05-08): users, groups, roles and their policies. */
-export const iamService = (parts: IamParts, options: AuditOptions): AwsOperations =>
-  queryService({
+export function iamService(parts: IamParts, options: AuditOptions): AwsOperations {
+  const service = queryService({
     ...options,
     name: 'iam',
     actions: IAM_ACTIONS,
@@ -47,6 +53,11 @@ export const iamService = (parts: IamParts, options: AuditOptions): AwsOperation
     simulated: parts.simulated,
     admit: refuseSessionToken,
   });
+  return {
+    perform: (action, params, caller, ...rest) =>
+      service.perform(action, params, { ...caller, region: GLOBAL_REGION }, ...rest),
+  };
+}
 
 /** Credentials from GetSessionToken cannot call IAM (AWS STS API, GetSessionToken). */
 function refuseSessionToken({ principal }: AwsCaller): void {

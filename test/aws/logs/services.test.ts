@@ -10,6 +10,7 @@ import { awsRequest, wire } from '../../support/aws/aws-request.js';
 import { serviceModel } from '../../support/aws/botocore-model.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import { byAttribute, callLogs, listAll, type LogsAnswer } from '../../support/aws/logs-client.js';
+import { query } from '../../support/aws/query-client.js';
 import { ACCOUNT, allow, policy } from '../../support/aws/s3-scene.js';
 import { signedHeaders, type SigningOptions } from '../../support/aws/sigv4-signer.js';
 import { keyspan } from '../../support/daemon/command.js';
@@ -239,6 +240,17 @@ describe('CloudTrail', () => {
   const createKey = async (who?: SigningOptions): Promise<{ KeyId: string; Arn: string }> =>
     ((await kms('CreateKey', {}, who)) as { KeyMetadata: { KeyId: string; Arn: string } })
       .KeyMetadata;
+
+  test("has IAM's events in us-east-1, and those of STS in the client's region", async () => {
+    const region = 'ap-south-1';
+    await query(account.url, 'iam', 'ListInstanceProfiles', {}, { region });
+    await query(account.url, 'sts', 'GetSessionToken', {}, { region });
+    const count = async (name: string, where: string): Promise<number> =>
+      (await lookUp(byAttribute('EventName', name), { region: where })).length;
+    expect(await count('ListInstanceProfiles', 'us-east-1')).toBe(1);
+    expect(await count('ListInstanceProfiles', region)).toBe(0);
+    expect(await count('GetSessionToken', region)).toBe(1);
+  });
 
   test('finds a call by each attribute, at once, and without internal details', async () => {
     const { KeyId, Arn } = await createKey();
