@@ -38,6 +38,7 @@ export const KEYSPACE = {
   iamUser: (account: string, name: string): string => `iam/user/${account}/${name.toLowerCase()}`,
   iamGroups: (account: string): string => `iam/group/${account}/`,
   iamGroup: (account: string, name: string): string => `iam/group/${account}/${name.toLowerCase()}`,
+  iamOrganization: (account: string): string => `iam/organization/${account}`,
   iamRoleDeletions: (account: string, name: string): string =>
     `iam/role-deletions/${account}/${name.toLowerCase()}`,
   iamRoles: (account: string): string => `iam/role/${account}/`,

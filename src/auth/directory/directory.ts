@@ -28,6 +28,7 @@ import {
   type StoredUser,
 } from './principal-records.js';
 import { newServiceRole, serviceRoleName } from './service-roles.js';
+import type { Organization } from '../organization.js';
 import type { Principal } from '../principal.js';
 
 /** Cached information about a principal, valid until IAM data changes. */
@@ -109,6 +110,10 @@ export class Directory implements Identities, AsyncDisposable {
    */
   findId(principal: Principal): string | undefined {
     return this.#lookUp(principal).id;
+  }
+
+  organization(account: string): Organization | undefined {
+    return this.#record(KEYSPACE.iamOrganization(account), 'organization');
   }
 
   user(account: string, name: string): StoredUser | undefined {

@@ -16,6 +16,7 @@ import {
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
 import { pickFields, decodeValue, encodeValue } from '../../store/value.js';
+import type { Organization } from '../organization.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 
 /**
@@ -101,6 +102,8 @@ const deletionsSchema = object({
     { max: LIMITS.iam_deletion_tasks_max },
   ),
 });
+/** The organization that an account belongs to. */
+const organizationSchema = object({ v: oneOf(VERSION), id: word, path: word });
 
 export type DeletionsRecord = Omit<Infer<typeof deletionsSchema>, 'v'>;
 export type GroupRecord = Omit<Infer<typeof groupSchema>, 'v'>;
@@ -129,6 +132,7 @@ export type StoredIamRecord = PolicyHolder | StoredPolicy | StoredProfile;
 /** Anything under IAM's prefix in the store. */
 export type DirectoryEntry =
   | StoredIamRecord
+  | (Organization & { readonly kind: 'organization' })
   | (DeletionsRecord & { readonly kind: 'role-deletions' });
 
 export const iamArn = (
@@ -148,6 +152,7 @@ export function decodeIamRecord(entry: Entry): DirectoryEntry {
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
   }
   if (kind === 'role-deletions') return { ...decodeValue(entry.value, deletionsSchema), kind };
+  if (kind === 'organization') return { ...decodeValue(entry.value, organizationSchema), kind };
   if (kind === 'role') {
     const record = decodeValue(entry.value, roleSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
@@ -230,6 +235,11 @@ export const putManaged = putter<ManagedRecord>(KEYSPACE.iamPolicy, [
   'nextVersion',
 ]);
 export const putProfile = putter<ProfileRecord>(KEYSPACE.iamProfile, [...COMMON, 'role']);
+export const putOrganization = (member: string, organization: Organization): Put => ({
+  op: 'put',
+  key: KEYSPACE.iamOrganization(member),
+  value: encodeValue(VERSION, pickFields(organization, ['id', 'path'])),
+});
 
 /** The changed fields of a user, group or role. Groups have no boundary and no tags. */
 export type HolderChange = Partial<Pick<UserRecord, 'policies' | 'attached' | 'boundary' | 'tags'>>;

@@ -3,15 +3,18 @@ import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newGroupId, newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
 import { fillCommit } from '../../store/conditional-commit.js';
+import { KEYSPACE } from '../../store/keyspace.js';
 import { awsManagedPolicy } from '../policies/aws-managed.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
 import type { Directory } from './directory.js';
 import { parseSeededPolicy } from '../policies/policy-document.js';
+import type { Organization } from '../organization.js';
 import { parsePrincipal } from '../principal.js';
 import {
   iamArn,
   putGroup,
   putManaged,
+  putOrganization,
   putRole,
   putUser,
   type GroupRecord,
@@ -61,6 +64,12 @@ export interface SeededRoot {
   readonly accessKeys: readonly SeededKey[];
 }
 
+export interface SeededMembership {
+  readonly account: string;
+  /** null if the account leaves its organization */
+  readonly organization: Organization | null;
+}
+
 export interface SeededRole extends SeededPrincipal {
   readonly trust: string;
   readonly description?: string | undefined;
@@ -73,6 +82,7 @@ export interface SeededManaged extends Seeded {
 
 /** The initial principals and policies of an installation. */
 export interface PrincipalSeed {
+  readonly memberships?: readonly SeededMembership[] | undefined;
   readonly roots?: readonly SeededRoot[] | undefined;
   readonly policies?: readonly SeededManaged[] | undefined;
   readonly groups?: readonly SeededGroup[] | undefined;
@@ -114,6 +124,7 @@ export async function seedPrincipals(
     groups.map((one) => () => groupStep(directory, one, createdAt)),
   );
   await commitSteps(directory, [
+    ...(seed.memberships ?? []).map((one) => () => membershipStep(directory, one)),
     ...roots.flatMap(({ account, accessKeys }) =>
       accessKeys.map((key) => () => keyStep(directory, rootArn(account), { ...key, createdAt })),
     ),
@@ -177,6 +188,15 @@ function* evaluate(steps: readonly (() => Step)[]): Iterable<CommitPart> {
 
 const sameAs = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 const nameAndPath = ({ account, name, path = '/' }: Seeded) => ({ account, name, path });
+
+function membershipStep(directory: Directory, { account, organization }: SeededMembership): Step {
+  if (directory.organization(account)?.path === organization?.path) return NONE;
+  const key = KEYSPACE.iamOrganization(account);
+  const write: Write = organization
+    ? putOrganization(account, organization)
+    : { op: 'delete', key };
+  return { compares: [], writes: [write] };
+}
 
 function managedStep(directory: Directory, given: SeededManaged, createdAt: number): Step {
   parseSeededPolicy(given.text, 'identity');

@@ -1,5 +1,6 @@
 import { tryOr } from '../../core/fallback.js';
 import type { PolicyDocument } from './policy-document.js';
+import type { Organization } from '../organization.js';
 import type { Principal } from '../principal.js';
 
 /** The policies, names and tags that a principal's account defines for it. */
@@ -45,6 +46,8 @@ export interface Identities {
    * An unknown principal has no policies. This runs for every request, so it must not do I/O.
    */
   of(principal: Principal): IamIdentity;
+  /** The organization of an account, if it has one. Like `of`, this does no I/O. */
+  organization?(account: string): Organization | undefined;
   /**
    * Creates a service's role in an account, unless it exists.
    * @param nowMs simulated time

@@ -1,4 +1,4 @@
-import { principalArn, type IamIdentity } from './identities.js';
+import { principalArn, type IamIdentity, type Identities } from './identities.js';
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
 import type { RequestOrigin } from '../request-origin.js';
@@ -8,6 +8,10 @@ import { lastPart } from '../../core/arn.js';
 export interface RequestAttributes {
   readonly principal: Principal;
   readonly identity: IamIdentity;
+  /** knows the organizations of accounts */
+  readonly identities: Identities | undefined;
+  /** the owner of the resource; the caller's account if the action has no resource */
+  readonly resourceAccount: string;
   readonly region: string;
   readonly origin: RequestOrigin | undefined;
   /** simulated time in milliseconds */
@@ -17,12 +21,17 @@ export interface RequestAttributes {
 type Value = string | readonly string[] | undefined;
 
 /**
- * The global condition keys about the caller, the connection and the time (IAM user guide), in
- * lower case.
+ * The global condition keys about the caller, the resource's owner, the connection and the time
+ * (IAM user guide), in lower case.
  */
 const KEYS: ReadonlyMap<string, (caller: RequestAttributes) => Value> = new Map([
   ['aws:principalaccount', ({ principal }) => principal.account],
   ['aws:principalarn', ({ principal, identity }) => principalArn(principal, identity)],
+  ['aws:principalorgid', (caller) => findOrganization(caller, caller.principal.account)?.id],
+  ['aws:principalorgpaths', (caller) => findOrganization(caller, caller.principal.account)?.path],
+  ['aws:resourceaccount', ({ resourceAccount }) => resourceAccount],
+  ['aws:resourceorgid', (caller) => findOrganization(caller, caller.resourceAccount)?.id],
+  ['aws:resourceorgpaths', (caller) => findOrganization(caller, caller.resourceAccount)?.path],
   // roles are only used through sessions
   ['aws:principaltype', ({ principal: { type } }) => (type === 'Role' ? 'AssumedRole' : type)],
   ['aws:principalisawsservice', () => 'false'],
@@ -105,6 +114,9 @@ const isTemporary = ({ principal, origin }: RequestAttributes): boolean =>
   principal.session !== undefined ||
   principal.type === 'AssumedRole' ||
   origin?.viaService !== undefined;
+
+const findOrganization = ({ identities }: RequestAttributes, account: string) =>
+  identities?.organization?.(account);
 
 function userId({ principal, identity }: RequestAttributes): Value {
   return principal.type === 'Account' ? principal.account : identity.userId;

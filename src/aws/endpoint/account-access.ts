@@ -46,14 +46,16 @@ export function accessRequest(
 ): AccessRequest {
   const { principal, region, origin } = caller;
   const context = (): ConditionContext => {
-    const identity = getIdentity(parts, caller);
-    const attributes = { principal, identity, region, origin, nowMs: parts.simulated() };
-    // without a resource, the account is the caller's own, as in KMS and S3
-    const owner = parseArn(resource)?.account || principal.account;
-    return withConditions(new RequestContext(attributes), [
-      ['aws:resourceaccount', [owner]],
-      ...(conditions?.() ?? []),
-    ]);
+    const global = new RequestContext({
+      principal,
+      identity: getIdentity(parts, caller),
+      identities: parts.identities,
+      resourceAccount: parseArn(resource)?.account || principal.account,
+      region,
+      origin,
+      nowMs: parts.simulated(),
+    });
+    return withConditions(global, conditions?.() ?? []);
   };
   return { principal, action, resource, context };
 }

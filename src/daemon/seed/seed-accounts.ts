@@ -1,6 +1,8 @@
 import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
+import type { SeededMembership } from '../../auth/directory/seed.js';
+import { readOrganization } from '../../auth/organization.js';
 import { parseSeededPolicy } from '../../auth/policies/policy-document.js';
 import { looseInt, strictObject } from '../../protocol/file-schemas.js';
 import {
@@ -17,6 +19,7 @@ import { checked, policy, tags } from './seed-schemas.js';
 
 /** The principals and policies of all accounts in a seed, by kind. */
 export interface SeededAccounts {
+  readonly memberships: readonly SeededMembership[];
   readonly roots: readonly { readonly account: string; readonly accessKeys: AccessKeys }[];
   readonly policies: readonly (InAccount<Omit<Infer<typeof managedSchema>, 'policy'>> & {
     readonly text: string;
@@ -75,8 +78,19 @@ const roleSchema = strictObject({
 });
 const managedSchema = strictObject({ name, path, tags: optional(tags), policy: identityPolicy });
 
+const membership: Schema<SeededMembership['organization']> = (value) => {
+  if (value === 'none') return null;
+  const organization = typeof value === 'string' ? readOrganization(value) : undefined;
+  if (organization) return organization;
+  throw new SchemaError(
+    'must be an id such as o-a1b2c3d4e5, a path such as ' +
+      'o-a1b2c3d4e5/r-ab12/ou-ab12-11111111/, or none',
+  );
+};
+
 const LISTED_MAX = LIMITS.seed_principals_max;
 const accountSchema = strictObject({
+  organization: optional(membership),
   /** the access keys of the account's root */
   accessKeys: orElse(accessKeys, []),
   policies: orElse(list(managedSchema, { max: LISTED_MAX }), []),
@@ -101,6 +115,9 @@ export function readAccounts(value: unknown): SeededAccounts {
   });
   refuseDuplicates(accounts);
   return {
+    memberships: accounts.flatMap(({ account, organization }) =>
+      organization === undefined ? [] : { account, organization },
+    ),
     roots: accounts.filter((one) => one.accessKeys.length > 0).map(toRoot),
     policies: accounts.flatMap(({ account, policies }) => policies.map(managedIn(account))),
     groups: accounts.flatMap(({ account, groups }) => groups.map((one) => ({ account, ...one }))),

@@ -71,10 +71,17 @@ const CONDITIONS = [
 ] as const;
 
 const OTHER = '999999999999';
-/** Each of these users may do anything, but only to the resources of one account. */
+const ORGANIZATION = 'o-a1b2c3d4e5';
+const UNIT = `${ORGANIZATION}/r-ab12/ou-ab12-11111111/`;
+/** Each of these users may do anything, but only within one account or organization. */
 const OWNERS = [
   ['insider', 'aws:ResourceAccount', true, ACCOUNT],
   ['outsider', 'aws:ResourceAccount', false, OTHER],
+  ['member', 'aws:PrincipalOrgID', true, ORGANIZATION],
+  ['foreigner', 'aws:PrincipalOrgID', false, 'o-0000000000'],
+  ['colleague', 'aws:PrincipalOrgPaths', true, UNIT],
+  ['keeper', 'aws:ResourceOrgID', true, ORGANIZATION],
+  ['neighbor', 'aws:ResourceOrgPaths', true, UNIT],
 ] as const;
 
 const daemon = DaemonFixture.prepare();
@@ -92,7 +99,9 @@ beforeAll(async () => {
   }));
   const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));
   const other = { roles: [{ name: 'reader', trust }] };
-  const seed = daemon.writeSeed({ accounts: { [ACCOUNT]: { users }, [OTHER]: other } });
+  const seed = daemon.writeSeed({
+    accounts: { [ACCOUNT]: { users, organization: UNIT }, [OTHER]: other },
+  });
   url = (await daemon.up({ hsms: 1, port: 0, seed })).endpoints.aws ?? '';
   const role = `&RoleName=reader&AssumeRolePolicyDocument=${encodeURIComponent(trust)}`;
   const { status, text } = await ask('iam', form('2010-05-08', 'CreateRole', role));

@@ -44,8 +44,6 @@ type Value = string | readonly string[] | undefined;
  * AWS KMS condition keys (KMS developer guide), and global ones that KMS supplies; in lower case.
  */
 const KEYS: ReadonlyMap<string, (access: Access) => Value> = new Map([
-  // without a key, the resource is the caller's own account
-  ['aws:resourceaccount', ({ key, caller }) => (key ?? caller.principal).account],
   ['aws:tagkeys', ({ details }) => nonEmpty(details.requestTags?.map(({ key }) => key))],
   ['kms:calleraccount', ({ caller }) => caller.principal.account],
   ['kms:viaservice', ({ caller }) => caller.origin?.viaService],
@@ -112,10 +110,17 @@ export class AccessContext implements ConditionContext {
   }
 }
 
-function globalContext({ kms, caller }: Access): RequestContext {
+function globalContext({ kms: { identities, clock }, caller, key }: Access): RequestContext {
   const { principal, region, origin } = caller;
-  const identity = kms.identities.of(principal);
-  return new RequestContext({ principal, identity, region, origin, nowMs: kms.clock.simulated() });
+  return new RequestContext({
+    principal,
+    identity: identities.of(principal),
+    identities,
+    resourceAccount: (key ?? principal).account,
+    region,
+    origin,
+    nowMs: clock.simulated(),
+  });
 }
 
 function lowerCase(

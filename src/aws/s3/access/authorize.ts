@@ -59,12 +59,10 @@ export function buildCheck(
   const identity = principal === ANONYMOUS ? NO_IDENTITY : identities.of(principal);
   const context = () => {
     const region = bucket?.region ?? caller.region ?? 'us-east-1';
-    const global = new RequestContext({ principal, identity, region, origin, nowMs: simulated() });
-    const { account } = bucket ?? principal;
-    const owner = toConditions([
-      ['aws:resourceaccount', account],
-      ['s3:resourceaccount', account],
-    ]);
+    const { account: resourceAccount } = bucket ?? principal;
+    const attributes = { principal, identity, identities, resourceAccount, region, origin };
+    const global = new RequestContext({ ...attributes, nowMs: simulated() });
+    const owner = toConditions([['s3:resourceaccount', resourceAccount]]);
     const general = withConditions(global, [...owner, ...describeCaller(caller), ...implied()]);
     return withConditions(general, conditions);
   };
