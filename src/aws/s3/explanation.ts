@@ -31,7 +31,7 @@ const OBJECT_ACTIONS = [
 const BUCKET_ACTIONS = [
   /^(?:CreateBucket|DeleteBucket|ListBucket(?:Versions|MultipartUploads)?|GetBucketLocation)$/,
   /^(?:Get|Put)Bucket(?:Acl|OwnershipControls|Policy|PublicAccessBlock|Tagging|Versioning)$/,
-  /^(?:Get|Put)(?:BucketCORS|BucketLogging|LifecycleConfiguration)$/,
+  /^(?:Get|Put)(?:BucketAbac|BucketCORS|BucketLogging|LifecycleConfiguration)$/,
   /^(?:DeleteBucketPolicy|(?:Get|Put)EncryptionConfiguration|(?:Tag|Untag|ListTagsFor)Resource)$/,
 ];
 const RESOURCE = /^(?:s3:\/\/|arn:aws:s3:::)([^/]+)(?:\/(.+)?)?$/s;

@@ -11,7 +11,7 @@ import { S3Error } from '../errors.js';
 import { bucketArn, objectArn, type Bucket } from '../records/buckets.js';
 import type { S3Caller, S3Request } from '../request.js';
 import { isPublic } from './bucket-policy.js';
-import { describeCaller, describeRequest, toConditions } from './conditions.js';
+import { describeBucketTags, describeCaller, describeRequest, toConditions } from './conditions.js';
 
 /** An unsigned request is like the root of an account that no policy can name. */
 export const ANONYMOUS: Principal = {
@@ -62,8 +62,11 @@ export function buildCheck(
     const { account: resourceAccount } = bucket ?? principal;
     const attributes = { principal, identity, identities, resourceAccount, region, origin };
     const global = new RequestContext({ ...attributes, nowMs: simulated() });
-    const owner = toConditions([['s3:resourceaccount', resourceAccount]]);
-    const general = withConditions(global, [...owner, ...describeCaller(caller), ...implied()]);
+    const ofBucket = [
+      ...toConditions([['s3:resourceaccount', resourceAccount]]),
+      ...describeBucketTags(bucket),
+    ];
+    const general = withConditions(global, [...ofBucket, ...describeCaller(caller), ...implied()]);
     return withConditions(general, conditions);
   };
   const resource = key === undefined ? bucketArn(name) : objectArn(name, key);

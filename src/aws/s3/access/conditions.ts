@@ -1,8 +1,15 @@
 // S3's condition keys (Service Authorization Reference), in lower case.
 import { aliasArn, keyArn } from '../../../core/arn.js';
-import type { Conditions, Tag } from '../../../auth/policies/action-conditions.js';
+import {
+  getActionConditions,
+  type ActionAttributes,
+  type Conditions,
+  type Tag,
+} from '../../../auth/policies/action-conditions.js';
+import { TAGS } from '../../../auth/policies/service-authorization.js';
 import { SSE } from '../encryption/customer-key.js';
 import { KMS_KEY_ID } from '../encryption/encryption-headers.js';
+import type { Bucket } from '../records/buckets.js';
 import type { S3Caller, S3Request } from '../request.js';
 
 type Pairs = readonly (readonly [key: string, value: string | undefined])[];
@@ -92,3 +99,14 @@ export const describeRequestTags = (tags: readonly Tag[]): Conditions =>
         ['s3:requestobjecttagkeys', tags.map(({ key }) => key)],
         ...describeTags('s3:requestobjecttag/', tags),
       ];
+
+/** With ABAC, policies see a bucket's tags in requests for the bucket and for its objects. */
+export const describeBucketTags = (bucket: Bucket | undefined): Conditions =>
+  bucket?.hasAbac
+    ? ['aws:resourcetag/', 's3:buckettag/'].flatMap((prefix) => describeTags(prefix, bucket.tags))
+    : [];
+
+/** Only CreateBucket, TagResource and UntagResource have aws:RequestTag or aws:TagKeys. */
+export const describeTagChange = (
+  change: Pick<ActionAttributes, 'requestTags' | 'untagged'>,
+): Conditions => getActionConditions({ keys: TAGS }, change);

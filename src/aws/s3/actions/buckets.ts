@@ -3,7 +3,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Tag } from '../../../auth/policies/action-conditions.js';
 import { action, ACL, BODY_PARTS, query, type S3Actions } from '../action.js';
 import { authorize } from '../access/authorize.js';
-import { toConditions } from '../access/conditions.js';
+import { describeTagChange, toConditions } from '../access/conditions.js';
 import { invalidArgument, S3Error, s3Error, unsupported } from '../errors.js';
 import { requirePrivateAcl } from '../formats/metadata.js';
 import { readSmallBody } from '../formats/stated-checksums.js';
@@ -105,9 +105,12 @@ export const BUCKET_ACTIONS: S3Actions = {
       requirePrivateAcl(request);
       const ownership = readChoice(request, OBJECT_OWNERSHIP, OWNERSHIPS) ?? NEW_BUCKET.ownership;
       const { constraint, tags } = await readConfiguration(request);
-      const conditions = toConditions([['s3:locationconstraint', constraint]]);
+      const tagging = describeTagChange({ requestTags: tags });
+      const conditions = [...toConditions([['s3:locationconstraint', constraint]]), ...tagging];
       authorize(s3, request, { action: 'CreateBucket', bucket: name, conditions });
-      if (tags.length > 0) authorize(s3, request, { action: 'TagResource', bucket: name });
+      if (tags.length > 0) {
+        authorize(s3, request, { action: 'TagResource', bucket: name, conditions: tagging });
+      }
       const region = chooseRegion(constraint, caller);
       const { account } = caller.principal;
       const record = { ...NEW_BUCKET, account, region, createdAt: s3.simulated(), tags, ownership };

@@ -50,9 +50,10 @@ export async function accessBucket(
   s3: S3Context,
   request: S3Request,
   action: string,
+  conditions?: Conditions,
 ): Promise<Bucket> {
   const bucket = await openBucket(s3, request);
-  authorize(s3, request, { action, bucket });
+  authorize(s3, request, { action, bucket, conditions });
   return bucket;
 }
 

@@ -55,13 +55,16 @@ const bucketFields = {
   isDeleting: optional(flag),
 };
 
-export const BUCKET_VERSION = 2;
+export const BUCKET_VERSION = 3;
 const currentBucket = object({
-  v: oneOf(BUCKET_VERSION),
+  // version 2 lacks only `hasAbac`
+  v: oneOf(2, BUCKET_VERSION),
   ...bucketFields,
   /** whether `encryption` was chosen, even if it equals the default */
   isEncryptionSet: optional(flag),
   ownership: optional(oneOf(...OWNERSHIPS)),
+  /** whether policies see the bucket's tags (attribute-based access control) */
+  hasAbac: optional(flag),
   /** Settings that have no effect are kept as the XML that is returned. */
   lifecycle: optional(object({ document: string, minimumSize: string })),
   cors: optional(string),

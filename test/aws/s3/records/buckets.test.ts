@@ -21,5 +21,23 @@ test('a bucket of version 1 keeps its settings, and can get new ones', async () 
   const old = (await buckets.find('abc')) as Bucket;
   expect(old).toMatchObject(kept);
   await buckets.update(old, () => ({ cors: 'rules' }));
-  expect(await buckets.find('abc')).toMatchObject({ ...kept, v: 2, cors: 'rules' });
+  expect(await buckets.find('abc')).toMatchObject({ ...kept, v: 3, cors: 'rules' });
+});
+
+/** A bucket with one tag, in the format of 0.4.0. */
+const VERSION_2 =
+  'p2F2AmplbmNyeXB0aW9uo2lhbGdvcml0aG1mQUVTMjU2aWJ1Y2tldEtlefRyYmxvY2tzQ3VzdG9tZXJLZXlz9WR0' +
+  'YWdzgaJja2V5ZHRlYW1ldmFsdWVkcG9zdGlvd25lcnNoaXBzQnVja2V0T3duZXJFbmZvcmNlZGdhY2NvdW50YTFm' +
+  'cmVnaW9uYXJpY3JlYXRlZEF0AA==';
+
+test('a bucket of version 2 keeps its tags, which policies do not see', async () => {
+  const store = await MemoryStore.open();
+  const value = Buffer.from(VERSION_2, 'base64');
+  await store.commit({
+    compares: [],
+    writes: [{ op: 'put', key: KEYSPACE.s3Bucket('abc'), value }],
+  });
+  const old = await new BucketRecords(store).find('abc');
+  expect(old).toMatchObject({ v: 2, tags: [{ key: 'team', value: 'post' }] });
+  expect(old?.hasAbac).toBeUndefined();
 });
