@@ -103,6 +103,7 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
   login: users.login,
   'mfa-challenge': factors.challenge,
   'user-list': users.listUsers,
+  'login-list': users.listLogins,
   'token-list': quorum.listTokens,
   'quorum-values': quorum.listValues,
   'mtls-policy': quorum.readMtls,

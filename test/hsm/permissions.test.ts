@@ -25,7 +25,7 @@ const ROWS: readonly Row[] = [
   {
     what: 'reading basic information about a cluster, its users and its quorum values',
     may: EVERYBODY,
-    operations: ['info', 'user-list', 'token-list', 'quorum-values', 'mtls-policy'],
+    operations: ['info', 'user-list', 'login-list', 'token-list', 'quorum-values', 'mtls-policy'],
   },
   { what: 'logging in', may: EVERYBODY, operations: ['login', 'mfa-challenge'] },
   {

@@ -125,7 +125,7 @@ const decodeSecret = (secret: Uint8Array): string => Buffer.from(secret).toStrin
 
 /** Checks for problems that a login would not reveal, or would count as a wrong password. */
 async function checkUser(cluster: RunningCluster): Promise<void> {
-  if (cluster.logins.has(USERNAME)) {
+  if (await isLoggedIn(cluster)) {
     throw new ConnectionFailure('USER_LOGGED_IN', `${USERNAME} is logged in elsewhere`);
   }
   const answers = await queryAllHsms(cluster.members, 'user-list', {});
@@ -134,6 +134,13 @@ async function checkUser(cluster: RunningCluster): Promise<void> {
     const fault = findUserProblem(user);
     if (fault) throw new ConnectionFailure(fault, `${USERNAME} on ${member.id}`);
   }
+}
+
+/** Only the HSMs know of the logins that went through a follower. */
+async function isLoggedIn({ logins, members }: RunningCluster): Promise<boolean> {
+  if (logins.has(USERNAME)) return true;
+  const answers = await queryAllHsms(members, 'login-list', {});
+  return answers.some(({ result }) => result.usernames.includes(USERNAME));
 }
 
 function findUserProblem(user: HsmUser | undefined): ConnectionErrorCode | undefined {

@@ -89,8 +89,9 @@ export class Member {
     user: HsmFields<'login'>,
     deadline: Deadline,
   ): Promise<HsmLogin> {
-    const { username, password, mfa, isRepeated } = user;
-    const fields = { username, password, ...(mfa && { mfa }), ...(isRepeated && { isRepeated }) };
+    const { username, password, mfa, isRepeated, isKms } = user;
+    const marks = { ...(isRepeated && { isRepeated }), ...(isKms && { isKms }) };
+    const fields = { username, password, ...(mfa && { mfa }), ...marks };
     const answer = await channel.request({ operation: 'login', fields, deadline });
     if (answer.session <= 0) throw new KeyspanError('HsmProtocol');
     return { channel, session: answer.session, role: answer.role };

@@ -44,14 +44,14 @@ export class Logins {
     this.#options = options;
   }
 
-  /** Whether a user is logged in through any interface. */
+  /** Whether a user is logged in through any interface of this daemon. */
   has(username: string): boolean {
     return this.#sessions.some((one) => one.username.toLowerCase() === username);
   }
 
-  /** Opens a session that logs in on every HSM that starts from now on, until `logout`. */
-  open(...[username, password, mfa]: UserLogin): ClusterSession {
-    return this.#open({ username, password, mfa });
+  /** Opens a session for KMS, which logs in on every HSM that starts until `logout`. */
+  open(username: string, password: string): ClusterSession {
+    return this.#open({ username, password, isKms: true });
   }
 
   /**
@@ -59,7 +59,7 @@ export class Logins {
    * not count toward the lockout, so it must never be one that a client has only just presented.
    */
   openAgain(username: string, password: string): ClusterSession {
-    return this.#open({ username, password, isRepeated: true });
+    return this.#open({ username, password, isKms: true, isRepeated: true });
   }
 
   #open(user: SessionLoginsOptions): ClusterSession {

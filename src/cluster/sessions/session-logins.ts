@@ -23,6 +23,8 @@ export interface SessionLoginsOptions {
   readonly users?: Pick<UserReader, 'missedBy'> | undefined;
   /** whether an earlier login has shown that the password was once correct */
   readonly isRepeated?: boolean | undefined;
+  /** whether the session is KMS's own, and not that of a client who logs in as `kmsuser` */
+  readonly isKms?: boolean | undefined;
 }
 
 /** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
@@ -51,6 +53,7 @@ export class SessionLogins {
   readonly #users: SessionLoginsOptions['users'];
   /** once an HSM has accepted the password, no refusal of it counts toward the lockout */
   #isRepeated: boolean;
+  readonly #isKms: boolean;
   /** the boot of each HSM that rejected the password, which is not retried there */
   readonly #refused = new Map<HsmId, BootId | undefined>();
   /** logins that are being renewed */
@@ -65,6 +68,7 @@ export class SessionLogins {
     this.username = options.username;
     this.#users = options.users;
     this.#isRepeated = options.isRepeated ?? false;
+    this.#isKms = options.isKms ?? false;
     this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
     this.#password = options.password;
   }
@@ -116,7 +120,7 @@ export class SessionLogins {
       throw new KeyspanError('HsmCredentialsRefused');
     }
     const mfa = this.#factors.get(member.id);
-    const user = { ...this.credentials, mfa, isRepeated: this.#isRepeated };
+    const user = { ...this.credentials, mfa, isRepeated: this.#isRepeated, isKms: this.#isKms };
     this.#factors.delete(member.id);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     this.attaching += 1;

@@ -17,6 +17,8 @@ export interface Session {
   readonly id: number;
   readonly username: string;
   readonly role: HsmRole;
+  /** set if KMS itself has logged in */
+  readonly isKms?: true;
 }
 
 export interface RequestContext {

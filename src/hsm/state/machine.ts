@@ -6,7 +6,7 @@ import type { BootId, ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import type { HsmPhase, HsmRole } from '../../protocol/hsm/frames.js';
+import type { HsmPhase } from '../../protocol/hsm/frames.js';
 import { hasWorkingIdentity } from '../../token/cryptography/identity.js';
 import { findMaskingKeys, type MaskingKeys } from '../../token/keys/masking-keys.js';
 import type { JoinKey } from '../../token/keys/masking-transport.js';
@@ -362,11 +362,15 @@ export class Machine {
     return this.#sessions.get(id);
   }
 
-  openSession(username: string, role: HsmRole): Session {
+  get sessions(): Iterable<Session> {
+    return this.#sessions.values();
+  }
+
+  openSession(login: Omit<Session, 'id'>): Session {
     if (this.#sessions.size >= LIMITS.hsm_sessions_max) {
       throw new KeyspanError('HsmBusy', `an HSM holds at most ${LIMITS.hsm_sessions_max} sessions`);
     }
-    const session = { id: this.#nextSession, username, role };
+    const session = { id: this.#nextSession, ...login };
     this.#nextSession += 1;
     this.#sessions.set(session.id, session);
     return session;

@@ -139,6 +139,8 @@ export const HSM_OPERATIONS = {
       mfa: factor,
       /** the password was accepted before, so its refusal does not count toward the lockout */
       isRepeated: optional(flag),
+      /** the login is KMS's own, which `login-list` leaves out */
+      isKms: optional(flag),
     }),
     'anyone',
   ),
@@ -152,6 +154,8 @@ export const HSM_OPERATIONS = {
     mutating,
   ),
   'user-list': operation(noFields, 'anyone'),
+  /** the users who are logged in, through any daemon */
+  'login-list': operation(noFields, 'anyone'),
   'user-create': operation(
     object({
       username,
@@ -399,6 +403,7 @@ export interface HsmResults
   login: { readonly session: number; readonly role: HsmRole };
   logout: Record<string, never>;
   activate: Record<string, never>;
+  'login-list': { readonly usernames: readonly string[] };
   'user-list': { readonly users: readonly HsmUser[] };
   'user-create': Record<string, never>;
   'user-delete': Record<string, never>;

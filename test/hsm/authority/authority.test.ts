@@ -69,6 +69,7 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'token-delete': ['member', ['admin', 'crypto-user'], false],
   'quorum-values': ['member', 'anyone', false],
   'quorum-set': ['member', ['admin'], true],
+  'login-list': ['member', 'anyone', false],
   'mtls-policy': ['member', 'anyone', false],
   'mtls-register': ['member', ['admin'], true],
   'mtls-deregister': ['member', ['admin'], true],

@@ -7,7 +7,8 @@ const SILENT = `
   backup-keys data-key data-key-pair decrypt digest direct-use directory-call directory-open
   encrypt fault-add fault-clear
   fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
-  key-encapsulate key-find key-renew key-sign key-verify mfa-challenge mtls-policy
+  key-encapsulate key-find key-renew key-sign key-verify login-list
+  mfa-challenge mtls-policy
   object-find p11-cipher
   p11-sign p11-verify partition-attach partition-call partition-close partition-detach
   partition-direct partition-download partition-init partition-mechanisms partition-objects

@@ -62,6 +62,7 @@ const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   'quorum-values': {},
   'quorum-set': { service: 'quorum', value: 2 },
   'mtls-policy': {},
+  'login-list': {},
   'mtls-register': { certificate: 'PEM' },
   'mtls-deregister': { reference: 1 },
   'mtls-enforce': { level: 'none', isMutual: true },

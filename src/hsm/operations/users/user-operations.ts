@@ -63,7 +63,11 @@ async function performLogin(
   if (outcome.persist) machine.putUser(outcome.persist);
   if (outcome.refuse || !user) throw new KeyspanError(outcome.refuse ?? 'HsmCredentialsRefused');
   if (user.mfa && fields.mfa) machine.tokens.consumeChallenge(fields.mfa.token);
-  const session = machine.openSession(user.username, user.role);
+  const session = machine.openSession({
+    username: user.username,
+    role: user.role,
+    ...(fields.isKms && { isKms: true }),
+  });
   return { session: session.id, role: session.role };
 }
 
@@ -135,6 +139,11 @@ export async function activate(
   });
   machine.closeUserSessions(user.username);
   return {};
+}
+
+export function listLogins(machine: Machine): HsmResults['login-list'] {
+  const others = [...machine.sessions].filter(({ isKms }) => !isKms);
+  return { usernames: [...new Set(others.map(({ username }) => username))] };
 }
 
 export function listUsers(machine: Machine): HsmResults['user-list'] {
