@@ -33,6 +33,10 @@ export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyRe
         listHolders(clusters, vault, id as HsmKeyId),
       );
     },
+    KeyStoreCheck: async ({ id, cluster }) => {
+      await kms.checkKeyStore(id, cluster);
+      return {};
+    },
     KmsCall: async ({ action, params, as, accessKey, region = parts.region }) => {
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;

@@ -17,6 +17,7 @@ import { principalArn, findUserId, type Identities } from '../../auth/policies/i
 import { retryOnConflict } from '../../store/change.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Entry, Store } from '../../store/store.js';
+import { checkCluster } from './actions/key-stores.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { KeyInventory } from './keys/key-inventory.js';
@@ -259,6 +260,11 @@ export class Kms implements AsyncDisposable {
   /** The custom key stores of all accounts and regions. */
   listKeyStores(): readonly StoredKeyStore[] {
     return this.#parts.records.keyStores();
+  }
+
+  /** @see checkCluster */
+  checkKeyStore(id: string, cluster: string): Promise<void> {
+    return checkCluster(this.#parts, id, cluster);
   }
 
   /** The in-memory state that taking or restoring a snapshot has to handle. */

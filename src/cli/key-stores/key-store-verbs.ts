@@ -1,11 +1,8 @@
-import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { ZONES_MIN, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
-import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
 import { AwsSteps } from '../clusters/aws-steps.js';
-import { findCluster } from '../clusters/selection.js';
 import type { SharedOptions } from '../global-options.js';
 import { formatKeyTable } from '../kms/key-text.js';
 import { fetchKeys } from '../kms/key-verbs.js';
@@ -16,13 +13,7 @@ import { Passwords } from '../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
 import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
 import { describeTrouble, keyStoreTable } from './key-store-text.js';
-import {
-  choosePassword,
-  hidePassword,
-  requireFreeCluster,
-  setUpKmsUser,
-  type KmsUserOptions,
-} from './kms-user.js';
+import { choosePassword, hidePassword, setUpKmsUser, type KmsUserOptions } from './kms-user.js';
 
 interface StoreOptions extends SharedOptions {
   /** a name or an id */
@@ -79,8 +70,7 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   const isRepair = hasNewPassword || CloudHsmClusterId !== undefined;
   checkRepair(options, store, { isRepair });
   const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
-  if (isRepair)
-    requireUpdatable(await callOperator(steps.home, 'Status'), onCluster.cluster, store);
+  if (isRepair) await requireUpdatable(steps, store.id, onCluster.cluster);
   const password = choosePassword(options);
   // the login comes first, so that a wrong password leaves the store as it is
   using passwords = new Passwords();
@@ -89,7 +79,6 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
   else if (state === 'FAILED' || (isRepair && state !== 'DISCONNECTED')) {
     await disconnect(steps, store.id);
   }
-  // KMS checks that the cluster is related and free before its kmsuser is touched
   if (CloudHsmClusterId !== undefined) {
     await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
   }
@@ -102,16 +91,10 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
 }
 
 /** KMS would refuse only after the store has been disconnected and kmsuser has been changed. */
-function requireUpdatable(status: InstallationStatus, id: string, store: KeyStoreSummary): void {
-  requireFreeCluster(status, id, store.name);
-  const active = findCluster(status, id).hsms.filter(({ state }) => state === 'ACTIVE');
-  if (new Set(active.map(({ az }) => az)).size >= ZONES_MIN) return;
-  const message = `The cluster ${id} needs active HSMs in ${ZONES_MIN} Availability Zones.`;
-  const error = new ServiceError('CloudHsmClusterInvalidConfigurationException', message);
-  throw withHint(
-    error,
-    `Nothing was changed. \`keyspan hsm list --cluster ${id}\` shows its HSMs.`,
-  );
+async function requireUpdatable({ home }: AwsSteps, id: string, cluster: string): Promise<void> {
+  await callOperator(home, 'KeyStoreCheck', { id, cluster }).catch((error: unknown) => {
+    throw withHint(error, 'Nothing was changed. `keyspan status` shows the clusters.');
+  });
 }
 
 function checkRepair(

@@ -11,7 +11,6 @@ import type {
   KeyStoreSecrets,
 } from '../../core/key-stores/connector.js';
 import type { Vault } from '../../core/vault.js';
-import { ZONES_MIN } from '../../protocol/keyspan/key-stores.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
 import { getFamily } from '../records/cluster.js';
@@ -22,12 +21,14 @@ import type { ServedCluster } from '../served-cluster.js';
 import { ClusterVault } from '../sessions/cluster-vault.js';
 import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import { explainEnforcement, tooFewHsms, toVaultOptions } from './key-store-vault.js';
+import { explainEnforcement, tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 
 export interface CloudHsmConnectorOptions {
   /** the clusters in the CloudHSM API, excluding deleted ones */
   readonly clusters: () => readonly RunningCluster[];
+  /** finds the cluster that a backup was taken of */
+  readonly findBackupSource: (backup: string) => string | undefined;
   readonly placement: () => Promise<Placement>;
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;
@@ -147,6 +148,8 @@ export class CloudHsmConnector
   /** Whether two clusters share a backup history, and therefore a certificate. */
   #isRelated({ id, record }: RunningCluster, former: CloudHsmLocation): boolean {
     if (id === former.cluster || getFamily(record) === former.cluster) return true;
+    // the former cluster may be deleted, and its family with it
+    if (this.#options.findBackupSource(record.sourceBackupId ?? '') === former.cluster) return true;
     const before = this.#options.clusters().find((one) => one.id === former.cluster);
     return before !== undefined && getFamily(before.record) === getFamily(record);
   }

@@ -4,6 +4,9 @@ import type { ServedCluster } from '../served-cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { VaultReaderOptions } from '../sessions/vault-reader.js';
 
+/** Creating or updating a key store, and creating a key, need active HSMs in this many zones. */
+export const ZONES_MIN = 2;
+
 /** AWS's exact wording (KMS developer guide, "Troubleshooting a custom key store"). */
 const UNAVAILABLE = 'KMS cannot communicate with your CloudHSM cluster';
 

@@ -81,6 +81,7 @@ export async function openKmsServices(
 ): Promise<LeaderServices> {
   const cloudHsm = new CloudHsmConnector({
     clusters: () => hsms.control.present(),
+    findBackupSource: (id) => hsms.backups.find(id)?.cluster,
     placement: hsms.networks.placement,
     simulated: context.simulated,
   });

@@ -28,6 +28,7 @@ export const READING_ACTIONS = [
   'KeyFind',
   'KeyList',
   'KeyShow',
+  'KeyStoreCheck',
   'PolicyExplain',
   'TokenList',
   'TokenShow',

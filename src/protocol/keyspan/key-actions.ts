@@ -33,6 +33,8 @@ export const KEY_ACTIONS = {
   }),
   /** `account` and `region` say where an alias is; by default in the installation's */
   KeyShow: object({ key: text({ max: 2_048 }), account, region }),
+  /** fails as UpdateCustomKeyStore would with this cluster once the store is disconnected */
+  KeyStoreCheck: object({ id: text({ max: 64 }), cluster: text({ max: 64 }) }),
   /** runs a KMS action, which is authorized and audited like any other request of its caller */
   KmsCall: object({
     action: text({ max: 128 }),
@@ -115,6 +117,7 @@ export interface KeyPage {
 export interface KeyResults {
   KeyList: KeyPage;
   KeyShow: KeyDetails;
+  KeyStoreCheck: object;
   /** the action's result, with blobs in base64 */
   KmsCall: Readonly<Record<string, unknown>>;
 }

@@ -105,6 +105,3 @@ export function findRepair(store: KeyStoreSummary): KeyStoreRepair | undefined {
 
 /** The HSM user that KMS logs in as. */
 export const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;
-
-/** Creating or updating a key store, and creating a key, need active HSMs in this many zones. */
-export const ZONES_MIN = 2;

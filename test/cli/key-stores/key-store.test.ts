@@ -267,6 +267,20 @@ describe('a failed key store', () => {
     expect(await readLetter()).toBe('dear bob');
   });
 
+  test('stays connected when it cannot move to a cluster, and survives a second loss', async () => {
+    const unrelated = await text('cluster create --initialize');
+    const move = `key-store connect ${store} --cluster`;
+    expect(await failure(`${move} ${unrelated}`)).toMatch(/^CloudHsmClusterNotRelated/);
+    expect(await text('key-store list')).toContain(' CONNECTED');
+    await text(`cluster delete ${unrelated}`);
+
+    const backup = await text(`backup create --cluster ${cluster}`);
+    await text(`cluster delete ${cluster}`);
+    cluster = await text(`cluster create --from-backup ${backup}`);
+    await text(`${move} ${cluster} --reset-password`);
+    expect(await readLetter()).toBe('dear bob');
+  });
+
   test('is deleted only as AWS allows', async () => {
     expect(await failure(`key-store delete ${store}`)).toMatch(/^CustomKeyStoreInvalidState/);
     await text(`key-store disconnect ${store}`);

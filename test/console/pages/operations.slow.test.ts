@@ -318,6 +318,15 @@ describe('an operator', () => {
     await tab.sees('2 of 2');
     scene.cluster = new URL(tab.page.url()).hash.split('=')[1] ?? '';
     await tab.page.goto(repair);
+    // KMS would refuse a cluster with one zone only after the disconnect
+    const [{ HsmId: id } = {}] = await scene.account.active(scene.cluster, 2);
+    await scene.operate('HsmStop', { id });
+    await tab.button('Repair and reconnect').click();
+    await tab.sees('2 Availability Zones');
+    const { keyStores } = await scene.operate('Status');
+    expect(keyStores).toMatchObject([{ state: 'FAILED' }]);
+    await scene.operate('HsmStart', { id });
+    await scene.account.active(scene.cluster, 2);
     await tab.press('Repair and reconnect');
     await tab.sees(/^CONNECTED$/, heading());
     expect(await scene.decrypt(ciphertext)).toBe('dear bob');

@@ -254,6 +254,19 @@ async function update(
   }
 }
 
+/**
+ * Checks whether a store could be updated on this cluster, whatever its connection state is. A
+ * repair asks this before it disconnects the store.
+ * @throws what UpdateCustomKeyStore would throw
+ */
+export async function checkCluster(kms: KmsContext, id: string, cluster: string): Promise<void> {
+  const store = kms.records.keyStores().find((one) => one.id === id);
+  if (!store) throw unknownKeyStore(id);
+  const former = store.place;
+  const { place } = changedLocation(former, { CustomKeyStoreId: id, CloudHsmClusterId: cluster });
+  await check(kms, { ...store, place, former, secret: new Uint8Array(), step: 'update' });
+}
+
 /** Starts connecting. The store's connection state later shows the outcome. */
 async function connectCustomKeyStore(
   kms: KmsContext,

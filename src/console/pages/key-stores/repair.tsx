@@ -18,6 +18,7 @@ import {
   changeKmsUser,
   connect,
   disconnectFully,
+  ifUpdatable,
   setStoreCluster,
   setStorePassword,
   setStoreProxy,
@@ -68,7 +69,7 @@ function ChangeKmsUser(props: { store: KeyStoreSummary; verb: 'create' | 'change
     reconnect(store, setStorePassword(store, kmsuser.value)),
   );
   return (
-    <ActionForm submit={SUBMIT} action={action}>
+    <ActionForm submit={SUBMIT} action={ifUpdatable(store, store.cluster ?? '', action)}>
       <div class="fields">
         <TextField label="Password of the admin" type="password" required {...admin} />
         <TextField label="New password of kmsuser" type="password" required {...kmsuser} />
@@ -91,7 +92,10 @@ function ChangeCluster({ store }: { store: KeyStoreSummary }) {
         Restore a backup of {store.cluster}
       </a>
       {chosen && (
-        <ActionForm submit={SUBMIT} action={reconnect(store, setStoreCluster(store, chosen))}>
+        <ActionForm
+          submit={SUBMIT}
+          action={ifUpdatable(store, chosen, reconnect(store, setStoreCluster(store, chosen)))}
+        >
           <Choice label="New cluster" choices={choices} {...field} value={chosen} />
         </ActionForm>
       )}

@@ -79,6 +79,15 @@ export const disconnectFully = (store: KeyStoreSummary): Action => ({
   },
 });
 
+/** Makes a repair fail before it changes anything, if KMS would refuse to update the store. */
+export const ifUpdatable = ({ id }: KeyStoreSummary, cluster: string, repair: Action): Action => ({
+  command: repair.command,
+  run: async () => {
+    await call('KeyStoreCheck', { id, cluster });
+    await repair.run();
+  },
+});
+
 export const setStorePassword = (store: KeyStoreSummary, value: string): Action =>
   change(store, 'Update', password(value));
 
