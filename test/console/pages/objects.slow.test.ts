@@ -74,6 +74,16 @@ test("a bucket is sorted and filtered as a whole, and shows its keys' aliases", 
   await tab.sees('There is no bucket absent');
 });
 
+test.each([
+  ['objects?bucket=absent&object=a', 'There is no object s3://absent/a'],
+  ['keys?key=alias/absent', 'There is no key alias/absent'],
+  ['keys?key=arn:wrong', 'There is no key arn:wrong'],
+])('%s names what is unknown, without an exception', async (address, message) => {
+  await tab.go(address);
+  await tab.sees(message);
+  expect(await tab.page.getByText('Exception').count()).toBe(0);
+});
+
 test('Access explains a denied S3 request, and the KMS call behind one', async () => {
   const [Bucket, KeyId] = [await scene.bucket(), await scene.key()];
   const Resource = `arn:aws:s3:::${Bucket}/secret`;

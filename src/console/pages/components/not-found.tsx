@@ -1,6 +1,7 @@
 import type { ComponentChildren as Children } from 'preact';
 import { printableName } from '../../../core/text/printable-text.js';
 import { shownCommand } from '../state/actions.js';
+import type { ApiError } from '../state/api.js';
 import { useSettled } from '../state/query.js';
 import { link } from '../state/route.js';
 import { Empty, Page } from './layout.js';
@@ -13,6 +14,10 @@ interface NotFoundProps {
   readonly list: Children;
   readonly children?: Children;
 }
+
+/** Whether a query failed because the name in the address is unknown, or cannot be a name. */
+export const isUnknown = (error: ApiError | undefined): boolean =>
+  /^(?:NotFound|InvalidArn|Validation)Exception$/.test(error?.code ?? '');
 
 /** Says that the address names something that does not exist. */
 export function NotFound({ noun, name, list, children }: NotFoundProps) {

@@ -5,6 +5,7 @@ import { ActionButton } from '../components/action-button.js';
 import { CopyButton } from '../components/command.js';
 import { CodeBlock, Details, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
+import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { callerAt, kmsAction } from '../state/callers.js';
@@ -17,11 +18,13 @@ import { TryKey } from './try-key.js';
 
 export function KeyPage({ reference }: { reference: string }) {
   const { data: key, error } = useQuery('KeyShow', { key: reference });
+  const list = <a href={link('keys')}>All keys</a>;
+  if (isUnknown(error)) return <NotFound noun="key" name={reference} list={list} />;
   return (
     <Page
       title={key ? (key.aliases[0] ?? key.id) : 'Key'}
       badge={key && <Status state={key.state} />}
-      summary={<a href={link('keys')}>All keys</a>}
+      summary={list}
       actions={key && <KeyButtons details={key} />}
     >
       <ErrorNotice error={error} />

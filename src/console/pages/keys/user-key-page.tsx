@@ -6,7 +6,8 @@ import { ActionButton } from '../components/action-button.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
 import { FormButtons } from '../components/form-buttons.js';
 import { HsmName } from '../components/hsm-name.js';
-import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
+import { Details, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { isUnknown, NotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import { defineAction } from '../state/actions.js';
 import { cloudhsmCli } from '../state/callers.js';
@@ -33,6 +34,14 @@ export function UserKeyPage({ login, reference }: { login: Login; reference: str
     if (error?.code === 'HsmNotLoggedIn') currentLogin.value = undefined;
   }, [error]);
   const key = data?.keys.find((one) => 'key-info' in one);
+  const list = <a href={link('keys', { view: 'users' })}>All keys of {user.username}</a>;
+  if (isUnknown(error) || (data && !key)) {
+    return (
+      <NotFound noun="key" name={reference} list={list}>
+        {user.username} can see no key with this reference.
+      </NotFound>
+    );
+  }
   const hsms = clusters.value.find(({ id }) => id === user.cluster)?.hsms ?? [];
   const describeCopy = (id: string) => {
     if (copies?.holding.includes(id)) return <Mark tone="yes">Held</Mark>;
@@ -43,14 +52,8 @@ export function UserKeyPage({ login, reference }: { login: Login; reference: str
     );
   };
   return (
-    <Page
-      title={printableName(String(key?.attributes['label'] || reference))}
-      summary={<a href={link('keys', { view: 'users' })}>All keys of {user.username}</a>}
-    >
+    <Page title={printableName(String(key?.attributes['label'] || reference))} summary={list}>
       <ErrorNotice error={error} />
-      {data && !key && (
-        <Notice tone="warn">{user.username} can see no key with this reference.</Notice>
-      )}
       {key && (
         <div class="columns">
           <Attributes described={key} />

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { printableName } from '../../../core/text/printable-text.js';
 import type { ObjectDetails } from '../../../protocol/keyspan/object-views.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
+import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
 import { listHsmColumns } from '../keys/materials.js';
 import { formatDateTime, plural } from '../state/format.js';
@@ -11,11 +12,11 @@ import { link } from '../state/route.js';
 /** An object, and each key on which reading it depends. */
 export function KeyChain({ bucket, name }: { bucket: string; name: string }) {
   const { data, error } = useQuery('ObjectShow', { bucket, key: name });
+  const list = <a href={link('objects', { bucket })}>All objects of {printableName(bucket)}</a>;
+  if (isUnknown(error))
+    return <NotFound noun="object" name={`s3://${bucket}/${name}`} list={list} />;
   return (
-    <Page
-      title={printableName(name)}
-      summary={<a href={link('objects', { bucket })}>All objects of {bucket}</a>}
-    >
+    <Page title={printableName(name)} summary={list}>
       <ErrorNotice error={error} />
       {data && (
         <ol class="key-chain" aria-label="Chain of keys">
@@ -108,7 +109,11 @@ function KmsLinks({ keyArn, kms }: { keyArn: string; kms: NonNullable<ObjectDeta
             ['Encryption context', context],
           ]}
         />
-        <ErrorNotice error={error} />
+        {error?.code === 'NotFoundException' ? (
+          <Notice tone="warn">The key no longer exists, so nobody can read the object.</Notice>
+        ) : (
+          <ErrorNotice error={error} />
+        )}
         {key && key.state !== 'Enabled' && (
           <Notice tone="warn">Nobody can read the object while its key is in this state.</Notice>
         )}
