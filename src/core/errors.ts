@@ -101,10 +101,15 @@ export const ERRORS = {
     'the external key store proxy refused the credential',
   XksProxyInvalidConfigurationException: 'the external key store proxy is not configured correctly',
   XksProxyInvalidResponseException: 'the external key store proxy returned an invalid response',
+  XksProxyUriEndpointInUseException: 'another key store has the same private DNS name',
   XksProxyUriInUseException: 'another key store has the same proxy and path',
   XksProxyUriUnreachableException:
     'the external key store proxy cannot be reached, or all its key managers are unavailable',
-  XksProxyVpcEndpointServiceNotFoundException: 'there are no VPC endpoint services',
+  XksProxyVpcEndpointServiceInUseException: 'another key store has the same endpoint service',
+  XksProxyVpcEndpointServiceInvalidConfigurationException:
+    "the endpoint service does not meet KMS's requirements",
+  XksProxyVpcEndpointServiceNotFoundException:
+    'the endpoint service is unknown, or does not allow KMS',
   // HSM: errors returned by an HSM's authority
   HsmAlreadyExists: 'the HSM already has a user or key with this name',
   HsmAttributeRefused: 'a key attribute cannot have this value',

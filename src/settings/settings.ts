@@ -35,6 +35,11 @@ function clustersByRegion(value: unknown): Readonly<Record<string, string>> {
   throw new SchemaError(`names ${unexpected}, which is not a region`);
 }
 
+const hostAndPort = types.matching(
+  (text) => /^(?:[\w.-]+|\[[\da-f:]+\])(?::\d+)?$/i.test(text) && URL.canParse(`https://${text}`),
+  'a host, with or without a port',
+);
+
 function requestQuotas(given: unknown): boolean | Record<string, number> {
   const value = toFlag(given);
   if (typeof value === 'boolean') return value;
@@ -239,6 +244,7 @@ export const SETTINGS = {
   keyStoreCa: { type: types.path },
   keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
   keyStorePrivateKey: { type: types.path },
+  keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema) }, default: {} },
   keyStoreTimeoutMs: { type: types.integer(1, 10_000), default: XKS_BOUNDS.answer_ms },
 
   // CloudHSM API

@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readOrganization } from '../../src/auth/organization.js';
-import { keyspan } from '../support/daemon/command.js';
 import {
   ACCOUNT,
   allow,
@@ -21,7 +20,7 @@ afterAll(() => scene?.[Symbol.asyncDispose]());
 /** Seeds the organizations of the two accounts. */
 function join(own: string, other: string) {
   const accounts = { [ACCOUNT]: { organization: own }, [OTHER_ACCOUNT]: { organization: other } };
-  return keyspan(['seed', scene.daemon.writeSeed({ accounts })], { home: scene.daemon.home.root });
+  return scene.operate('Seed', { path: scene.daemon.writeSeed({ accounts }) });
 }
 
 test.each([
@@ -34,7 +33,7 @@ test.each([
 });
 
 test('a seed with a malformed organization is refused', async () => {
-  expect((await join('ours', 'none')).stderr).toContain('must be an id such as o-');
+  await expect(join('ours', 'none')).rejects.toThrow('must be an id such as o-');
 });
 
 test.each([
@@ -57,7 +56,7 @@ test.each([
   await scene.s3.putBucketPolicy({ Bucket, Policy });
   const [kms, s3] = [scene.kmsAs('stranger'), scene.as('stranger')];
   const tryAs = async (organization: string): Promise<boolean[]> => {
-    expect(await join(ID, organization)).toMatchObject({ code: 0 });
+    await join(ID, organization);
     const requests = [
       kms.encrypt({ KeyId, Plaintext: Buffer.of(1) }),
       s3.listObjectsV2({ Bucket }),

@@ -23,6 +23,8 @@ export interface ActionContext {
   readonly tags: readonly Tag[];
   readonly vpcsPerRegion: number;
   readonly zonesWithoutCloudHsm?: readonly string[];
+  /** the ids of connected external key stores, by the name of their endpoint service */
+  readonly keyStoreServices?: () => ReadonlyMap<string, string>;
   /** simulated time, in milliseconds since 1970 */
   readonly nowMs: number;
 }

@@ -5,7 +5,7 @@ import { integer, list, type Fields, type ParamsOf } from '../../protocol/aws/sh
 import type { Kind } from '../../cluster/vpc/kinds.js';
 import type { Network } from '../../cluster/vpc/network.js';
 import type { Resource } from '../../cluster/vpc/records.js';
-import { TEXT, type Ec2Action, type Ec2Result } from './action.js';
+import { TEXT, type ActionContext, type Ec2Action, type Ec2Result } from './action.js';
 import { FILTERS, filterTable, readFilters } from './filters.js';
 
 export const PAGING = {
@@ -54,7 +54,7 @@ export interface Description<K extends Kind> {
   readonly element: string;
   /** see `filterTable` */
   readonly filters: string;
-  readonly describe: (resource: Resource<K>, network: Network) => Ec2Result;
+  readonly describe: (resource: Resource<K>, network: Network, context: ActionContext) => Ec2Result;
 }
 
 const COMMON = { ...PAGING, Filter: FILTERS };
@@ -66,7 +66,8 @@ export function describeAction<K extends Kind>(kind: K, description: Description
   const byId = (network: Network, id: string): Resource<K> => network.require(kind, id);
   const finders = Object.entries({ [ids]: byId, ...names });
   const lists = Object.fromEntries(finders.map(([name]) => [name, list(TEXT)]));
-  const run: Ec2Action<ParamsOf<typeof COMMON>>['run'] = (params, { network }) => {
+  const run: Ec2Action<ParamsOf<typeof COMMON>>['run'] = (params, context) => {
+    const { network } = context;
     const isWanted = readFilters(table, params.Filter);
     const given = params as Readonly<Record<string, readonly string[] | undefined>>;
     const named = finders.flatMap(
@@ -77,7 +78,7 @@ export function describeAction<K extends Kind>(kind: K, description: Description
       throw new KeyspanError('InvalidParameterCombination', message);
     }
     const resources = named.length > 0 ? [...new Set(named)] : network.list(kind);
-    const described = resources.map((one): Positioned => [one.id, describe(one, network)]);
+    const described = resources.map((one): Positioned => [one.id, describe(one, network, context)]);
     return paginate(
       element,
       described.filter(([, item]) => isWanted(item)),

@@ -17,7 +17,11 @@ import { formatArn, type Ec2Actions, type Ec2Result } from './action.js';
 import { CLASSIC_LINK_ACTIONS } from './classic-link.js';
 import { asksForDefaultVpc, DEFAULT_VPC_ACTIONS, provideDefaultVpc } from './default-vpc.js';
 import { ELASTIC_IP_ACTIONS } from './elastic-ips.js';
-import { ENDPOINT_SERVICE_ACTIONS } from './endpoint-services.js';
+import { CATALOG_ACTIONS } from './endpoints/catalog.js';
+import { CONNECTION_ACTIONS } from './endpoints/connections.js';
+import { ENDPOINT_ACTIONS } from './endpoints/endpoints.js';
+import { PREFIX_LIST_ACTIONS } from './endpoints/prefix-lists.js';
+import { SERVICE_ACTIONS } from './endpoints/services.js';
 import { RULE_ACTIONS } from './group-rules.js';
 import { INTERFACE_ACTIONS } from './interfaces.js';
 import { INTERNET_GATEWAY_ACTIONS } from './internet-gateways.js';
@@ -33,18 +37,22 @@ import { VPC_ACTIONS } from './vpcs.js';
 export const EC2_ACTIONS: Ec2Actions = {
   ...ACL_ACTIONS,
   ...ACL_ENTRY_ACTIONS,
+  ...CATALOG_ACTIONS,
   ...CLASSIC_LINK_ACTIONS,
+  ...CONNECTION_ACTIONS,
   ...DEFAULT_VPC_ACTIONS,
   ...ELASTIC_IP_ACTIONS,
-  ...ENDPOINT_SERVICE_ACTIONS,
+  ...ENDPOINT_ACTIONS,
   ...GROUP_ACTIONS,
   ...INTERFACE_ACTIONS,
   ...INTERNET_GATEWAY_ACTIONS,
   ...NAT_GATEWAY_ACTIONS,
+  ...PREFIX_LIST_ACTIONS,
   ...REGION_ACTIONS,
   ...ROUTE_ACTIONS,
   ...ROUTE_TABLE_ACTIONS,
   ...RULE_ACTIONS,
+  ...SERVICE_ACTIONS,
   ...SUBNET_ACTIONS,
   ...TAG_ACTIONS,
   ...VPC_ACTIONS,
@@ -54,6 +62,8 @@ export interface Ec2Options extends AccessParts, AuditOptions {
   readonly networks: () => Promise<Networks>;
   readonly vpcsPerRegion: number;
   readonly zonesWithoutCloudHsm: readonly string[];
+  /** see `ActionContext` */
+  readonly keyStoreServices: () => ReadonlyMap<string, string>;
   /** waits until the clusters that count as deleted have left their networks */
   readonly finishDeletions: () => Promise<void>;
 }
@@ -116,11 +126,12 @@ async function run(
   options: Ec2Options,
   { name, action, params: { DryRun, ...params }, tags, scope }: Request,
 ): Promise<Ec2Result> {
-  const { vpcsPerRegion, zonesWithoutCloudHsm, simulated } = options;
+  const { vpcsPerRegion, zonesWithoutCloudHsm, keyStoreServices, simulated } = options;
+  const settings = { vpcsPerRegion, zonesWithoutCloudHsm, keyStoreServices };
   const networks = await options.networks();
   const needsDefaultVpc = asksForDefaultVpc(name, params);
   const work = (network: Network): Ec2Result => {
-    const context = { network, tags, vpcsPerRegion, zonesWithoutCloudHsm, nowMs: simulated() };
+    const context = { network, tags, ...settings, nowMs: simulated() };
     if (needsDefaultVpc) provideDefaultVpc(context);
     // the cast is safe, because the parameters were parsed with this action's fields
     return action.run(params as never, context) ?? { return: true };

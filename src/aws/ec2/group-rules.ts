@@ -16,12 +16,13 @@ import {
   type Ec2Result,
 } from './action.js';
 import { describeAction } from './describe.js';
+import { requirePrefixList } from './endpoints/prefix-lists.js';
 import { PERMISSIONS, readRules, requirePeerGroup, type Direction } from './permissions.js';
 import { DESCRIPTION, findGroupId, GROUP, requireGroup, splitPeer } from './security-groups.js';
 import { PORT, readEitherBlock, readPorts } from './traffic.js';
 
 function describeRule(rule: GroupRule, network: Network): Ec2Result {
-  const { ipv4, ipv6, group } = splitPeer(rule);
+  const { ipv4, ipv6, group, prefixList } = splitPeer(rule);
   return {
     securityGroupRuleId: rule.id,
     securityGroupRuleArn: formatArn(network, rule.id),
@@ -33,6 +34,7 @@ function describeRule(rule: GroupRule, network: Network): Ec2Result {
     toPort: rule.toPort,
     cidrIpv4: ipv4,
     cidrIpv6: ipv6,
+    prefixListId: prefixList,
     referencedGroupInfo: group && { groupId: group, userId: network.account },
     description: rule.description,
     tagSet: describeTags(rule),
@@ -135,17 +137,21 @@ const RULE = {
   CidrIpv4: TEXT,
   CidrIpv6: TEXT,
   ReferencedGroupId: TEXT,
+  PrefixListId: TEXT,
   Description: DESCRIPTION,
 };
 
+function readPeer(given: ParamsOf<typeof RULE>, direction: Direction): string {
+  const { CidrIpv4, CidrIpv6, ReferencedGroupId: GroupId, PrefixListId } = given;
+  requireOne(given, ['CidrIpv4', 'CidrIpv6', 'ReferencedGroupId', 'PrefixListId']);
+  if (PrefixListId !== undefined) return requirePrefixList(direction.network, PrefixListId);
+  if (GroupId !== undefined) return requirePeerGroup({ GroupId }, direction);
+  return readEitherBlock(CidrIpv4, CidrIpv6);
+}
+
 function replaceRule(direction: Direction, old: GroupRule, given: ParamsOf<typeof RULE>): void {
   const { network, group, isEgress } = direction;
-  const { CidrIpv4, CidrIpv6, ReferencedGroupId: GroupId } = given;
-  requireOne(given, ['CidrIpv4', 'CidrIpv6', 'ReferencedGroupId']);
-  const peer =
-    GroupId === undefined
-      ? readEitherBlock(CidrIpv4, CidrIpv6)
-      : requirePeerGroup({ GroupId }, direction);
+  const peer = readPeer(given, direction);
   const description = given.Description || undefined;
   network.delete(old);
   addRule(network, group, { ...readPorts(given), isEgress, peer, description }, old);

@@ -13,7 +13,7 @@ import {
 import { createInterface } from '../../cluster/vpc/interfaces.js';
 import { findKind } from '../../cluster/vpc/kinds.js';
 import type { Network } from '../../cluster/vpc/network.js';
-import type { NetworkInterface, Subnet } from '../../cluster/vpc/records.js';
+import type { NetworkInterface } from '../../cluster/vpc/records.js';
 import { getZoneId } from '../../cluster/vpc/regions.js';
 import {
   action,
@@ -51,9 +51,9 @@ function readAddresses(params: ParamsOf<typeof ADDRESSES>): (string | undefined)
 }
 
 /** An interface without groups gets its VPC's default group. */
-function readGroups(
+export function readGroups(
   network: Network,
-  place: Subnet | NetworkInterface,
+  place: Pick<NetworkInterface, 'id' | 'vpcId'>,
   ids: readonly string[] = [],
 ): string[] {
   const max = LIMITS.vpc_groups_per_interface_max;
@@ -68,6 +68,12 @@ function readGroups(
 const formatDnsName = (address: string, { region }: Network): string =>
   `ip-${address.replaceAll('.', '-')}.` +
   (region === 'us-east-1' ? 'ec2.internal' : `${region}.compute.internal`);
+
+/** The type of an interface, by the kind of its owner. */
+const TYPES: Readonly<Record<string, string>> = {
+  natgateway: 'nat_gateway',
+  'vpc-endpoint': 'vpc_endpoint',
+};
 
 function describeInterface(eni: NetworkInterface, network: Network): Ec2Result {
   const { id, owner } = eni;
@@ -86,7 +92,7 @@ function describeInterface(eni: NetworkInterface, network: Network): Ec2Result {
     availabilityZone: zone,
     availabilityZoneId: getZoneId(network.region, zone),
     description: eni.description,
-    interfaceType: findKind(owner ?? '') === 'natgateway' ? 'nat_gateway' : 'interface',
+    interfaceType: TYPES[findKind(owner ?? '') ?? ''] ?? 'interface',
     requesterManaged: owner !== undefined,
     status: owner === undefined ? 'available' : 'in-use',
     attachment: owner && {

@@ -7,6 +7,7 @@ import type { Network } from '../../cluster/vpc/network.js';
 import type { SecurityGroup } from '../../cluster/vpc/records.js';
 import { findGroupByName, type NewRule } from '../../cluster/vpc/security-groups.js';
 import { ID, TEXT } from './action.js';
+import { requirePrefixList } from './endpoints/prefix-lists.js';
 import { DESCRIPTION } from './security-groups.js';
 import { PORT, readIpv6Block, readPorts } from './traffic.js';
 
@@ -58,8 +59,6 @@ export function readRules(params: ParamsOf<typeof PERMISSIONS>, direction: Direc
 
 function readPermission(permission: Permission, direction: Direction): NewRule[] {
   const { IpRanges = [], Ipv6Ranges = [], Groups = [], PrefixListIds = [] } = permission;
-  if (PrefixListIds.length > 0)
-    throw new KeyspanError('Unsupported', 'Keyspan has no prefix lists.');
   const common = { ...readPorts(permission), isEgress: direction.isEgress };
   const toRule = (peer: string, { Description }: { Description?: string }): NewRule => ({
     ...common,
@@ -70,6 +69,9 @@ function readPermission(permission: Permission, direction: Direction): NewRule[]
     ...IpRanges.map((one) => toRule(parseCidr(one.CidrIp, 'cidrIp').text, one)),
     ...Ipv6Ranges.map((one) => toRule(readIpv6Block(one.CidrIpv6, 'cidrIpv6'), one)),
     ...Groups.map((one) => toRule(requirePeerGroup(one, direction), one)),
+    ...PrefixListIds.map((one) =>
+      toRule(requirePrefixList(direction.network, one.PrefixListId), one),
+    ),
   ];
 }
 

@@ -14,6 +14,7 @@ import {
   type Ec2Actions,
   type Ec2Result,
 } from './action.js';
+import { getPrefixListId } from './endpoints/prefix-lists.js';
 import { isIpv6Block, readEitherBlock } from './traffic.js';
 
 type RouteTable = Resource<'route-table'>;
@@ -37,7 +38,7 @@ function findTarget(network: Network, id: string): Resource | undefined {
   return kind && TARGETS[kind] ? network.find(kind, id) : undefined;
 }
 
-export function describeRoutes({ vpcId, routes }: RouteTable, network: Network): Ec2Result[] {
+export function describeRoutes({ id, vpcId, routes }: RouteTable, network: Network): Ec2Result[] {
   const local = network.require('vpc', vpcId).blocks.map(({ cidr }) => ({
     destinationCidrBlock: cidr,
     gatewayId: 'local',
@@ -50,7 +51,16 @@ export function describeRoutes({ vpcId, routes }: RouteTable, network: Network):
     origin: 'CreateRoute',
     state: findTarget(network, target)?.vpcId === vpcId ? 'active' : 'blackhole',
   }));
-  return [...local, ...added];
+  const toEndpoints = network
+    .where('vpc-endpoint', 'vpcId', vpcId)
+    .filter(({ routeTableIds }) => routeTableIds.includes(id))
+    .map((endpoint) => ({
+      destinationPrefixListId: getPrefixListId(endpoint.serviceName),
+      gatewayId: endpoint.id,
+      origin: 'CreateRoute',
+      state: 'active',
+    }));
+  return [...local, ...added, ...toEndpoints];
 }
 
 /** Finds the table, and splits its routes into the one to this destination and the others. */

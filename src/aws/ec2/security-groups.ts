@@ -66,7 +66,10 @@ export function findGroupId(reference: GroupReference, network: Network): (strin
 }
 
 /** A rule's peer, under the one name that fits it. */
-export function splitPeer({ peer }: GroupRule): { ipv4?: string; ipv6?: string; group?: string } {
+export function splitPeer({
+  peer,
+}: GroupRule): Partial<Record<'ipv4' | 'ipv6' | 'group' | 'prefixList', string>> {
+  if (peer.startsWith('pl-')) return { prefixList: peer };
   if (findKind(peer)) return { group: peer };
   return isIpv6Block(peer) ? { ipv6: peer } : { ipv4: peer };
 }
@@ -93,7 +96,9 @@ function describePermissions(rules: readonly GroupRule[], userId: string): Ec2Re
       ipv6Ranges: peers.flatMap(({ ipv6, description }) =>
         ipv6 ? { cidrIpv6: ipv6, description } : [],
       ),
-      prefixListIds: [],
+      prefixListIds: peers.flatMap(({ prefixList, description }) =>
+        prefixList ? { prefixListId: prefixList, description } : [],
+      ),
     };
   });
 }

@@ -86,6 +86,7 @@ function deleteVpc(network: Network, vpc: Vpc): void {
     'security-group',
     'route-table',
     'network-acl',
+    'vpc-endpoint',
   ] as const;
   const defaults = [vpc.defaultGroup, vpc.mainRouteTable.to, vpc.defaultAcl];
   const contents = kinds.flatMap((kind) => network.where(kind, 'vpcId', vpc.id));

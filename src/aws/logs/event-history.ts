@@ -79,6 +79,8 @@ const RESOURCE_TYPES: ReadonlyMap<string, string> = new Map(
     'ec2:natgateway': 'AWS::EC2::NatGateway',
     'ec2:route-table': 'AWS::EC2::RouteTable',
     'ec2:network-acl': 'AWS::EC2::NetworkAcl',
+    'ec2:vpc-endpoint': 'AWS::EC2::VPCEndpoint',
+    'ec2:vpc-endpoint-service': 'AWS::EC2::VPCEndpointService',
     'ec2:elastic-ip': 'AWS::EC2::EIP',
   }),
 );

@@ -72,6 +72,18 @@ export const KINDS = {
     notFound: 'NatGatewayNotFound',
     malformed: 'NatGatewayMalformed',
   },
+  'vpc-endpoint': {
+    prefix: 'vpce',
+    noun: 'Vpc Endpoint Id',
+    notFound: 'InvalidVpcEndpointId.NotFound',
+    malformed: 'InvalidVpcEndpointId.Malformed',
+  },
+  'vpc-endpoint-service': {
+    prefix: 'vpce-svc',
+    noun: 'VpcEndpointService Id',
+    notFound: 'InvalidVpcEndpointServiceId.NotFound',
+    malformed: 'InvalidVpcEndpointServiceId.Malformed',
+  },
 } as const satisfies Record<string, KindInfo>;
 export type Kind = keyof typeof KINDS;
 
@@ -80,7 +92,7 @@ const BY_PREFIX = new Map<string, Kind>(ALL_KINDS.map((kind) => [KINDS[kind].pre
 
 /** The kind of resource that an id stands for; undefined if it is malformed. */
 export const findKind = (id: string): Kind | undefined =>
-  BY_PREFIX.get(/^([a-z]+)-[0-9a-f]{1,17}$/.exec(id)?.[1] ?? '');
+  BY_PREFIX.get(/^([a-z-]+)-[0-9a-f]{1,17}$/.exec(id)?.[1] ?? '');
 
 /** An id of a resource or an association: the prefix and 17 hex digits. */
 export const newId = (prefix: string): string => `${prefix}-0${randomBytes(8).toString('hex')}`;

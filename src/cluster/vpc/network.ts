@@ -59,6 +59,20 @@ export class Network implements Scope {
     throw new KeyspanError(malformed, `Invalid id: "${id}" (expecting "${prefix}-...")`);
   }
 
+  /** The network of any account in this region. Changes to another account's are not committed. */
+  ofAccount(account: string): Network {
+    if (account === this.account) return this;
+    return new Network({ account, region: this.region }, this.#stored, this.#storeId);
+  }
+
+  /** The networks of all accounts in this region, which endpoint services connect. */
+  ofAllAccounts(): Network[] {
+    const accounts = this.#stored
+      .entries(KEYSPACE.networks)
+      .flatMap(({ key }) => key.split('/')[1] ?? []);
+    return Array.from(new Set([this.account, ...accounts]), (account) => this.ofAccount(account));
+  }
+
   /** A subnet's id ends in a checksum, so that it is recognized even after its record is gone. */
   newSubnetId(): string {
     return this.#addChecksum(`subnet-0${randomBytes(4).toString('hex')}`);
@@ -80,7 +94,10 @@ export class Network implements Scope {
   /** The stored resources by id, followed by those that this request changed. */
   list<K extends Kind>(kind: K): Resource<K>[] {
     const stored = this.#stored.entries(`${this.#prefix}${KINDS[kind].prefix}-`);
-    const unchanged = stored.map(({ value }) => value).filter(({ id }) => !this.#changes.has(id));
+    // `vpce-` is also the start of `vpce-svc-`
+    const unchanged = stored
+      .map(({ value }) => value)
+      .filter(({ id }) => !this.#changes.has(id) && findKind(id) === kind);
     const changed = [...this.#changes].flatMap(([id, one]) => (findKind(id) === kind && one) || []);
     return [...unchanged, ...changed] as Resource<K>[];
   }

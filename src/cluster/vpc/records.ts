@@ -102,7 +102,7 @@ const SCHEMAS = {
     protocol: name,
     fromPort: port,
     toPort: port,
-    /** an IPv4 or IPv6 block, or the id of a group */
+    /** an IPv4 or IPv6 block, or the id of a group or a prefix list */
     peer: name,
     description: optional(description),
   }),
@@ -114,7 +114,7 @@ const SCHEMAS = {
     groupIds: list(name, { max: LIMITS.vpc_groups_per_interface_max }),
     description,
     sourceDestCheck: flag,
-    /** the cluster or NAT gateway that created it and will delete it */
+    /** the cluster, NAT gateway or VPC endpoint that created it and will delete it */
     owner: optional(name),
   }),
   'internet-gateway': object({ ...common, vpcId: nullable(name) }),
@@ -145,6 +145,36 @@ const SCHEMAS = {
     /** simulated time, in milliseconds since 1970 */
     createdMs: int({ min: 0 }),
   }),
+  'vpc-endpoint': object({
+    ...inVpc,
+    type: oneOf('Gateway', 'Interface'),
+    serviceName: name,
+    /** the account that offers the service; absent for AWS's services */
+    serviceOwner: optional(name),
+    /** whether the service required acceptance when the endpoint was created */
+    needsAcceptance: flag,
+    /** absent for the policy that allows everything */
+    policy: optional(text({ max: LIMITS.vpc_endpoint_policy_max_chars })),
+    /** of a gateway endpoint; they may have been deleted since */
+    routeTableIds: list(name, { max: LIMITS.vpc_route_tables_max }),
+    /** of an interface endpoint, whose subnets are those of the interfaces that it owns */
+    groupIds: list(name, { max: LIMITS.vpc_groups_per_interface_max }),
+    hasPrivateDns: flag,
+    isDnsInboundOnly: flag,
+    createdMs: int({ min: 0 }),
+  }),
+  'vpc-endpoint-service': object({
+    ...common,
+    vpcId: oneOf(null),
+    loadBalancers: list(name, { min: 1, max: LIMITS.vpc_load_balancers_per_service_max }),
+    acceptanceRequired: flag,
+    privateDns: optional(object({ name, isVerified: flag })),
+    principals: list(text({ max: 1_024 }), { max: LIMITS.vpc_principals_per_service_max }),
+    /** kept here, because the endpoints may belong to other accounts */
+    decisions: list(object({ endpoint: name, isAccepted: flag }), {
+      max: LIMITS.vpc_decisions_per_service_max,
+    }),
+  }),
 } satisfies Record<Kind, Schema<unknown>>;
 
 export type Resource<K extends Kind = Kind> = Infer<(typeof SCHEMAS)[K]>;
@@ -153,6 +183,8 @@ export type Subnet = Resource<'subnet'>;
 export type SecurityGroup = Resource<'security-group'>;
 export type GroupRule = Resource<'security-group-rule'>;
 export type NetworkInterface = Resource<'network-interface'>;
+export type Endpoint = Resource<'vpc-endpoint'>;
+export type EndpointService = Resource<'vpc-endpoint-service'>;
 
 function getSchema(id: string): Schema<Resource> {
   const kind = findKind(id);

@@ -79,9 +79,10 @@ export function listGroupUsers(
   { id, vpcId }: SecurityGroup,
 ): Pick<Resource, 'id'>[] {
   const interfaces = network.where('network-interface', 'vpcId', vpcId);
+  const endpoints = network.where('vpc-endpoint', 'vpcId', vpcId);
   const rules = network.where('security-group-rule', 'peer', id);
   return [
-    ...interfaces.filter(({ groupIds }) => groupIds.includes(id)),
+    ...[...endpoints, ...interfaces].filter(({ groupIds }) => groupIds.includes(id)),
     ...rules.flatMap(({ groupId }) => (groupId === id ? [] : { id: groupId })),
   ];
 }

@@ -14,6 +14,16 @@ export const VPC_LIMITS = {
   vpc_groups_per_interface_max: 5,
   vpc_addresses_per_interface_max: 50,
   vpc_nat_gateways_per_zone_max: 5,
+  vpc_interface_endpoints_max: 50,
+  vpc_gateway_endpoints_per_region_max: 20,
+  vpc_endpoint_policy_max_chars: 20_480,
+  vpc_endpoint_services_per_region_max: 100,
+  vpc_load_balancers_per_service_max: 50,
+  vpc_principals_per_service_max: 100,
+  /** endpoints whose connection a service has accepted or rejected */
+  vpc_decisions_per_service_max: 1_000,
+  /** the endpoints or services that one request can name */
+  ec2_batch_max: 25,
   /** the quota grows with the setting `vpcsPerRegion` */
   vpc_elastic_ips_per_region_min: 5,
   ec2_tags_max: 50,

@@ -89,6 +89,7 @@ function createEc2Service(options: AwsOptions): AwsService {
       finishDeletions: () => hsms.control.finishDeletions(),
       vpcsPerRegion: config.vpcsPerRegion,
       zonesWithoutCloudHsm: config.zonesWithoutCloudHsm,
+      keyStoreServices: () => listKeyStoreServices(options.kms),
       identities: callers.directory,
       simulated,
       events,
@@ -97,6 +98,18 @@ function createEc2Service(options: AwsOptions): AwsService {
   };
   return { signingName: 'ec2', load: once(open) };
 }
+
+/** On AWS, KMS has an endpoint to the service of each external key store that is connected. */
+const listKeyStoreServices = (kms: Kms): Map<string, string> =>
+  new Map(
+    kms
+      .listKeyStores()
+      .flatMap(({ id, connection, place }) =>
+        connection === 'CONNECTED' && place.type === 'EXTERNAL_KEY_STORE' && place.serviceName
+          ? [[place.serviceName, id] as const]
+          : [],
+      ),
+  );
 
 function createLogsService(options: AwsOptions): AwsService {
   const open = async (): Promise<AwsOperations> => {

@@ -1,3 +1,4 @@
+import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Logger } from '../../core/system/log.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
@@ -10,6 +11,7 @@ export interface ExternalKeyStoreParts {
   readonly store: Store;
   readonly vaults: VaultDirectory;
   readonly log: Logger;
+  readonly findService?: FindService | undefined;
   /** the CA of this installation's own XKS proxy, if it runs one, in PEM */
   readonly ownCa: string;
 }
@@ -30,5 +32,5 @@ export function openExternalKeyStores(
     ca: `${ownCa}\n${more}`,
     identity: readIdentity('keyStore', keyStoreCertificate, keyStorePrivateKey),
   };
-  return new ExternalKeyStores({ ...parts, settings });
+  return new ExternalKeyStores({ ...parts, settings, targets: config.keyStoreTargets });
 }

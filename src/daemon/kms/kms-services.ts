@@ -1,7 +1,9 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
+import { findService as findEndpointService } from '../../cluster/vpc/endpoint-services.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
+import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { CompletedRequests } from '../../websocket/idempotency.js';
 import type { KmsForwarder } from '../../aws/kms/following.js';
@@ -37,12 +39,12 @@ export async function openKms(
   context: DaemonContext,
   { clusters, account, region }: ServedClusters,
   cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
-  forward?: KmsForwarder,
+  { forward, findService }: { forward?: KmsForwarder; findService?: FindService },
 ): Promise<ClientServices> {
   const { config, store, sealer, secrets, clock, events, log, cleanup } = context;
   const vaults = createVaultDirectory(clusters, config);
   const { certificate: ownCa } = await secrets.authority('operator');
-  const external = openExternalKeyStores(config, { store, vaults, ownCa, log });
+  const external = openExternalKeyStores(config, { store, vaults, ownCa, log, findService });
   cleanup.defer(() => external[Symbol.dispose]());
   // read it once now, so that an unreadable file fails startup
   readAttestationRoots(config.attestationRoots);
@@ -85,7 +87,9 @@ export async function openKmsServices(
     placement: hsms.networks.placement,
     simulated: context.simulated,
   });
-  const served = await openKms(context, hsms, cloudHsm);
+  const findService: FindService = async (owner, name) =>
+    findEndpointService(await (await hsms.networks.open()).networks.read(owner), name);
+  const served = await openKms(context, hsms, cloudHsm, { findService });
   const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters: hsms.clusters }));
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }

@@ -80,7 +80,9 @@ export async function startFollower(
   const pkcs11 = await serveApplications(context, hsms, operator);
 
   const keyStores = new CloudHsmOpener(() => hsms.control.present());
-  const { kms, callers } = await openKms(context, hsms, keyStores, forwardKms(machine));
+  const { kms, callers } = await openKms(context, hsms, keyStores, {
+    forward: forwardKms(machine),
+  });
   opened.kms = kms;
   machine.server.handle(WRITE_USAGE, () => kms.memory.write());
   // caches that were being opened took no part in the leader's waits

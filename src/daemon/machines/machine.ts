@@ -63,6 +63,7 @@ const COMMON_SETTINGS = [
   'grantDelayMs',
   'hsmsPerRegion',
   'keyStoreAddresses',
+  'keyStoreTargets',
   'kms',
   'pkcs11Profile',
   'region',

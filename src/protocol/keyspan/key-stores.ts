@@ -60,6 +60,12 @@ const ADVICE: Readonly<Record<string, string>> = {
   XKS_PROXY_TIMED_OUT:
     'The proxy did not respond in time. Speed it up or raise ' +
     'keyStoreTimeoutMs, and then reconnect.',
+  XKS_VPC_ENDPOINT_SERVICE_NOT_FOUND:
+    'The VPC endpoint service was deleted, or its allowed principals lack ' +
+    'cks.kms.REGION.amazonaws.com. Correct that, and then reconnect.',
+  XKS_VPC_ENDPOINT_SERVICE_INVALID_CONFIGURATION:
+    "The VPC endpoint service requires acceptance, or the proxy's endpoint is not its " +
+    'verified private DNS name. Correct that, and then reconnect.',
 };
 const UNKNOWN =
   'The log of the daemon has the reason: run keyspan logs. Remove the cause, and then reconnect.';

@@ -323,8 +323,7 @@ describe('an operator', () => {
     await scene.operate('HsmStop', { id });
     await tab.button('Repair and reconnect').click();
     await tab.sees('2 Availability Zones');
-    const { keyStores } = await scene.operate('Status');
-    expect(keyStores).toMatchObject([{ state: 'FAILED' }]);
+    expect(await scene.state(CustomKeyStoreId ?? '')).toMatch(/^FAILED/);
     await scene.operate('HsmStart', { id });
     await scene.account.active(scene.cluster, 2);
     await tab.press('Repair and reconnect');

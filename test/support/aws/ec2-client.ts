@@ -78,7 +78,7 @@ export class Ec2Client implements Disposable {
   /** Counts the resources of each kind that has any. */
   async count(): Promise<Record<string, number>> {
     const kinds = `Vpcs Subnets SecurityGroups SecurityGroupRules NetworkInterfaces RouteTables
-      NetworkAcls InternetGateways NatGateways Addresses`.split(/\s+/);
+      NetworkAcls InternetGateways NatGateways Addresses VpcEndpoints`.split(/\s+/);
     const counts = kinds.map(async (kind) => [kind, (await this.list(kind)).length] as const);
     return Object.fromEntries((await Promise.all(counts)).filter(([, count]) => count > 0));
   }

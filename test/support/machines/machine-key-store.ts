@@ -4,7 +4,7 @@ import { eventually } from '../daemon/daemon-fixture.js';
 import { ROOT_KEY, type Machine } from './machines.js';
 import { OpensslAuthorities } from '../cryptography/openssl-authorities.js';
 
-const PASSWORD = 'changeme-please';
+export const PASSWORD = 'changeme-please';
 
 /**
  * Creates a cluster with HSMs in two zones, and a connected key store on it, through one machine.

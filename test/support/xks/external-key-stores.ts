@@ -1,9 +1,10 @@
 import type { KeyStoreId } from '../../../src/core/ids.js';
 import type { KeyStore, ProxyLocation } from '../../../src/core/key-stores/connector.js';
-import type { VaultDirectory } from '../../../src/core/vault.js';
-import type { Store } from '../../../src/store/store.js';
 import { AllowedAddresses } from '../../../src/aws/xks/client/allowed-addresses.js';
-import { ExternalKeyStores } from '../../../src/aws/xks/client/external-key-stores.js';
+import {
+  ExternalKeyStores,
+  type ExternalKeyStoresOptions,
+} from '../../../src/aws/xks/client/external-key-stores.js';
 import { silentLog } from '../silent-log.js';
 import type { XksProxy } from './xks-proxy.js';
 
@@ -13,7 +14,7 @@ export const ANSWER_MS = 3_000;
 /** Creates KMS's connector for a test proxy. */
 export const connectorTo = (
   proxy: XksProxy,
-  parts: { readonly store: Store; readonly vaults: VaultDirectory },
+  parts: Omit<ExternalKeyStoresOptions, 'log' | 'settings'>,
   addresses = new AllowedAddresses(),
 ): ExternalKeyStores =>
   new ExternalKeyStores({

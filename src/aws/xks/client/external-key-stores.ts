@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { KeyspanError } from '../../../core/errors.js';
+import { assert } from '../../../core/assert.js';
+import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { isKeyStoreId } from '../../../core/ids.js';
 import { ConnectionFailure } from '../../../core/key-stores/connection-failure.js';
 import type {
@@ -9,6 +10,7 @@ import type {
   KeyStoreSecrets,
   ProxyLocation,
 } from '../../../core/key-stores/connector.js';
+import type { FindService } from '../../../core/key-stores/endpoint-service.js';
 import type { Logger } from '../../../core/system/log.js';
 import type { Vault, VaultDirectory } from '../../../core/vault.js';
 import type { XksResponses } from '../../../protocol/xks/responses.js';
@@ -19,6 +21,7 @@ import { ExternalKeys } from './external-keys.js';
 import { ExternalVault } from './external-vault.js';
 import { XksFailure } from './failure.js';
 import { HealthWatch } from './health-watch.js';
+import { getHostName, isPrivate, requireService, requireUnshared } from './private-link.js';
 import { ProxyClient, type ProxySettings } from './proxy-client.js';
 
 export interface ExternalKeyStoresOptions {
@@ -27,6 +30,10 @@ export interface ExternalKeyStoresOptions {
   /** the vaults on the installation's HSMs */
   readonly vaults: VaultDirectory;
   readonly settings: ProxySettings;
+  /** absent on a follower, which neither checks nor connects key stores */
+  readonly findService?: FindService | undefined;
+  /** where the load balancers of endpoint services lead: `HOST:PORT` by private DNS name */
+  readonly targets?: Readonly<Record<string, string>> | undefined;
 }
 
 type ProxyStore = Pick<KeyStore<ProxyLocation>, 'id' | 'region' | 'place'>;
@@ -43,16 +50,11 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
 
   /**
    * Checks the health of a new or changed proxy. When connecting, that check runs in the background
-   * instead.
+   * instead. As on AWS, a proxy behind an endpoint service is not contacted until then.
    */
   async check(store: KeyStoreCheck<ProxyLocation>): Promise<void> {
     const { place, others, step, secret } = store;
     if (step === 'connect') return;
-    if (place.connectivity === 'VPC_ENDPOINT_SERVICE') {
-      const { serviceName = '' } = place;
-      const message = `No VPC endpoint service is named ${serviceName}. Use PUBLIC_ENDPOINT.`;
-      throw new KeyspanError('XksProxyVpcEndpointServiceNotFoundException', message);
-    }
     const isSame = (other: KeyStore<ProxyLocation>): boolean =>
       other.account === store.account &&
       other.region === store.region &&
@@ -61,6 +63,8 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
       const message = `Another external key store uses ${formatProxyUri(place)}.`;
       throw new KeyspanError('XksProxyUriInUseException', message);
     }
+    requireUnshared(store, others);
+    if (isPrivate(place)) return await this.#requireService(store);
     const action = step === 'create' ? 'CreateCustomKeyStore' : 'UpdateCustomKeyStore';
     try {
       using client = this.#client(store, secret);
@@ -72,6 +76,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
 
   /** @throws ConnectionFailure */
   async connect(store: KeyStore<ProxyLocation>, { known }: KeyStoreSecrets): Promise<Vault> {
+    if (isPrivate(store.place)) await this.#requireService(store).catch(toConnectionFailure);
     const client = this.#client(store, known[0] ?? new Uint8Array());
     try {
       await requireHealth(client, 'ConnectCustomKeyStore');
@@ -110,10 +115,22 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     };
   }
 
+  #requireService(store: KeyStore<ProxyLocation>): Promise<void> {
+    const { findService } = this.#options;
+    assert(findService, 'only the leader checks and connects key stores');
+    return requireService(store, findService);
+  }
+
   #client({ place, region }: ProxyStore, secretAccessKey: Uint8Array): ProxyClient {
     const { endpoint, path: uriPath, accessKeyId } = place;
     const access = { endpoint, uriPath, region, accessKeyId, secretAccessKey };
-    return new ProxyClient(access, this.#options.settings);
+    const { settings, targets = {} } = this.#options;
+    if (!isPrivate(place)) return new ProxyClient(access, settings);
+    // a private DNS name is not looked up, on AWS either
+    const named = Object.entries(targets).find(
+      ([name]) => name.toLowerCase() === getHostName(place),
+    );
+    return new ProxyClient(access, { ...settings, target: named?.[1] ?? '127.0.0.1' });
   }
 
   #vault({ id, region }: ProxyStore, client: ProxyClient): Vault {
@@ -136,6 +153,12 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
   [Symbol.dispose](): void {
     for (const vault of this.#open.keys()) this.disconnect(vault);
   }
+}
+
+function toConnectionFailure(error: unknown): never {
+  if (!isKeyspanError(error) || !error.code.startsWith('XksProxyVpcEndpointService')) throw error;
+  const code = error.code.includes('NotFound') ? 'NOT_FOUND' : 'INVALID_CONFIGURATION';
+  throw new ConnectionFailure(`XKS_VPC_ENDPOINT_SERVICE_${code}`, error.message, { cause: error });
 }
 
 const formatProxyUri = ({ endpoint, path }: ProxyLocation): string =>

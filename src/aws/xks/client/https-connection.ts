@@ -25,6 +25,8 @@ const CIPHERS = [
 /** How KMS connects to proxies. */
 export interface ConnectionSettings {
   readonly addresses: AllowedAddresses;
+  /** `HOST` or `HOST:PORT` to connect to; the certificate must still name the endpoint */
+  readonly target?: string | undefined;
   /** PEM: CAs to trust in addition to the public ones */
   readonly ca?: string | undefined;
   /** PEM: presented to a proxy that requests a client certificate */
@@ -67,6 +69,7 @@ function getSecureContext({ ca, identity }: ConnectionSettings): SecureContext {
 export class HttpsConnection implements Disposable {
   /** the Host header */
   readonly host: string;
+  /** where to connect */
   readonly #url: URL;
   readonly #agent: Agent;
   readonly #addresses: AllowedAddresses;
@@ -77,11 +80,13 @@ export class HttpsConnection implements Disposable {
    * @throws XksFailure for an invalid host name or port
    */
   constructor(endpoint: string, settings: ConnectionSettings) {
-    const { addresses } = settings;
+    const { addresses, target } = settings;
     if (!URL.canParse(endpoint))
       throw new XksFailure('Unreachable', `${endpoint} is not a valid URL`);
     this.#url = new URL(endpoint);
     this.host = this.#url.host;
+    // Node takes the name for TLS from the Host header
+    if (target !== undefined) this.#url.host = target;
     this.#addresses = addresses;
     this.#agent = new Agent({
       keepAlive: true,

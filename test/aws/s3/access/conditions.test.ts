@@ -14,14 +14,14 @@ afterAll(() => scene?.[Symbol.asyncDispose]());
 const isDenied = async (request: Promise<unknown>): Promise<boolean> =>
   (await outcome(request)).includes('AccessDenied');
 
-/** Sends a request of S3 Control, and returns its status. */
-async function control(method: string, bucket: string, rest: string, body = ''): Promise<number> {
-  const path = `/v20180820/tags/${encodeURIComponent(`arn:aws:s3:::${bucket}`)}${rest}`;
+/** Sends a request of S3 Control, and returns the code of its error. */
+async function control(method: string, bucket: string, rest: string, body = ''): Promise<string> {
+  const path = `/v20180820/tags/arn:aws:s3:::${bucket}${rest}`;
   const headers = { 'x-amz-account-id': ACCOUNT };
-  return (await scene.raw(`${method} ${path}`, { ...AS_NOBODY, headers, body })).status;
+  return (await scene.raw(`${method} ${path}`, { ...AS_NOBODY, headers, body })).code ?? 'ok';
 }
 
-const tagResource = (bucket: string, key: string, value: string): Promise<number> => {
+const tagResource = (bucket: string, key: string, value: string): Promise<string> => {
   const tag = `<Tag><Key>${key}</Key><Value>${value}</Value></Tag>`;
   return control(
     'POST',
@@ -44,11 +44,11 @@ test("a request's tags are global keys only for CreateBucket and S3 Control", as
   expect(await isDenied(s3.createBucket({ Bucket }))).toBe(true);
   await s3.createBucket({ Bucket, CreateBucketConfiguration: { Tags } });
 
-  expect(await tagResource(Bucket, 'team', 'post')).toBe(204);
-  expect(await tagResource(Bucket, 'team', 'other')).toBe(403);
-  expect(await tagResource(Bucket, 'stage', 'test')).toBe(204);
-  expect(await control('DELETE', Bucket, '?tagKeys=stage')).toBe(204);
-  expect(await control('DELETE', Bucket, '?tagKeys=team')).toBe(403);
+  expect(await tagResource(Bucket, 'team', 'post')).toBe('ok');
+  expect(await tagResource(Bucket, 'team', 'other')).toBe('AccessDenied');
+  expect(await tagResource(Bucket, 'stage', 'test')).toBe('ok');
+  expect(await control('DELETE', Bucket, '?tagKeys=stage')).toBe('ok');
+  expect(await control('DELETE', Bucket, '?tagKeys=team')).toBe('AccessDenied');
 
   expect(await isDenied(s3.putBucketTagging({ Bucket, Tagging: { TagSet: Tags } }))).toBe(true);
   const object = { Bucket, Key: 'a', Body: 'a', Tagging: 'team=post' };

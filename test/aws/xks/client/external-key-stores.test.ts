@@ -83,11 +83,6 @@ describe('a store can be created', () => {
     await expectCode(check({}, { others }), 'XksProxyUriInUseException');
     await check({}, { others: others.map((other) => ({ ...other, region: 'eu-west-1' })) });
   });
-
-  test('but not for a VPC endpoint service, because none exists', async () => {
-    const service = { connectivity: 'VPC_ENDPOINT_SERVICE', serviceName: 'a-service' } as const;
-    await expectCode(check(service), 'XksProxyVpcEndpointServiceNotFoundException');
-  });
 });
 
 const refuse =
@@ -96,6 +91,26 @@ const refuse =
     sendJson(response, status, { errorName });
 
 describe('a store', () => {
+  test('behind an endpoint service is reached at its target, under its DNS name', async () => {
+    const connectAs = async (name: string, target: string) => {
+      const settings = { acceptanceRequired: false, principals: ['*'] };
+      using linked = connectorTo(proxy, {
+        store,
+        vaults: new SoftwareVaults(new SoftwareVault()),
+        findService: async () => ({ ...settings, privateDns: { name, isVerified: true } }),
+        targets: { [name]: target },
+      });
+      const wanted = keyStoreAt(proxy);
+      const link = { connectivity: 'VPC_ENDPOINT_SERVICE', endpoint: `https://${name}` } as const;
+      await linked.connect({ ...wanted, place: { ...wanted.place, ...link } }, secrets());
+    };
+    const target = `127.0.0.1:${new URL(proxy.access.endpoint).port}`;
+    await connectAs('localhost', target);
+    await expect(connectAs('xks.example.com', target)).rejects.toMatchObject({
+      code: 'XKS_PROXY_INVALID_TLS_CONFIGURATION',
+    });
+  });
+
   test('is connected when its proxy is healthy', async () => {
     const vault = await connector.connect(keyStoreAt(proxy), secrets());
     expect(vault.id).toBe('cks-0123456789abcdef0');

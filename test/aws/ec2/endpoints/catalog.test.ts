@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
-import { Ec2Client } from '../../support/aws/ec2-client.js';
-import { query } from '../../support/aws/query-client.js';
+import { CloudHsmAccount, REGION } from '../../../support/aws/cloudhsm-account.js';
+import { Ec2Client } from '../../../support/aws/ec2-client.js';
+import { query } from '../../../support/aws/query-client.js';
 
 const account = CloudHsmAccount.prepare();
 const ec2 = new Ec2Client(() => account.url);
@@ -31,7 +31,7 @@ test("only CloudHSM's service lacks the zones of the setting", async () => {
 
 test('services are filtered and paged, and an unknown name is refused', async () => {
   const Filters = [
-    { Name: 'service-name', Values: ['*.cloud*'] },
+    { Name: 'service-name', Values: ['*.cloudh*', '*.cloudt*'] },
     { Name: 'service-type', Values: ['Interface'] },
   ];
   const { ServiceNames, NextToken } = await describeServices({ Filters, MaxResults: 1 });
