@@ -65,7 +65,7 @@ export function selectTests(path, tests) {
 }
 
 export const listTests = () =>
-  readdirSync('test', { recursive: true })
+  readdirSync('test', { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.test.ts'))
     .map((name) => `test/${name}`)
     .sort();
