@@ -1,6 +1,5 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
-import { findService as findEndpointService } from '../../cluster/vpc/endpoint-services.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
@@ -87,8 +86,12 @@ export async function openKmsServices(
     placement: hsms.networks.placement,
     simulated: context.simulated,
   });
-  const findService: FindService = async (owner, name) =>
-    findEndpointService(await (await hsms.networks.open()).networks.read(owner), name);
+  const findService: FindService = async (owner, name) => {
+    // EC2's code is loaded only when it is needed
+    const services = await import('../../cluster/vpc/endpoint-services.js');
+    const { networks } = await hsms.networks.open();
+    return services.findService(await networks.read(owner), name);
+  };
   const served = await openKms(context, hsms, cloudHsm, { findService });
   const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters: hsms.clusters }));
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
