@@ -42,6 +42,7 @@ test("an account with its root's keys, policies, users and roles", async () => {
   expect(await read(given)).toEqual({
     roots: [{ account: ACCOUNT, accessKeys: given.accessKeys }],
     groups: [],
+    memberships: [],
     policies: [{ account: ACCOUNT, name: 'keys', text: JSON.stringify(DOCUMENT) }],
     users: [
       {
@@ -68,7 +69,14 @@ test("an account with its root's keys, policies, users and roles", async () => {
 });
 
 test('an empty account', async () => {
-  expect(await read({})).toEqual({ roots: [], policies: [], groups: [], users: [], roles: [] });
+  expect(await read({})).toEqual({
+    roots: [],
+    policies: [],
+    groups: [],
+    users: [],
+    roles: [],
+    memberships: [],
+  });
 });
 
 describe('errors name the location, and never quote values', () => {

@@ -14,7 +14,7 @@ const BASE64 = MATERIAL.toString('base64');
 const HEX = MATERIAL.toString('hex');
 
 const GRANT = { name: 'a', grantee: 'arn:aws:iam::111122223333:root', operations: ['Decrypt'] };
-const NONE = { roots: [], policies: [], groups: [], users: [], roles: [] };
+const NONE = { roots: [], policies: [], groups: [], users: [], roles: [], memberships: [] };
 const seedWithKey = (fields: object): string => JSON.stringify({ keys: [{ id: ID, ...fields }] });
 const first = async (text: string): Promise<Seed['keys'][number]> => {
   const [key] = (await parseSeed(text)).keys;
