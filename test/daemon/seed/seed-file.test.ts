@@ -160,9 +160,8 @@ keys:
     const page = readFileSync(packageFile('docs/seeds.md'), 'utf8');
     const example = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? '';
     const { accounts, keys } = await parseSeed(example);
-    expect(Object.values(accounts).map((kind: readonly unknown[]) => kind.length)).toEqual([
-      1, 1, 1, 1, 1,
-    ]);
+    const { roots, policies, groups, users, roles } = accounts;
+    for (const kind of [roots, policies, groups, users, roles]) expect(kind).toHaveLength(1);
     const bytes = Buffer.from([...Array(32).keys()]);
     expect(keys).toMatchObject([
       { id: ID, materials: [bytes] },
