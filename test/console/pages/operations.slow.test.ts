@@ -1,10 +1,10 @@
 // @module-tag chrome
-// The jobs of someone who prototypes a key store, and of an operator. The tests follow one cluster
-// through its life, in order. `scripts/test --follower` runs them on a follower's console.
+// The jobs of someone who prototypes a key store, and of an operator. The test follows one cluster
+// through its life. `scripts/test --follower` runs it on a follower's console.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Browser, Locator, Route } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { launchChromium } from '../../../scripts/chromium.mjs';
 import { findCluster, KeyspanClient } from '../../../src/client/client.js';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -13,6 +13,7 @@ import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-autho
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { ADMIN_PASSWORD, KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { MANY_STEPS, step } from '../../support/step.js';
 
 const ADMIN = { username: 'admin', role: 'admin', password: ADMIN_PASSWORD } as const;
 const CAROL = { username: 'carol', role: 'crypto-user', password: 'first-of-carol' } as const;
@@ -37,7 +38,12 @@ beforeAll(async () => {
   tab = await ConsolePage.open(browser, (await scene.operate('ConsoleOpen')).url);
 });
 
-afterEach(() => expect(tab.problems.splice(0)).toEqual([]));
+/** A step that must cause no error in the browser. */
+const job = (title: string, work: () => unknown): Promise<void> =>
+  step(title, async () => {
+    await work();
+    expect(tab.problems.splice(0)).toEqual([]);
+  });
 
 afterAll(async () => {
   await browser?.close();
@@ -83,8 +89,8 @@ async function createKey(alias: string, more: Record<string, string> = {}): Prom
   await tab.sees(`alias/${alias}`, heading());
 }
 
-describe('someone who prototypes a key store', () => {
-  test('creates one on a cluster, connects it and creates a key in it', async () => {
+test('the console serves a developer and an operator', MANY_STEPS, async () => {
+  await job('creates one on a cluster, connects it and creates a key in it', async () => {
     await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
     await scene.operate('KmsCall', { action: 'CreateKey', params: {} });
     await tab.go('key-stores');
@@ -133,7 +139,7 @@ describe('someone who prototypes a key store', () => {
     expect(await whyBlocked('Delete <b>ours</b>')).toContain('still has keys');
   });
 
-  test('sees on the first page that it has failed, and repairs it', async () => {
+  await job('sees on the first page that it has failed, and repairs it', async () => {
     await tab.press('Disconnect <b>ours</b>');
     await scene.resetPassword('changed-by-someone');
     await tab.press('Connect <b>ours</b>');
@@ -153,7 +159,7 @@ describe('someone who prototypes a key store', () => {
     expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   });
 
-  test('does the same with an external key manager', async () => {
+  await job('does the same with an external key manager', async () => {
     const { cryptoUser } = await scene.operate('Credentials');
     const login = { ...cryptoUser, role: 'crypto-user' };
     const { session } = await scene.operate('UserLogin', login);
@@ -193,12 +199,10 @@ describe('someone who prototypes a key store', () => {
     await createKey('orders', { 'Id of the external key': 'orders' });
     expect(await scene.decrypt(await scene.encrypt('alias/orders'))).toBe('dear bob');
   });
-});
 
-describe('an operator', () => {
   const asAdmin = { 'Password of the admin': ADMIN_PASSWORD };
 
-  test('sees which HSM missed a new user, and repairs that', async () => {
+  await job('sees which HSM missed a new user, and repairs that', async () => {
     const [, stopped = ''] = await listHsms();
     await scene.operate('HsmStop', { id: stopped });
     await tab.go(`users?cluster=${scene.cluster}`);
@@ -217,7 +221,7 @@ describe('an operator', () => {
     await tab.sees('They agree');
   });
 
-  test('unlocks a user, and deletes it', async () => {
+  await job('unlocks a user, and deletes it', async () => {
     for (let guess = 0; guess < 6; guess += 1) {
       await expect(scene.login({ ...CAROL, password: 'a-wrong-guess' })).rejects.toThrow();
     }
@@ -246,13 +250,16 @@ describe('an operator', () => {
     await follow(`All users of ${scene.cluster}`);
   });
 
-  test('is warned that a key store depends on kmsuser, and finds users by their state', async () => {
-    await tab.field('Filter Users').fill('unlocked kms');
-    await follow('kmsuser');
-    await tab.sees('The key store <b>ours</b> logs in as this user');
-  });
+  await job(
+    'is warned that a key store depends on kmsuser, and finds users by their state',
+    async () => {
+      await tab.field('Filter Users').fill('unlocked kms');
+      await follow('kmsuser');
+      await tab.sees('The key store <b>ours</b> logs in as this user');
+    },
+  );
 
-  test('takes a backup, deletes it, and undoes that', async () => {
+  await job('takes a backup, deletes it, and undoes that', async () => {
     await tab.go('backups?id=backup-absent');
     await tab.sees('Backup not found', heading());
     await follow('All backups');
@@ -273,7 +280,7 @@ describe('an operator', () => {
     await tab.expectAccessible();
   });
 
-  test("removes an HSM and its cluster, and restores the key store's keys", async () => {
+  await job("removes an HSM and its cluster, and restores the key store's keys", async () => {
     const [first = ''] = await listHsms();
     await tab.go('key-stores');
     await tab.press('Disconnect <b>ours</b>');
@@ -331,7 +338,7 @@ describe('an operator', () => {
     expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   });
 
-  test('sees second factors and quorums, which no button gets around', async () => {
+  await job('sees second factors and quorums, which no button gets around', async () => {
     const desk = new QuorumClient(scene.account.daemon);
     const [one, two] = [new TokenSigner(), new TokenSigner()];
     onTestFinished(() => [one, two].forEach((signer) => signer[Symbol.dispose]()));
@@ -352,7 +359,7 @@ describe('an operator', () => {
     expect(await whyBlocked('Create the user')).toContain('needs 2 approvals');
   });
 
-  test('sees that mutual TLS is enforced, which shuts the console out too', async () => {
+  await job('sees that mutual TLS is enforced, which shuts the console out too', async () => {
     using authorities = new OpensslAuthorities();
     const root = authorities.certify('clients', { extensions: CA, key: 'P-256' });
     const certificate = authorities.certify('app', { issuer: 'clients', key: 'P-256' }) + root;
@@ -379,11 +386,11 @@ describe('an operator', () => {
     await tab.go(`keys?view=users&cluster=${scene.cluster}`);
     expect(await tab.field('Cluster').inputValue()).toBe(scene.cluster);
   });
-});
 
-test('the buttons are audited, and no password is logged', () => {
-  const { daemon } = scene.account;
-  const written = daemon.auditLog() + daemon.log();
-  expect(written).toMatch(/"console\.action".*"UserDelete".*"carol"/);
-  expect(secrets.filter((secret) => written.includes(secret))).toEqual([]);
+  await job('the buttons are audited, and no password is logged', () => {
+    const { daemon } = scene.account;
+    const written = daemon.auditLog() + daemon.log();
+    expect(written).toMatch(/"console\.action".*"UserDelete".*"carol"/);
+    expect(secrets.filter((secret) => written.includes(secret))).toEqual([]);
+  });
 });
