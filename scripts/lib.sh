@@ -82,6 +82,7 @@ package_of() {
     dnf:ip) printf iproute ;;
     *:ip) printf iproute2 ;;
     *:nft) printf nftables ;;
+    *:mvn) printf maven ;;
     *:bwrap) printf bubblewrap ;;
     apk:boto3) printf py3-boto3 ;;
     *:boto3) printf python3-boto3 ;;

@@ -12,6 +12,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { CloudHsmAccount, REGION, SUBNETS } from '../support/aws/cloudhsm-account.js';
 import { OpensslAuthorities } from '../support/cryptography/openssl-authorities.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
+import { goProgram } from '../support/programs/go.js';
 import { INSTALL_TIMEOUT_MS, installOnce } from '../support/programs/installed-programs.js';
 
 const SOURCES = packageFile('test/clients/cloudhsm-sdks');
@@ -33,7 +34,9 @@ const SDKS = {
     modelled: '*types.',
     other: '*smithy.GenericAPIError',
     install(): string[] {
-      const folder = build(['main.go', 'go.mod'], (to) => [['go', 'build', '-o', `${to}/caller`]]);
+      const folder = build(['main.go', 'go.mod'], (to) => [
+        [goProgram(), 'build', '-o', `${to}/caller`],
+      ]);
       return [`${folder}/caller`];
     },
   },

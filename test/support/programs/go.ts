@@ -1,0 +1,16 @@
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { listOnPath } from '../../../scripts/programs.mjs';
+import { condaPackages } from './installed-programs.js';
+
+/** AWS's SDK needs Go 1.25, which is newer than Debian 12's and Ubuntu 24.04's. */
+const MINOR_MIN = 25;
+
+function isNewEnough(program: string): boolean {
+  const { stdout } = spawnSync(program, ['version'], { encoding: 'utf8' });
+  return Number(/ go1\.(\d+)/.exec(stdout)?.[1]) >= MINOR_MIN;
+}
+
+/** The path of a `go` that can build AWS's SDK: one on the PATH, or else conda-forge's. */
+export const goProgram = (): string =>
+  listOnPath('go').find(isNewEnough) ?? join(condaPackages('go-nocgo'), 'bin', 'go');
