@@ -3,8 +3,13 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 
-/** For source without a test of the same name: where its tests are, if not in the same folder. */
+/** For files without a test of the same name: where its tests are, if not in the same folder. */
 const TESTED_IN = [
+  [/^scripts\/archive\//, 'scripts/archive.'],
+  [/^scripts\/(?:pack\b|try-package)/, 'scripts/package.'],
+  [/^scripts\/benchmarks\//, 'scripts/bench.'],
+  [/^container\/|^\.dockerignore$/, 'scripts/container.'],
+  [/^\.github\/workflows\//, 'scripts/release.'],
   [/^java\//, 'java/'],
   [/^native-config\/openssl\//, 'clients/openssl/'],
   [/^native-config\/redirect\//, 'cli/softhsm/redirect.'],
@@ -54,11 +59,9 @@ export function selectTests(path, tests) {
   const mirrored = `test/${path.replace(/^(?:src|test)\//, '')}`;
   const own = startingWith(mirrored.replace(/(?:\.\w+)?$/, '.'));
   if (own.length > 0) return own;
-  if (isSource(path)) {
-    const [, place] = TESTED_IN.find(([pattern]) => pattern.test(path)) ?? [];
-    if (place) return preferQuick(startingWith(`test/${place}`));
-    return findForFolder(dirname(mirrored), tests);
-  }
+  const [, place] = TESTED_IN.find(([pattern]) => pattern.test(path)) ?? [];
+  if (place && !path.endsWith('.md')) return preferQuick(startingWith(`test/${place}`));
+  if (isSource(path)) return findForFolder(dirname(mirrored), tests);
   // such as the programs that a test beside them compiles
   const beside = path.startsWith('test/') ? findForFolder(dirname(path), tests) : [];
   return [...findUsers(path, tests), ...beside];

@@ -19,6 +19,8 @@ test.each([
   ['native-config/openssl/engine.c', 'clients/openssl/openssl'],
   ['src/console/pages/keys/list.tsx', 'console/pages/keys'],
   ['src/console/pages/tokens/list.tsx', 'console/pages/applications.slow'],
+  ['scripts/archive/launcher', 'scripts/archive.slow'],
+  ['container/Containerfile', 'scripts/container.slow'],
   ['docs/vpc.md', 'aws/ec2/resources'],
   ['scripts/changed-tests.mjs', 'scripts/changed-tests'],
   ['test/support/runner/temporary-place.ts', 'scripts/temporary-place'],
