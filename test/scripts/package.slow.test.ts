@@ -227,6 +227,7 @@ describe('the package, installed into an empty folder', () => {
 
   test(
     'runs a cluster with one command, and serves its console',
+    { tags: 'chrome' },
     async ({ skip }) => {
       skip(unreachable !== undefined, unreachable);
       expect((await keyspan('version')).stdout).toContain('(npm tarball in ');

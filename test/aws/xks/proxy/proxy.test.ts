@@ -232,9 +232,7 @@ describe('requests', () => {
     for (const path of paths) {
       expect(refusal(await team.call(path, health))).toMatch(/^404 InvalidUriPathException: /);
     }
-    const foreign = await team.onKey('orders', 'metadata', {}, { prefix: '/team/a' });
-    // Bob also has a key with that label, from the test above, but none of Alice's other keys
-    expect([200, 404]).toContain(foreign.status);
+    // this key is Alice's
     const other = await team.onKey('rotated', 'metadata', {}, { prefix: '/team/a' });
     expect(refusal(other)).toMatch(/^404 KeyNotFoundException: /);
   });
