@@ -10,6 +10,7 @@ import type { KeyView } from '../cluster/keys/key-views.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import type { UnnamedKey } from '../cluster/users/object-plans.js';
+import { SECRET_MIN_BYTES } from '../protocol/hsm/fips.js';
 import type { HsmResults } from '../protocol/hsm/frames.js';
 import type { FlagTemplate, RecordChange } from '../protocol/hsm/key-frames.js';
 import type { GivenAttributes, KeyQuorum } from '../protocol/hsm/session.js';
@@ -41,6 +42,13 @@ type KeyActions = Pick<
 >;
 
 const DEFAULT_PAGE = 10;
+
+/** The rule `fips-short-secret`. */
+function requireStrongSecret({ type, length }: { type: string; length: number }): void {
+  if (type !== 'generic-secret' || length >= SECRET_MIN_BYTES) return;
+  const message = `A secret of less than ${SECRET_MIN_BYTES} bytes is not available in FIPS mode`;
+  throw new KeyspanError('HsmUsageRefused', message);
+}
 
 /** Runs `work` with the deadline for creating a key of this type. */
 async function withKeyTimeout<T>(
@@ -225,6 +233,7 @@ function creation(context: UserContext): CreationActions {
     KeyGenerate: (params, call) =>
       make('key generate', params, params.key.label, async ({ cluster, session }) => {
         const { spec, key } = params;
+        if (cluster.record.mode === 'FIPS') requireStrongSecret(spec);
         const asked = { spec, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
@@ -397,6 +406,7 @@ export function cryptography<C extends ServedCluster>(
         mechanism,
         data,
         digested,
+        allowWeakHash: params.allowWeakHash,
         approval,
       }));
     },

@@ -1,4 +1,5 @@
 import { CKR, ckrName } from '../core/pkcs11.js';
+import type { Breach, RuleId } from '../protocol/cloudhsm/rules.js';
 
 /** The failure of a PKCS #11 call: any return value other than CKR_OK. */
 export class P11Failure extends Error {
@@ -20,6 +21,18 @@ export class P11Failure extends Error {
 
 /** A call that one of CloudHSM's rules forbids, whatever its return value suggests. */
 export class RuleFailure extends P11Failure {}
+
+/** A value outside a limit that all profiles share with CloudHSM. The check reports its breach. */
+export class LimitFailure extends P11Failure {
+  readonly breach: Breach;
+
+  /** The message is `subject; limit`, like "CKA_VALUE_LEN is 20; AES takes 16, 24 or 32". */
+  constructor(name: keyof typeof CKR, why: { rule: RuleId; subject: string; limit: string }) {
+    const { rule, subject, limit } = why;
+    super(CKR[name], `${subject}; ${limit}`);
+    this.breach = { rule, subject, reason: `on CloudHSM, ${limit}` };
+  }
+}
 
 export const fail = (name: keyof typeof CKR, reason?: string): P11Failure =>
   new P11Failure(CKR[name], reason);

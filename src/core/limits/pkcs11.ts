@@ -75,6 +75,8 @@ export const PKCS11_LIMITS = {
   /** findings of `run --check`, and the keys of one application that it remembers */
   p11_check_findings_max: 500,
   p11_check_keys_max: 10_000,
+  /** programs and mechanisms that its report names */
+  p11_check_names_max: 200,
   p11_check_baseline_max_bytes: 16 << 20,
   /** tokens of the `softhsm` profile in one cluster */
   partitions_max: 1_000,

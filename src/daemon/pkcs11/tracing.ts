@@ -34,6 +34,7 @@ export function createTracing(clusters: ClusterSet, log: Logger): Tracing {
       },
       Pkcs11CheckReport: async () => {
         if (!check) throw new KeyspanError('KeyspanRefused', 'No check has been started.');
+        await check.settle();
         return check.report;
       },
     },

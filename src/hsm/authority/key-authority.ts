@@ -1,6 +1,9 @@
 // Decides what a session may do with a key. Records that have an `object` are governed by its
 // attributes (AWS CloudHSM User Guide, "Key management"). KMS keys without one are governed by
 // `usage`. The functions are pure, as in `authority`.
+import { CURVES, type Curve } from '../../core/cryptography/curves.js';
+import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
+import { findNeededHash } from '../../protocol/hsm/fips.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import {
   newKeyFlags,
@@ -173,6 +176,16 @@ export function checkDelete(session: Session, record: KeyRecord): Refusal | unde
 export function checkFips(isFips: boolean, what: string): Refusal | undefined {
   const refuse = isFips ? NOT_IN_FIPS.get(what) : undefined;
   return refuse && { refuse, message: `${what} is not available in FIPS mode` };
+}
+
+/** The rule `fips-weak-hash`, in AWS's words. A hash's strength is half of its bits. */
+export function checkHashStrength(hash: HashName, curve: Curve | undefined): Refusal | undefined {
+  const hashBytes = HASHES[hash].bytes;
+  const needed = curve && findNeededHash({ hashBytes, keyBytes: CURVES[curve].bytes });
+  if (!needed) return undefined;
+  const digest = `Digest security strength (${4 * hashBytes})`;
+  const message = `${digest} is weaker than the key security strength (${4 * needed})`;
+  return { refuse: 'HsmUsageRefused', message };
 }
 
 /** The first two keep the error code that they were released with. */

@@ -1,4 +1,5 @@
 // Suggests alternatives to the mechanisms and functions that CloudHSM does not support.
+import type { Detail } from '../../protocol/cloudhsm/rules.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 
 /** The first pattern that matches the mechanism's name applies. */
@@ -19,18 +20,14 @@ const MECHANISMS: readonly (readonly [RegExp, string])[] = [
   [/DES|AES|CHACHA/, 'Use CKM_AES_GCM or CKM_AES_CBC_PAD to encrypt, and AES key wrap to wrap.'],
 ];
 
-export const adviseOnMechanism = (name: string): string =>
-  MECHANISMS.find(([pattern]) => pattern.test(name))?.[1] ??
-  'Use a mechanism that C_GetMechanismList returns in the cloudhsm profile.';
+/** Nothing, if the rule's own advice is all that there is to say. */
+const toDetail = (advice: string | undefined): Detail => (advice === undefined ? {} : { advice });
 
-const CREATE_USER = 'Create a crypto-user with cloudhsm-cli; a cluster has exactly one token.';
+export const adviseOnMechanism = (name: string): Detail =>
+  toDetail(MECHANISMS.find(([pattern]) => pattern.test(name))?.[1]);
 
 const CALLS: { readonly [N in P11CallName]?: string } = {
-  C_InitToken: CREATE_USER,
-  C_InitToken2: CREATE_USER,
-  C_InitPIN: CREATE_USER,
   C_SetPIN: 'Change passwords with cloudhsm-cli user change-password.',
-  C_SetAttributeValue: 'Give the attribute at creation, or use cloudhsm-cli key set-attribute.',
   C_CopyObject: 'Create the object with its final attributes, or wrap and unwrap it.',
   C_GetObjectSize: 'Read the lengths of the attributes with C_GetAttributeValue.',
   C_DigestKey: 'Identify the key by CKA_CHECK_VALUE, or by a MAC of fixed data.',
@@ -39,5 +36,4 @@ const CALLS: { readonly [N in P11CallName]?: string } = {
   C_SessionCancel: 'Finish the operation, or close the session.',
 };
 
-export const adviseOnCall = (call: P11CallName): string =>
-  CALLS[call] ?? 'Use the plain encrypt, decrypt, digest, sign and verify functions.';
+export const adviseOnCall = (call: P11CallName): Detail => toDetail(CALLS[call]);

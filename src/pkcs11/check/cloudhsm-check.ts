@@ -1,16 +1,37 @@
 import { LIMITS } from '../../core/limits.js';
+import { describeBreach, type Breach } from '../../protocol/cloudhsm/rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
-import type { Application } from '../server/application.js';
+import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
+import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
+import { nameMechanism } from '../../protocol/p11/names.js';
 import { describeCall, type FinishedCall } from '../trace/tracer.js';
 import { ApplicationCheck } from './application-check.js';
-import type { Problem } from './problem.js';
+import { findAnsweringProfile } from './caller.js';
+import { ObjectHistory } from './known-objects.js';
 
-/** Collects what CloudHSM would refuse or do differently, for `keyspan run --check cloudhsm`. */
+/** The name under which a program counts if it is unknown, or if the list is full. */
+const OTHERS = 'others';
+
+function count(counts: Map<string, number>, given: string): void {
+  const name = counts.has(given) || counts.size < LIMITS.p11_check_names_max ? given : OTHERS;
+  counts.set(name, (counts.get(name) ?? 0) + 1);
+}
+
+const isNote = ({ outcome }: Pick<Finding, 'outcome'>): boolean =>
+  outcome === 'uncertain' || outcome === 'tolerated';
+
+/** Collects what CloudHSM would refuse or do differently, for `keyspan check`. */
 export class CloudHsmCheck {
-  #applications = new WeakMap<Application, ApplicationCheck>();
+  #applications = new WeakMap<FinishedCall['application'], ApplicationCheck>();
+  readonly #history = new ObjectHistory();
   readonly #findings = new Map<string, Finding>();
+  readonly #notes = new Map<string, Finding>();
+  readonly #programs = new Map<string, number>();
+  readonly #mechanisms = new Map<string, number>();
+  readonly #pending = new Set<Promise<unknown>>();
   readonly #target: CheckTarget;
   #calls = 0;
+  #failedCalls = 0;
   #omitted = 0;
 
   constructor(target: CheckTarget) {
@@ -18,31 +39,54 @@ export class CloudHsmCheck {
   }
 
   get report(): CheckReport {
-    const findings = [...this.#findings.values()];
+    const { tokenKeys, unknownObjects, unwrappedKeys } = this.#history;
+    const [failedCalls, earlierKeys] = [this.#failedCalls, tokenKeys.earlierCount];
     return {
       version: 1,
       target: this.#target,
       calls: this.#calls,
-      findings,
+      findings: [...this.#findings.values()],
+      notes: [...this.#notes.values()],
       omitted: this.#omitted,
+      programs: Object.fromEntries(this.#programs),
+      mechanisms: Object.fromEntries(this.#mechanisms),
+      unchecked: { failedCalls, earlierKeys, unknownObjects, unwrappedKeys },
     };
   }
 
+  /** Waits for the objects that are being read to judge earlier calls. */
+  async settle(): Promise<void> {
+    await Promise.all(this.#pending);
+  }
+
   check(finished: FinishedCall): void {
-    const { application, result } = finished;
-    this.#calls += 1;
-    // skip calls that SoftHSM2 also refused: a test suite that passes with SoftHSM2 expects them to
-    // fail
-    if (application.tokens && !result.values) return;
-    const check = this.#applications.get(application) ?? this.#startChecking(application);
-    for (const problem of check.check(finished)) {
-      if (problem) this.#add(problem, finished);
+    const { application, request, result } = finished;
+    this.#count(finished);
+    // a test suite that passes with SoftHSM2 expects the calls that it refuses to fail
+    if (findAnsweringProfile(application) === 'softhsm' && !result.values) {
+      this.#failedCalls += 1;
+      return;
     }
+    const check = this.#applications.get(application) ?? this.#startChecking(application);
+    const subjects = new Set<string>();
+    const add = (breaches: readonly Breach[]): void => {
+      for (const breach of breaches) {
+        const { rule, subject } = describeBreach(breach);
+        if (check.rules.has(rule) && !subjects.has(subject)) this.#add(breach, finished);
+        subjects.add(subject);
+      }
+    };
+    for (const breaches of check.check(finished)) {
+      if (breaches instanceof Promise) this.#waitFor(breaches.then(add));
+      else add(breaches);
+    }
+    // handles begin again
+    if (request.call === 'C_Finalize') this.#applications.delete(application);
   }
 
   forgetFindings(): void {
-    this.#findings.clear();
-    [this.#calls, this.#omitted] = [0, 0];
+    for (const map of [this.#findings, this.#notes, this.#programs, this.#mechanisms]) map.clear();
+    [this.#calls, this.#failedCalls, this.#omitted] = [0, 0, 0];
   }
 
   /** Must be called if calls go unchecked, since those may replace keys and operations. */
@@ -50,25 +94,35 @@ export class CloudHsmCheck {
     this.#applications = new WeakMap();
   }
 
-  #startChecking(application: Application): ApplicationCheck {
-    const check = new ApplicationCheck({
-      // under another profile, the application would use AWS's PKCS #11 library
-      isLibrary: application.isAwsLibrary || application.options.profile !== 'cloudhsm',
-      isFips: this.#target === 'cloudhsm-fips',
-    });
+  #count({ application, request: { call, args } }: FinishedCall): void {
+    this.#calls += 1;
+    count(this.#programs, application.program?.program ?? OTHERS);
+    const mechanism = call && MECHANISM_USES[call] && (args[1] as P11Mechanism | null | undefined);
+    if (mechanism) count(this.#mechanisms, nameMechanism(mechanism.type));
+  }
+
+  #waitFor(judging: Promise<void>): void {
+    const pending = judging
+      .catch(() => (this.#history.unknownObjects += 1))
+      .finally(() => this.#pending.delete(pending));
+    this.#pending.add(pending);
+  }
+
+  #startChecking(application: FinishedCall['application']): ApplicationCheck {
+    const isFips = this.#target === 'cloudhsm-fips';
+    const check = new ApplicationCheck(application, { isFips, history: this.#history });
     this.#applications.set(application, check);
     return check;
   }
 
-  #add(problem: Problem, finished: FinishedCall): void {
-    const known = this.#findings.get(problem.subject);
-    if (known) this.#findings.set(problem.subject, { ...known, count: known.count + 1 });
-    else if (this.#findings.size >= LIMITS.p11_check_findings_max) this.#omitted += 1;
-    else
-      this.#findings.set(problem.subject, {
-        ...problem,
-        count: 1,
-        firstCall: describeCall(finished),
-      });
+  #add(breach: Breach, finished: FinishedCall): void {
+    const { rule, kind, subject, outcome = 'refused', reason, advice } = describeBreach(breach);
+    const list = isNote({ outcome }) ? this.#notes : this.#findings;
+    const known = list.get(subject);
+    if (known) list.set(subject, { ...known, count: known.count + 1 });
+    else if (list.size < LIMITS.p11_check_findings_max) {
+      const firstCall = describeCall(finished);
+      list.set(subject, { rule, kind, subject, outcome, reason, advice, count: 1, firstCall });
+    } else if (list === this.#findings) this.#omitted += 1;
   }
 }

@@ -200,7 +200,7 @@ export class Application {
     const isOwn = this.version === P11_DIALECT;
     const view = new TokenView(slot.cluster, this.options.catalogs, {
       hasStableHandles: isOwn,
-      isAwsLibrary: this.isAwsLibrary,
+      profile: this.options.profile,
       cloudHsm: this.options.cloudHsm,
     });
     this.#views.set(slot.id, view);

@@ -22,6 +22,7 @@ import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
 import { nameKeyType } from '../../protocol/p11/names.js';
+import { LimitFailure } from '../failure.js';
 import { fail } from './failure.js';
 import {
   parseCurve,
@@ -53,10 +54,11 @@ export function importedObject(template: Template, kind: ObjectClass): ImportedO
   const material = read(template, kind);
   const { length } = material.content.value;
   if (length > LIMITS.p11_object_max_bytes)
-    throw fail(
-      'ATTRIBUTE_VALUE_INVALID',
-      `the value has ${length} bytes; the limit is ${LIMITS.p11_object_max_bytes}`,
-    );
+    throw new LimitFailure('ATTRIBUTE_VALUE_INVALID', {
+      rule: 'attribute-value',
+      subject: `the value has ${length} bytes`,
+      limit: `the limit is ${LIMITS.p11_object_max_bytes}`,
+    });
   return material;
 }
 
@@ -85,7 +87,11 @@ function secretKey(template: Template): ImportedObject {
   template.requireValue(CKA.VALUE_LEN, value.length);
   const lengths = checkSecretLength(type, value.length);
   if (lengths)
-    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_VALUE has ${value.length} bytes; ${lengths}`);
+    throw new LimitFailure('ATTRIBUTE_VALUE_INVALID', {
+      rule: 'key-size',
+      subject: `CKA_VALUE has ${value.length} bytes`,
+      limit: lengths,
+    });
   const content = { kind: 'secret-key', type, value } as const;
   return { content, type, consumed: new Set([CKA.VALUE, CKA.VALUE_LEN]) };
 }
@@ -147,7 +153,12 @@ function readModulus(template: Template): Uint8Array {
   const modulus = template.requireBytes(CKA.MODULUS);
   const bits = countModulusBits(modulus);
   const sizes = checkRsaBits(bits);
-  if (sizes) throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_MODULUS has ${bits} bits; ${sizes}`);
+  if (sizes)
+    throw new LimitFailure('ATTRIBUTE_VALUE_INVALID', {
+      rule: 'key-size',
+      subject: `CKA_MODULUS has ${bits} bits`,
+      limit: sizes,
+    });
   return modulus;
 }
 

@@ -22,6 +22,7 @@ import {
 import type { UnnamedKey } from '../../cluster/users/object-plans.js';
 import { nameAttribute, nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
 import { encodeExtra } from '../../cluster/objects/attribute-values.js';
+import { LimitFailure } from '../failure.js';
 import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
 
@@ -150,10 +151,11 @@ export class Template {
     const given = this.number(type);
     if (given === undefined || given === value) return;
     const name = type === CKA.CLASS ? nameClass : type === CKA.KEY_TYPE ? nameKeyType : String;
-    throw fail(
-      'TEMPLATE_INCONSISTENT',
-      `${nameAttribute(type)} is ${name(given)}; it must be ${name(value)}`,
-    );
+    throw new LimitFailure('TEMPLATE_INCONSISTENT', {
+      rule: 'attribute-value',
+      subject: `${nameAttribute(type)} is ${name(given)}`,
+      limit: `it must be ${name(value)}`,
+    });
   }
 }
 
@@ -192,10 +194,11 @@ export function parseCurve(parameters: Uint8Array): Curve {
   const hex = Buffer.from(parameters).toString('hex');
   if (hex === '06032b6570' || hex === '130765643235353139') return 'ed25519';
   const known = CURVE_NAMES.join(', ');
-  throw fail(
-    'CURVE_NOT_SUPPORTED',
-    `CKA_EC_PARAMS is ${nameCurve(parameters)}; the curves are ${known}`,
-  );
+  throw new LimitFailure('CURVE_NOT_SUPPORTED', {
+    rule: 'curve',
+    subject: `CKA_EC_PARAMS is ${nameCurve(parameters)}`,
+    limit: `the curves are ${known}`,
+  });
 }
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
@@ -203,10 +206,11 @@ export function readMlDsaSet(template: Template, type: number = CKA.PARAMETER_SE
   const number = template.requireNumber(type);
   const set = mlDsaOfCkp(number);
   if (!set)
-    throw fail(
-      'ATTRIBUTE_VALUE_INVALID',
-      `${nameAttribute(type)} is ${number}; ML-DSA takes 1, 2 or 3`,
-    );
+    throw new LimitFailure('ATTRIBUTE_VALUE_INVALID', {
+      rule: 'attribute-value',
+      subject: `${nameAttribute(type)} is ${number}`,
+      limit: 'ML-DSA takes 1, 2 or 3',
+    });
   return set;
 }
 

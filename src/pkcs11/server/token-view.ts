@@ -14,7 +14,10 @@ import type { P11Value } from '../../protocol/p11/attributes.js';
 import { KeyAvailability } from './availability.js';
 import { getAttribute, sameValue } from '../../cluster/objects/attribute-values.js';
 import type { Catalog, Catalogs } from '../../cluster/objects/catalog.js';
+import type { RuleSet } from '../../protocol/cloudhsm/rules.js';
+import type { Profile } from '../../protocol/p11/mechanism-table.js';
 import { readAsLibrary } from './cloudhsm/attribute-reading.js';
+import { selectRules } from './cloudhsm/refusal.js';
 import { fail } from './failure.js';
 import type { KnownObject, Unreadable } from '../../cluster/objects/known-object.js';
 
@@ -35,7 +38,7 @@ interface Placement {
 interface ViewOptions {
   /** if true, a handle refers to the same object in every connection */
   readonly hasStableHandles: boolean;
-  readonly isAwsLibrary: boolean;
+  readonly profile: Profile;
   readonly cloudHsm: CloudHsmSettings | undefined;
 }
 
@@ -48,6 +51,8 @@ export class TokenView {
   readonly cluster: ServedCluster;
   /** set if the application uses a component of AWS's client layout */
   readonly cloudHsm: CloudHsmSettings | undefined;
+  /** those of CloudHSM's rules that this connection must follow */
+  readonly rules: RuleSet;
   /** set if the application has the key availability check of AWS's library */
   readonly availability: KeyAvailability | undefined;
   /** whether the last login ended without the application's doing */
@@ -75,7 +80,8 @@ export class TokenView {
     if (cloudHsm?.keyAvailabilityCheck) this.availability = new KeyAvailability(cluster, cloudHsm);
     this.cluster = cluster;
     this.#hasStableHandles = hasStableHandles;
-    this.#getAttribute = options.isAwsLibrary ? readAsLibrary : getAttribute;
+    this.rules = selectRules(options, cluster.record.mode);
+    this.#getAttribute = this.rules.has('read-attribute') ? readAsLibrary : getAttribute;
     this.#catalogs = catalogs;
     this.#public = new PublicSession(
       () => cluster.members,
@@ -177,7 +183,7 @@ export class TokenView {
 
   /** AWS's library has certificates only if certificate storage is enabled. */
   offers(kind: ObjectClass): boolean {
-    return kind !== 'certificate' || this.cloudHsm?.certificateStorage !== false;
+    return kind !== 'certificate' || !this.rules.has('certificate-storage');
   }
 
   /**

@@ -24,6 +24,10 @@ const WANTED = [
   CKA.CLASS,
   CKA.KEY_TYPE,
   CKA.LABEL,
+  CKA.ID,
+  CKA.LOCAL,
+  CKA.VALUE_LEN,
+  CKA.EC_PARAMS,
   CKA.MODULUS,
   CKA.ALLOWED_MECHANISMS,
   CKA.WRAP_WITH_TRUSTED,
@@ -31,14 +35,20 @@ const WANTED = [
 ];
 const BUFFER_BYTES = 2_048;
 
-/**
- * Reads an object's attributes from SoftHSM2. This does not affect the session's active operation.
- */
-export async function readObjectSummary(
+export const readObjectSummary = async (
   session: TokenSession,
   handle: number,
   version: P11Version,
-): Promise<ObjectSummary> {
+): Promise<ObjectSummary> => summarize(await readAttributes(session, handle, version));
+
+/**
+ * Reads an object's attributes from SoftHSM2. This does not affect the session's active operation.
+ */
+export async function readAttributes(
+  session: TokenSession,
+  handle: number,
+  version: P11Version,
+): Promise<readonly P11Attribute[]> {
   const call = 'C_GetAttributeValue';
   const body = encodeRead(WANTED, BUFFER_BYTES);
   const request = readRequest(body, version);
@@ -49,7 +59,7 @@ export async function readObjectSummary(
     { ...request, call, args, body },
     relayed,
   );
-  return summarize(attributes as readonly P11Attribute[]);
+  return attributes as readonly P11Attribute[];
 }
 
 function summarize(attributes: readonly P11Attribute[]): ObjectSummary {

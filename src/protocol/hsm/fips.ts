@@ -1,4 +1,4 @@
-// What both the PKCS #11 server and `cloudhsm-cli` know about FIPS mode.
+// The limits behind the rules of FIPS mode, which all clients share.
 import { HASHES } from '../../core/cryptography/hashes.js';
 
 /** CloudHSM's descriptions of the modes. */
@@ -10,6 +10,11 @@ export const FIPS_STATES = {
 /** 112 bits, the least for an HMAC key (NIST SP 800-131A) */
 export const SECRET_MIN_BYTES = 14;
 
-/** ECDSA must sign a hash that is as strong as its key (FIPS 186-5). SHA-512 will do for P-521. */
-export const getLeastHashBytes = (keyBytes: number): number =>
-  Math.min(keyBytes, HASHES.sha512.bytes);
+/**
+ * ECDSA must sign a hash that is as strong as its key (FIPS 186-5). SHA-512 will do for P-521.
+ * @returns the length in bytes that the hash needs, if it is shorter
+ */
+export function findNeededHash(sizes: { hashBytes: number; keyBytes: number }): number | undefined {
+  const needed = Math.min(sizes.keyBytes, HASHES.sha512.bytes);
+  return sizes.hashBytes < needed ? needed : undefined;
+}

@@ -187,7 +187,14 @@ export const keyFields = {
   }),
   keyAcceptable: object({ masked }),
   keyDrop: object({ keyId }),
-  keySign: object({ keyId, mechanism: signMechanism, data, digested: flag, approval }),
+  keySign: object({
+    keyId,
+    mechanism: signMechanism,
+    data,
+    digested: flag,
+    allowWeakHash: optional(flag),
+    approval,
+  }),
   keyVerify: object({
     keyId,
     half,

@@ -272,6 +272,8 @@ export const HSM_SESSION_ACTIONS = {
      * representative μ (FIPS 204)
      */
     digested: optional(flag),
+    /** in FIPS mode, lets ECDSA sign a hash that is weaker than its key */
+    allowWeakHash: optional(flag),
     approval: approved,
   }),
   KeyVerify: object({

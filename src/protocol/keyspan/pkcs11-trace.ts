@@ -1,3 +1,6 @@
+import type { Rule } from '../cloudhsm/rule.js';
+import type { RuleId } from '../cloudhsm/rules.js';
+
 /** A decoded argument or result. Bytes that may be secret appear only as `{ bytes: LENGTH }`. */
 export type TraceValue = string | number | boolean | null | readonly TraceValue[] | TraceFields;
 
@@ -55,10 +58,10 @@ export interface TracePage {
 
 /** One thing that CloudHSM would refuse or do differently. */
 export interface Finding {
-  /** `token` is about setting up a token, and never fails a check */
-  readonly kind: 'mechanism' | 'key-size' | 'attribute' | 'call' | 'iv' | 'data' | 'token';
+  readonly rule: RuleId;
+  readonly kind: Rule['kind'];
   readonly subject: string;
-  readonly outcome: 'refused' | 'different';
+  readonly outcome: 'refused' | NonNullable<Rule['outcome']>;
   readonly reason: string;
   /** what to use instead */
   readonly advice: string;
@@ -70,12 +73,32 @@ export interface Finding {
 export const CHECK_TARGETS = ['cloudhsm', 'cloudhsm-fips'] as const;
 export type CheckTarget = (typeof CHECK_TARGETS)[number];
 
+/** Counts of what a check could not see. */
+export interface Unchecked {
+  /** calls that SoftHSM2 refused too */
+  readonly failedCalls: number;
+  /** keys that were used or read, but whose creation was not seen */
+  readonly earlierKeys: number;
+  /** objects whose attributes could not be read */
+  readonly unknownObjects: number;
+  /** keys that were unwrapped, but never used, so that their size or curve is unknown */
+  readonly unwrappedKeys: number;
+}
+
 export interface CheckReport {
   readonly version: 1;
   readonly target: CheckTarget;
   /** how many calls were checked */
   readonly calls: number;
+  /** those that are refused or different */
   readonly findings: readonly Finding[];
+  /** those that are uncertain or tolerated, which fail nothing */
+  readonly notes: readonly Finding[];
   /** how many more findings occurred after the list was full */
   readonly omitted: number;
+  /** how many calls each program made, by its name */
+  readonly programs: Readonly<Record<string, number>>;
+  /** how often each mechanism was asked for */
+  readonly mechanisms: Readonly<Record<string, number>>;
+  readonly unchecked: Unchecked;
 }

@@ -58,6 +58,24 @@ test('cloudhsm-cli signs a hash that is weaker than its key only with the option
   expect(await sign('secp256r1', 'sha1')).toHaveProperty('signature');
 });
 
+test('the actions behind the JavaScript client follow both rules', async () => {
+  const session = await scene.loginAsKmsUser();
+  const spec = { type: 'generic-secret', length: 13 };
+  const short = scene.operate('KeyGenerate', { session, spec, key: { label: 'short' } });
+  await expect(short).rejects.toThrow('less than 14 bytes');
+  const { privateKey } = await scene.operate('KeyGeneratePair', {
+    session,
+    spec: { type: 'ec', curve: 'secp384r1' },
+    publicKey: { label: 'weak' },
+    privateKey: { label: 'weak', attributes: { sign: true } },
+  });
+  const mechanism = { name: 'ecdsa', hash: 'sha256' };
+  const request = { session, key: privateKey['key-reference'], mechanism, data: 'YWJj' };
+  await expect(scene.operate('KeySign', request)).rejects.toThrow('is weaker than the key');
+  await scene.operate('KeySign', { ...request, allowWeakHash: true });
+  await scene.operate('UserLogout', { session });
+});
+
 test('cloudhsm-cli generates no secret of less than 112 bits', async () => {
   const generate = 'key generate-symmetric generic-secret --label secret --key-length-bytes';
   expect(await cli(`${generate} 13`)).toMatch(/less than 14 bytes .* FIPS mode/);

@@ -140,7 +140,6 @@ const SCENARIOS: readonly (readonly [title: string, run: Scenario, subject?: str
     'using a key that was created without CKA_SIGN=true',
   ],
   ['relabelling a key', withKey(relabel), 'C_SetAttributeValue'],
-  ['relabelling a certificate', relabelCertificate],
   ['a long id', aes({ [CKA.ID]: Buffer.alloc(129) }), 'CKA_ID on a secret key'],
   ['SHA-256', digest(CKM.SHA256)],
   ['MD5', digest(0x210), 'CKM_MD5'],
@@ -160,6 +159,12 @@ test.for(SCENARIOS)('the check and the profile agree on %s', async ([, scenario,
   await using user = await cloudhsm.logIn();
   const outcome = await scenario(user).catch((error: unknown) => error);
   expect(outcome instanceof P11Error).toBe(subject !== undefined);
+});
+
+test('a certificate needs certificate storage, but may be relabelled', async () => {
+  expect(await findWith(relabelCertificate)).toMatchObject([{ rule: 'certificate-storage' }]);
+  await using user = await cloudhsm.logIn();
+  await relabelCertificate(user);
 });
 
 test('a finding appears once, with its count and first call', async () => {

@@ -1,4 +1,4 @@
-// Baselines match findings by their subjects, so the spelling of a released subject must not change.
+// Baselines match findings by their subjects, so a released subject must keep its spelling.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { callOperator } from '../../../src/cli/operator-client.js';
@@ -91,7 +91,7 @@ async function listUses({ client, session }: UserSession): Promise<Call[]> {
     ...[gcm(Buffer.alloc(12, 1)), gcm(Buffer.alloc(16)), gcm(Buffer.alloc(12), 40)].map((one) =>
       encrypt(one),
     ),
-    encrypt({ type: CKM.RSA_PKCS_OAEP, parameter: oaep as never }),
+    encrypt({ type: CKM.RSA_PKCS_OAEP, parameter: oaep }),
     encrypt({ type: CKM.AES_CBC, parameter: { kind: 'iv', iv: Buffer.alloc(16) } }, 16_288),
     () => client.wrap(session, { type: CKM.AES_KEY_WRAP }, { wrapping: key, key }),
     derive(ecdh(1)),

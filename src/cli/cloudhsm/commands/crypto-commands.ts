@@ -12,7 +12,6 @@ import type {
   WrapMechanism,
 } from '../../../protocol/hsm/mechanisms.js';
 import { usageError, type Context } from '../context.js';
-import { checkHashStrength } from './fips-rules.js';
 import { readAttributes } from './key-filter.js';
 import {
   commonParams,
@@ -122,9 +121,14 @@ export async function sign(
 ): Promise<unknown> {
   const approval = readApprovalParam(options);
   const { key, ...input } = await signing(context, mechanism, options);
-  const { hash } = input.mechanism;
-  if (mechanism === 'ecdsa' && hash) await checkHashStrength(context, options, { key, hash });
-  const params = { key: key['key-reference'], ...input, ...approval };
+  const allowWeakHash =
+    mechanism === 'ecdsa' && (await context.session.allowsWeakHash(options.clusterId));
+  const params = {
+    key: key['key-reference'],
+    ...input,
+    ...approval,
+    ...(allowWeakHash && { allowWeakHash }),
+  };
   const { signature } = await context.session.act('KeySign', params, options.clusterId);
   return { 'key-reference': params.key, signature };
 }

@@ -6,7 +6,6 @@ import { ML_DSA_SETS, mlDsaName } from '../../../core/cryptography/post-quantum.
 import type { KeyQuorum, PairSpec } from '../../../protocol/hsm/session.js';
 import type { HsmSessionResults } from '../../../protocol/hsm/session-results.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
-import { checkSecretLength } from './fips-rules.js';
 import { readAttributes, readFilter } from './key-filter.js';
 import { readApprovalParam, withDestination, type ReplicateOptions } from './user-commands.js';
 import { referencePem, type ReferenceEncoding } from '../files/reference-pem.js';
@@ -158,7 +157,6 @@ export async function generateSymmetric(
     ...commonParams(options),
     ...parseQuorum({ manage, use }),
   };
-  if (type === 'generic-secret') await checkSecretLength(context, options, length);
   return await context.session.act('KeyGenerate', params, options.clusterId);
 }
 

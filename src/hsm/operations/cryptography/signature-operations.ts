@@ -2,7 +2,12 @@ import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { sign, verify } from '../../../token/cryptography/signature.js';
 import type { Session } from '../../authority/authority.js';
-import { checkPublicHalf, checkUse, getKeyObject } from '../../authority/key-authority.js';
+import {
+  checkHashStrength,
+  checkPublicHalf,
+  checkUse,
+  getKeyObject,
+} from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle } from '../../state/held-keys.js';
 import type { Machine } from '../../state/machine.js';
@@ -32,6 +37,9 @@ export function signData(
   enforce(checkUse(session, record, 'sign'));
   const object = getKeyObject(record);
   checkKey(mechanism, object);
+  if (machine.fips && !fields.allowWeakHash && mechanism.name === 'ecdsa' && mechanism.hash) {
+    enforce(checkHashStrength(mechanism.hash, object.curve));
+  }
   const input = isTokenMechanism(mechanism) ? namedInput(object, mechanism, fields) : undefined;
   requireKeyApproval(machine, session, record, { service: 'key-usage', approval });
   if (input) return { signature: sign(machine.token, workingHandle(machine, held), input) };

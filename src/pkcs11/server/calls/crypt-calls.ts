@@ -12,7 +12,7 @@ import type { Handlers } from './handlers.js';
 import { keyFor, requireMechanismFlag } from '../operations/key-use.js';
 import { CKF_MECHANISM, dataMaxIn } from '../../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../../protocol/p11/hsm-mechanism.js';
-import { getMechanismInfo, frameMechanism, needsIv } from '../operations/parameters.js';
+import { getMechanismInfo, frameMechanism, needsIv, requireIv } from '../operations/parameters.js';
 import type { Operations, P11Session } from '../session.js';
 import { SignOperation } from '../operations/sign-operation.js';
 import type { TokenView } from '../token-view.js';
@@ -111,7 +111,7 @@ function keyInit(kind: 'decrypt' | 'sign' | 'verify') {
     const prepared = prepare(kind, application, init);
     if (!prepared) return [];
     const { mechanism, start } = prepared;
-    if (mechanism.type === CKM.AES_GCM) needsIv(application, mechanism, false);
+    if (mechanism.type === CKM.AES_GCM) requireIv(mechanism);
     start(mechanism);
     return [];
   };
@@ -122,7 +122,7 @@ function encryptInit(application: Application, init: Init): [] | Promise<[Uint8A
   const prepared = prepare('encrypt', application, init);
   if (!prepared) return [];
   const { view, mechanism, start } = prepared;
-  if (mechanism.type !== CKM.AES_GCM || !needsIv(application, mechanism, true)) {
+  if (mechanism.type !== CKM.AES_GCM || !needsIv(application, view, mechanism)) {
     start(mechanism);
     return [];
   }

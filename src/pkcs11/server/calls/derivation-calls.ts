@@ -6,7 +6,7 @@ import { DES3_BYTES, SECRET_LENGTH_MAX } from '../../../protocol/hsm/objects.js'
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import type { Application } from '../application.js';
 import { fail, withReturnValues } from '../failure.js';
-import { isJce, type Handlers } from './handlers.js';
+import type { Handlers } from './handlers.js';
 import { keyFor } from '../operations/key-use.js';
 import type { MechanismInfo, Profile } from '../../../protocol/p11/mechanism-table.js';
 import { registerObjects, CREATION_ERRORS } from './object-calls.js';
@@ -99,9 +99,7 @@ async function derive(
       `${nameMechanism(info.type)} needs its own kind of parameter`,
     );
   const { type, named, length } = derivedBy(info, template, profile);
-  // unlike AWS's library, its JCE provider takes counters of every width
-  const rules = isJce(application) ? 'pkcs11' : profile;
-  const by = derivation(parameter, { view, key, mechanismInfo: info, length, profile: rules });
+  const by = derivation(parameter, { view, key, mechanismInfo: info, length });
   const call = application.call();
   const placement = view.place({ isToken: onToken, isKey: type !== 'data' });
   const fields = { baseId: key.id, type, ...(length && { length }), ...by, ...placement };

@@ -1,11 +1,8 @@
 import { CKM } from '../../../core/pkcs11.js';
+import type { RuleSet } from '../../../protocol/cloudhsm/rules.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import { P11_CALLS, SINGLE_PART_CALLS } from '../../../protocol/p11/calls.js';
-import {
-  dataMaxIn,
-  type MechanismInfo,
-  type Profile,
-} from '../../../protocol/p11/mechanism-table.js';
+import { dataMaxIn, type MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import { fail } from '../failure.js';
 import { requireUser, type Handlers } from './handlers.js';
 import { keyFor } from '../operations/key-use.js';
@@ -25,12 +22,13 @@ const PURPOSES: ReadonlyMap<number, Purpose> = new Map(
 function needsDaemon(
   purpose: Purpose,
   { type, family, parameter }: MechanismInfo,
-  { profile, isFips }: { readonly profile: Profile; readonly isFips: boolean },
+  rules: RuleSet,
 ): boolean {
   if (family === 'ml-dsa') return true;
-  if (profile !== 'cloudhsm') return false;
-  if (parameter === 'oaep' || parameter === 'eddsa') return true;
-  return purpose === 'encrypt' ? type === CKM.AES_GCM : isFips && family === 'ec';
+  if (parameter === 'oaep') return rules.has('oaep-mgf');
+  if (parameter === 'eddsa') return rules.has('eddsa-context');
+  if (purpose === 'encrypt') return type === CKM.AES_GCM && rules.has('gcm-iv');
+  return family === 'ec' && rules.has('fips-weak-hash');
 }
 
 export const DIRECT_CALLS: Handlers = {
@@ -40,8 +38,7 @@ export const DIRECT_CALLS: Handlers = {
     requireUser(view);
     const purpose = PURPOSES.get(init);
     const info = getMechanismInfo({ type, parameter: undefined }, profile);
-    const isFips = view.cluster.record.mode === 'FIPS';
-    if (!isLocal || !purpose || needsDaemon(purpose, info, { profile, isFips })) {
+    if (!isLocal || !purpose || needsDaemon(purpose, info, view.rules)) {
       throw fail('FUNCTION_REJECTED');
     }
     const { id: keyId } = keyFor(view, key, info, purpose);

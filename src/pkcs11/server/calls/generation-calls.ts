@@ -7,6 +7,7 @@ import type { P11Mechanism } from '../../../protocol/p11/mechanism.js';
 import { DES3_BYTES, type ObjectClass } from '../../../protocol/hsm/objects.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { encodeExtra } from '../../../cluster/objects/attribute-values.js';
+import { LimitFailure } from '../../failure.js';
 import type { Application } from '../application.js';
 import { fail, withReturnValues } from '../failure.js';
 import type { Handlers } from './handlers.js';
@@ -184,7 +185,12 @@ export function readPairSpec(
 function rsaSpec(template: Template): PairSpec {
   const bits = template.requireNumber(CKA.MODULUS_BITS);
   const sizes = checkRsaBits(bits);
-  if (sizes) throw fail('KEY_SIZE_RANGE', `CKA_MODULUS_BITS is ${bits}; ${sizes}`);
+  if (sizes)
+    throw new LimitFailure('KEY_SIZE_RANGE', {
+      rule: 'key-size',
+      subject: `CKA_MODULUS_BITS is ${bits}`,
+      limit: sizes,
+    });
   const given = template.bytes(CKA.PUBLIC_EXPONENT);
   if (given === undefined || given.length === 0) return { type: 'rsa', bits };
   const exponent = Number(`0x${Buffer.from(given).toString('hex')}`);

@@ -1,6 +1,6 @@
 // What generating, unwrapping and deriving a key have in common.
+import { LimitFailure } from '../../failure.js';
 import type { Application } from '../application.js';
-import { fail } from '../failure.js';
 import { requireUser, requireWritable } from './handlers.js';
 import type { P11Session } from '../session.js';
 import { checkSecretLength, newObjectAttributes, readSecretType } from '../template.js';
@@ -23,5 +23,10 @@ export function creationSession(
 
 export function requireSecretLength(type: SecretType, length: number): void {
   const lengths = checkSecretLength(type, length);
-  if (lengths) throw fail('KEY_SIZE_RANGE', `CKA_VALUE_LEN is ${length}; ${lengths}`);
+  if (lengths)
+    throw new LimitFailure('KEY_SIZE_RANGE', {
+      rule: 'key-size',
+      subject: `CKA_VALUE_LEN is ${length}`,
+      limit: lengths,
+    });
 }

@@ -25,7 +25,7 @@ import {
   sameValue,
 } from '../../../cluster/objects/attribute-values.js';
 import { fail, withReturnValues } from '../failure.js';
-import { isJce, requireUser, requireWritable, type Handlers } from './handlers.js';
+import { requireUser, requireWritable, type Handlers } from './handlers.js';
 import { KnownObject } from '../../../cluster/objects/known-object.js';
 import { importedObject, splitSecretAttributes } from '../key-material.js';
 import { nameObject } from '../operations/key-use.js';
@@ -172,7 +172,7 @@ export const OBJECT_CALLS: Handlers = {
     const session = application.session(handle);
     const { view } = session;
     const isCertificate = objectAt(view, at).info.object.class === 'certificate';
-    if (application.options.profile === 'cloudhsm' && !isCertificate && !isJce(application))
+    if (view.rules.has('change-key') && !isCertificate)
       throw fail('FUNCTION_NOT_SUPPORTED', 'CloudHSM changes only the attributes of certificates');
     const object = writableObject(session, at);
     if (!object.has('modifiable'))

@@ -11,7 +11,7 @@ import type { KnownObject } from '../../../cluster/objects/known-object.js';
 import { keyBytes, keyFor, nameObject } from '../operations/key-use.js';
 import { CKF_MECHANISM, type MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import { registerObjects, CREATION_ERRORS } from './object-calls.js';
-import { getMechanismInfo, frameMechanism, needsIv } from '../operations/parameters.js';
+import { getMechanismInfo, frameMechanism, needsIv, requireIv } from '../operations/parameters.js';
 import {
   CLASS_NUMBERS,
   Template,
@@ -38,7 +38,7 @@ export const WRAPPING_CALLS: Handlers = {
       throw fail('KEY_UNEXTRACTABLE', `CKA_EXTRACTABLE is false on ${nameObject(payload)}`);
     const call = application.call();
     const given = wrapMechanism(mechanism, info);
-    const isOwnIv = given.name === 'aes-gcm' && needsIv(application, given, true);
+    const isOwnIv = given.name === 'aes-gcm' && needsIv(application, view, given);
     const how = isOwnIv ? { ...given, iv: undefined } : given;
     const fields = { payloadId: payload.id, wrappingId: by.id, mechanism: how };
     const leaving = view.runner.run('key-wrap', fields, call, payload.id, by.id);
@@ -61,7 +61,7 @@ export const WRAPPING_CALLS: Handlers = {
     const call = application.call();
     const { session: clusterSession, cluster } = session.view;
     const how = wrapMechanism(mechanism, info);
-    if (how.name === 'aes-gcm') needsIv(application, how, false);
+    if (how.name === 'aes-gcm') requireIv(how);
     if (!hasWrappedLength(wrapped.length, by, how))
       throw fail(
         'WRAPPED_KEY_LEN_RANGE',

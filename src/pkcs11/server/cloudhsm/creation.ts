@@ -32,7 +32,7 @@ export const CREATING_CALLS: {
   C_DeriveKey2: ['C_DeriveKey', 3],
 };
 
-const KEY_TYPES: Readonly<Record<number, string>> = {
+export const KEY_TYPES: Readonly<Record<number, string>> = {
   [CKK.EC]: 'ec',
   [CKK.RSA]: 'rsa',
   [CKK.AES]: 'aes',

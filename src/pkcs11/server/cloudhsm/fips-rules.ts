@@ -1,59 +1,43 @@
-// What a cluster in FIPS mode refuses besides. Pure.
-import { CKA, CKM } from '../../../core/pkcs11.js';
+// Finds what a cluster in FIPS mode refuses in an operation. Pure.
+import { CKM } from '../../../core/pkcs11.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';
-import { getLeastHashBytes, SECRET_MIN_BYTES } from '../../../protocol/hsm/fips.js';
+import type { Detail, Detectors } from '../../../protocol/cloudhsm/rules.js';
+import { findNeededHash } from '../../../protocol/hsm/fips.js';
 import type { MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../../protocol/p11/mechanism-uses.js';
-import { nameCurve, nameMechanism } from '../../../protocol/p11/names.js';
-import type { NewObject } from './creation.js';
-import type { Refusal } from './refusal.js';
+import { nameMechanism } from '../../../protocol/p11/names.js';
 
-const NOT_IN_FIPS = 'a cluster in FIPS mode does not allow it';
-const USE_ECDSA = 'Use ECDSA with P-256.';
-
-export function refuseUseInFips(info: MechanismInfo, use: MechanismUse): Refusal | undefined {
-  const advice = findReplacement(info, use);
-  if (advice === undefined) return undefined;
-  const rv = use === 'DECRYPT' ? 'ENCRYPTED_DATA_INVALID' : 'FUNCTION_FAILED';
-  const subject = `${nameMechanism(info.type)} to ${use.toLowerCase()}`;
-  return { kind: 'mechanism', rv, subject, reason: NOT_IN_FIPS, advice };
+interface Use {
+  readonly info: MechanismInfo;
+  readonly use: MechanismUse;
 }
 
-/** @returns undefined if FIPS mode allows this use */
-function findReplacement({ type, family }: MechanismInfo, use: MechanismUse): string | undefined {
-  if (family === 'edwards') return USE_ECDSA;
-  if (family === 'des3') return use === 'DECRYPT' ? undefined : 'Use AES.';
-  const isPaddedEncryption = type === CKM.RSA_PKCS && use !== 'SIGN' && use !== 'VERIFY';
-  return isPaddedEncryption ? 'Use CKM_RSA_PKCS_OAEP.' : undefined;
+const describeUse = ({ info, use }: Use): Detail => ({
+  kind: 'mechanism',
+  rv: use === 'DECRYPT' ? 'ENCRYPTED_DATA_INVALID' : 'FUNCTION_FAILED',
+  subject: `${nameMechanism(info.type)} to ${use.toLowerCase()}`,
+});
+
+export const FIPS_USE_DETECTORS: Detectors<Use> = {
+  'fips-ed25519': (one) => one.info.family === 'edwards' && describeUse(one),
+  'fips-des3': (one) => one.info.family === 'des3' && one.use !== 'DECRYPT' && describeUse(one),
+  'fips-rsa-pkcs': (one) =>
+    one.info.type === CKM.RSA_PKCS && !['SIGN', 'VERIFY'].includes(one.use) && describeUse(one),
+};
+
+interface Signing {
+  readonly info: MechanismInfo;
+  /** the length of the data, which for CKM_ECDSA is the hash */
+  readonly inputBytes: number;
+  readonly signatureBytes: number;
 }
 
-/** @param sizes.input the length of the data, which for CKM_ECDSA is the hash */
-export function refuseWeakHash(
-  { family, hash }: MechanismInfo,
-  sizes: { readonly input: number; readonly signature: number },
-): Refusal | undefined {
-  if (family !== 'ec') return undefined;
-  const given = hash ? HASHES[hash].bytes : sizes.input;
-  const needed = getLeastHashBytes(sizes.signature / 2);
-  if (given >= needed) return undefined;
-  return {
-    kind: 'mechanism',
-    rv: 'FUNCTION_FAILED',
-    subject: `ECDSA with a hash of ${8 * given} bits, where the key needs ${8 * needed}`,
-    reason: 'in FIPS mode, the hash must be as strong as the key',
-    advice: `Use SHA-${8 * needed}.`,
-  };
-}
-
-export function refuseKeyInFips({ call, kind, template }: NewObject): Refusal | undefined {
-  const common = { kind: 'key-size', reason: NOT_IN_FIPS } as const;
-  const curve = template.bytes(CKA.EC_PARAMS);
-  if (curve && nameCurve(curve) === 'ed25519') {
-    const subject = 'an Ed25519 key';
-    return { ...common, rv: 'ATTRIBUTE_VALUE_INVALID', subject, advice: USE_ECDSA };
-  }
-  const length = call === 'C_GenerateKey' && kind === 'generic' && template.number(CKA.VALUE_LEN);
-  if (!length || length >= SECRET_MIN_BYTES) return undefined;
-  const subject = `a generic secret of less than ${SECRET_MIN_BYTES} bytes`;
-  return { ...common, rv: 'FUNCTION_FAILED', subject, advice: 'Use at least 16 bytes.' };
-}
+export const SIGNING_DETECTORS: Detectors<Signing> = {
+  'fips-weak-hash': ({ info: { family, hash }, inputBytes, signatureBytes }) => {
+    const hashBytes = hash ? HASHES[hash].bytes : inputBytes;
+    const needed = family === 'ec' && findNeededHash({ hashBytes, keyBytes: signatureBytes / 2 });
+    if (!needed) return false;
+    const subject = `ECDSA with a hash of ${8 * hashBytes} bits, where the key needs ${8 * needed}`;
+    return { subject, advice: `Use SHA-${8 * needed}.` };
+  },
+};

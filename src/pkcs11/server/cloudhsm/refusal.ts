@@ -1,31 +1,35 @@
 import { CKR } from '../../../core/pkcs11.js';
-import type { Finding } from '../../../protocol/keyspan/pkcs11-trace.js';
+import type { Client } from '../../../protocol/cloudhsm/rule.js';
+import { describeBreach, RuleSet, type Breach } from '../../../protocol/cloudhsm/rules.js';
+import type { CloudHsmSettings } from '../../../protocol/keyspan/cloudhsm-client.js';
+import type { Profile } from '../../../protocol/p11/mechanism-table.js';
 import { RuleFailure } from '../../failure.js';
 
-/** Why CloudHSM refuses a call. The profile fails the call with it, and the check reports it. */
-export interface Refusal extends Pick<Finding, 'kind' | 'subject' | 'reason' | 'advice'> {
-  readonly rv: keyof typeof CKR;
-  /** the attribute at fault, if the call could succeed without it */
-  readonly attribute?: number;
-}
-
-/** Which of CloudHSM's rules apply to a call. */
-export interface Rules {
-  /** those of AWS's PKCS #11 library, which its JCE and OpenSSL providers do not go through */
-  readonly isLibrary: boolean;
-  /** those of a cluster in FIPS mode */
-  readonly isFips: boolean;
-}
-
-/** @throws P11Failure */
-export function enforce(refusal: Refusal | undefined): void {
-  if (refusal) throw new RuleFailure(CKR[refusal.rv], `${refusal.subject}: ${refusal.reason}`);
-}
-
-export const READ_ONLY_SESSION: Refusal = {
-  kind: 'call',
-  rv: 'SESSION_READ_ONLY',
-  subject: 'creating an object in a read-only session',
-  reason: 'CloudHSM needs a read-write session even for session objects',
-  advice: 'Open the session with CKF_RW_SESSION.',
+export const findClient = (settings: CloudHsmSettings | undefined): Client => {
+  const component = settings?.component ?? 'pkcs11';
+  return component === 'pkcs11' || component === 'jce' ? component : 'openssl';
 };
+
+/** Outside the client layout there is no configure tool to switch these on. */
+const WITHOUT_CONFIGURATION = { certificateStorage: true, ecdhWithoutKdf: true };
+
+/** The rules that a connection must follow on a cluster. */
+export const selectRules = (
+  { profile, cloudHsm }: { profile: Profile; cloudHsm: CloudHsmSettings | undefined },
+  mode: 'FIPS' | 'NON_FIPS',
+): RuleSet =>
+  new RuleSet({
+    client: profile === 'cloudhsm' ? findClient(cloudHsm) : undefined,
+    isFips: mode === 'FIPS',
+    options: cloudHsm ?? WITHOUT_CONFIGURATION,
+  });
+
+/**
+ * Refuses a call by the first of its breaches that CloudHSM refuses.
+ * @throws P11Failure
+ */
+export function enforce(breaches: readonly Breach[]): void {
+  for (const { outcome, rv = 'FUNCTION_FAILED', subject, reason } of breaches.map(describeBreach)) {
+    if (outcome === undefined) throw new RuleFailure(CKR[rv], `${subject}: ${reason}`);
+  }
+}

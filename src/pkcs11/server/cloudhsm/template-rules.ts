@@ -1,16 +1,14 @@
-// What CloudHSM refuses in the template of a new object. Pure.
+// Finds what CloudHSM refuses in the template of a new object. Pure.
 import { CKA } from '../../../core/pkcs11.js';
+import type { Detail, Detectors } from '../../../protocol/cloudhsm/rules.js';
+import { SECRET_MIN_BYTES } from '../../../protocol/hsm/fips.js';
 import { isKeyClass, LABEL_MAX_CHARS } from '../../../protocol/hsm/objects.js';
-import { nameAttribute, nameKeyType } from '../../../protocol/p11/names.js';
+import { nameAttribute, nameCurve, nameKeyType } from '../../../protocol/p11/names.js';
 import { countModulusBits } from '../key-material.js';
 import { CKD_NULL } from '../operations/parameters.js';
 import { checkRsaBits, type Template } from '../template.js';
-import { findColumn, getCell, type Column, type KeyKind } from './attribute-tables.js';
+import { findColumn, getCell, type Cell, type KeyKind } from './attribute-tables.js';
 import type { NewObject } from './creation.js';
-import { refuseKeyInFips } from './fips-rules.js';
-import type { Refusal, Rules } from './refusal.js';
-
-const LEAVE_OUT = 'Leave it out of the template.';
 
 const KIND_NAMES: Readonly<Record<KeyKind, string>> = {
   'ec-priv': 'an EC private key',
@@ -24,138 +22,6 @@ const KIND_NAMES: Readonly<Record<KeyKind, string>> = {
   generic: 'a generic secret',
 };
 
-/** @throws P11Failure if an attribute that a rule reads is malformed */
-export function refuseTemplate(object: NewObject, { isLibrary, isFips }: Rules): Refusal[] {
-  const refusals = [
-    ...(isLibrary ? refuseInLibrary(object) : []),
-    isFips ? refuseKeyInFips(object) : undefined,
-  ];
-  return refusals.filter((refusal) => refusal !== undefined);
-}
-
-function refuseInLibrary(object: NewObject): (Refusal | undefined)[] {
-  const { call, kind, template } = object;
-  if (call === 'C_CreateObject' && object.class === 'certificate') return refuseCertificate(object);
-  const column = findColumn(call, kind);
-  if (!column || !kind) return [refuseKind(object)];
-  const place = `in ${call} for ${KIND_NAMES[kind]}`;
-  const required = [...column.keys()].filter((type) => column.get(type) === 'required');
-  return [
-    ...[...template.types].map((type) => refuseAttribute(object, type, { column, place })),
-    ...required.map((type) => refuseAbsence(object, type, place)),
-    refuseLabel(template),
-    refuseSealedSecret(object),
-    refuseRsaImport(object),
-  ];
-}
-
-export function refuseLabel(template: Template): Refusal | undefined {
-  const { length } = Buffer.from(template.bytes(CKA.LABEL) ?? []).toString('utf8');
-  if (length <= LABEL_MAX_CHARS) return undefined;
-  return {
-    kind: 'attribute',
-    rv: 'ATTRIBUTE_VALUE_INVALID',
-    subject: `CKA_LABEL has ${length} characters`,
-    reason: `CloudHSM allows at most ${LABEL_MAX_CHARS}`,
-    advice: 'Use a shorter label.',
-  };
-}
-
-function refuseKind({ call, class: of, template }: NewObject): Refusal {
-  const common = { kind: 'attribute', rv: 'TEMPLATE_INCOMPLETE' } as const;
-  if (!isKeyClass(of)) {
-    const reason = 'CloudHSM stores only keys and certificates';
-    const advice = 'Keep the data outside the HSM, encrypted with a key that is inside it.';
-    return { ...common, subject: `a ${of} object`, reason, advice };
-  }
-  const type = nameKeyType(template.requireNumber(CKA.KEY_TYPE));
-  return {
-    ...common,
-    rv: 'ATTRIBUTE_VALUE_INVALID',
-    subject: `a ${of.replace('-', ' ')} of the type ${type} in ${call}`,
-    reason: 'CloudHSM does not take such a key in this call',
-    advice: 'Use CKK_RSA, CKK_EC, CKK_AES, CKK_DES3 or, for an HMAC, CKK_GENERIC_SECRET.',
-  };
-}
-
-function refuseAttribute(
-  object: NewObject,
-  type: number,
-  { column, place }: { readonly column: Column; readonly place: string },
-): Refusal | undefined {
-  const refuse = (rv: Refusal['rv'], reason: string): Refusal => {
-    const subject = `${nameAttribute(type)} ${place}`;
-    return { kind: 'attribute', rv, subject, reason, advice: LEAVE_OUT, attribute: type };
-  };
-  switch (getCell(column, type)) {
-    case 'allowed':
-    case 'required':
-      return undefined;
-    case 'true-only':
-      return refuseFlag(object, type, { only: true });
-    case 'read-only':
-      return refuse('ATTRIBUTE_READ_ONLY', 'CloudHSM sets this attribute itself');
-    case 'unknown':
-      return refuse('ATTRIBUTE_TYPE_INVALID', 'keys on CloudHSM do not have this attribute');
-    case 'refused': {
-      // the only refused cell that was measured, and its code is not the one in the guide
-      const isMeasured = object.call === 'C_UnwrapKey' && type === CKA.VALUE_LEN;
-      const rv = isMeasured ? 'ATTRIBUTE_TYPE_INVALID' : 'TEMPLATE_INCONSISTENT';
-      return refuse(rv, 'CloudHSM does not take this attribute here, whatever its value');
-    }
-  }
-}
-
-function refuseFlag(
-  { class: of, template }: NewObject,
-  type: number,
-  { only }: { readonly only: boolean },
-): Refusal | undefined {
-  if (template.flag(type) !== !only) return undefined;
-  return {
-    kind: 'attribute',
-    rv: 'ATTRIBUTE_VALUE_INVALID',
-    subject: `${nameAttribute(type)}=${!only} on a ${of.replace('-', ' ')}`,
-    reason: `CloudHSM allows only ${only}`,
-    advice: type === CKA.SENSITIVE ? 'Leave it out, and export the key with C_WrapKey.' : LEAVE_OUT,
-    attribute: type,
-  };
-}
-
-function refuseAbsence({ template }: NewObject, type: number, place: string): Refusal | undefined {
-  if (template.has(type)) return undefined;
-  return {
-    kind: 'attribute',
-    rv: 'TEMPLATE_INCOMPLETE',
-    subject: `no ${nameAttribute(type)} ${place}`,
-    reason: 'CloudHSM requires this attribute',
-    advice: 'Add it to the template.',
-  };
-}
-
-function refuseSealedSecret(object: NewObject): Refusal | undefined {
-  const parameter = object.mechanism?.parameter;
-  if (parameter?.kind !== 'ecdh' || parameter.kdf !== CKD_NULL) return undefined;
-  const refusal = refuseFlag(object, CKA.EXTRACTABLE, { only: true });
-  return refusal && { ...refusal, subject: 'CKA_EXTRACTABLE=false in ECDH without a KDF' };
-}
-
-/** The library leaves the size of an imported private key to the HSM, which has only one error. */
-function refuseRsaImport({ call, kind, template }: NewObject): Refusal | undefined {
-  const modulus = call === 'C_CreateObject' && kind === 'rsa-priv' && template.bytes(CKA.MODULUS);
-  if (!modulus) return undefined;
-  const bits = countModulusBits(modulus);
-  const sizes = checkRsaBits(bits);
-  if (!sizes) return undefined;
-  return {
-    kind: 'key-size',
-    rv: 'FUNCTION_FAILED',
-    subject: `CKA_MODULUS has ${bits} bits`,
-    reason: `on CloudHSM, ${sizes}`,
-    advice: 'Use a size from this range.',
-  };
-}
-
 /** The flags that are fixed for certificates (User Guide, "Certificate storage attributes"). */
 const CERTIFICATE_FLAGS: readonly (readonly [type: number, only: boolean])[] = [
   [CKA.TOKEN, true],
@@ -166,9 +32,96 @@ const CERTIFICATE_FLAGS: readonly (readonly [type: number, only: boolean])[] = [
   [CKA.TRUSTED, false],
 ];
 
-function refuseCertificate(object: NewObject): (Refusal | undefined)[] {
-  return [
-    ...CERTIFICATE_FLAGS.map(([type, only]) => refuseFlag(object, type, { only })),
-    refuseAbsence(object, CKA.SUBJECT, 'in a certificate'),
-  ];
+const isCertificate = ({ call, class: of }: NewObject): boolean =>
+  call === 'C_CreateObject' && of === 'certificate';
+
+const namePlace = ({ call, kind }: NewObject): string =>
+  `in ${kind ? `${call} for ${KIND_NAMES[kind]}` : 'a certificate'}`;
+
+/** Lists the attributes of a template that have this cell in the call's table. */
+function findInCell(object: NewObject, cell: Cell): (Detail & { attribute: number })[] {
+  const column = findColumn(object.call, object.kind);
+  return [...object.template.types]
+    .filter((type) => column && getCell(column, type) === cell)
+    .map((type) => ({ subject: `${nameAttribute(type)} ${namePlace(object)}`, attribute: type }));
 }
+
+function findFlag({ class: of, template }: NewObject, type: number, only: boolean): Detail[] {
+  if (template.flag(type) !== !only) return [];
+  const subject = `${nameAttribute(type)}=${!only} on a ${of.replace('-', ' ')}`;
+  return [{ subject, reason: `CloudHSM allows only ${only}`, attribute: type }];
+}
+
+const findFalse = (object: NewObject, type: number): Detail[] =>
+  findColumn(object.call, object.kind)?.get(type) === 'true-only'
+    ? findFlag(object, type, true)
+    : [];
+
+function findMissing(object: NewObject): Detail[] {
+  const cells = [...(findColumn(object.call, object.kind) ?? [])];
+  const required = cells.flatMap(([type, cell]) => (cell === 'required' ? type : []));
+  return (isCertificate(object) ? [CKA.SUBJECT] : required)
+    .filter((type) => !object.template.has(type))
+    .map((type) => ({ subject: `no ${nameAttribute(type)} ${namePlace(object)}` }));
+}
+
+/** The library leaves the size of an imported private key to the HSM, which has only one error. */
+function findRsaImport({ call, kind, template }: NewObject): Detail | undefined {
+  const modulus = call === 'C_CreateObject' && kind === 'rsa-priv' && template.bytes(CKA.MODULUS);
+  if (!modulus) return undefined;
+  const bits = countModulusBits(modulus);
+  const sizes = checkRsaBits(bits);
+  if (!sizes) return undefined;
+  const subject = `CKA_MODULUS has ${bits} bits`;
+  return { rv: 'FUNCTION_FAILED', subject, reason: `on CloudHSM, ${sizes}` };
+}
+
+export const LABEL_DETECTORS = {
+  'label-length': ({ template }: { readonly template: Template }) => {
+    const { length } = Buffer.from(template.bytes(CKA.LABEL) ?? []).toString('utf8');
+    return length > LABEL_MAX_CHARS && { subject: `CKA_LABEL has ${length} characters` };
+  },
+} satisfies Detectors<never>;
+
+/** These throw a P11Failure if an attribute that they read is malformed. */
+export const TEMPLATE_DETECTORS: Detectors<NewObject> = {
+  'object-class': (object) =>
+    !isKeyClass(object.class) && !isCertificate(object) && { subject: `a ${object.class} object` },
+  'key-type': ({ call, class: of, kind, template }) => {
+    if (!isKeyClass(of) || findColumn(call, kind)) return false;
+    const type = nameKeyType(template.requireNumber(CKA.KEY_TYPE));
+    return { subject: `a ${of.replace('-', ' ')} of the type ${type} in ${call}` };
+  },
+  'always-private': (object) => findFalse(object, CKA.PRIVATE),
+  'always-sensitive': (object) => findFalse(object, CKA.SENSITIVE),
+  'attribute-read-only': (object) => findInCell(object, 'read-only'),
+  'attribute-unknown': (object) => findInCell(object, 'unknown'),
+  'attribute-misplaced': (object) =>
+    findInCell(object, 'refused').map((found) =>
+      // the only refused cell that was measured, and its code is not the one in the guide
+      object.call === 'C_UnwrapKey' && found.attribute === CKA.VALUE_LEN
+        ? { ...found, rv: 'ATTRIBUTE_TYPE_INVALID' }
+        : found,
+    ),
+  'certificate-flags': (object) =>
+    isCertificate(object) &&
+    CERTIFICATE_FLAGS.flatMap(([type, only]) => findFlag(object, type, only)),
+  'attribute-missing': findMissing,
+  'label-length': (object) => isKeyClass(object.class) && LABEL_DETECTORS['label-length'](object),
+  'ecdh-secret-extractable': ({ mechanism, template }) =>
+    mechanism?.parameter?.kind === 'ecdh' &&
+    mechanism.parameter.kdf === CKD_NULL &&
+    template.flag(CKA.EXTRACTABLE) === false && { attribute: CKA.EXTRACTABLE },
+  'key-size': findRsaImport,
+  'fips-ed25519': ({ template }) => {
+    const curve = template.bytes(CKA.EC_PARAMS);
+    return curve && nameCurve(curve) === 'ed25519' && { subject: 'an Ed25519 key' };
+  },
+  'fips-short-secret': ({ call, kind, template }) => {
+    const length = call === 'C_GenerateKey' && kind === 'generic' && template.number(CKA.VALUE_LEN);
+    if (!length || length >= SECRET_MIN_BYTES) return false;
+    return { subject: `a generic secret of less than ${SECRET_MIN_BYTES} bytes` };
+  },
+  'derive-on-public-key': ({ class: of, template }) =>
+    of === 'public-key' && template.value(CKA.DERIVE) === true,
+};

@@ -1,6 +1,7 @@
 import { HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKM } from '../../../core/pkcs11.js';
+import type { RuleSet } from '../../../protocol/cloudhsm/rules.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import {
   CKF_MECHANISM,
@@ -88,9 +89,10 @@ const BLANK_IV_RULE =
   "an all-zero IV asks the HSM for one, which needs 12 bytes and Keyspan's module";
 const OWN_IV_RULE = 'CloudHSM generates the IV of AES-GCM; pass 12 zero bytes, and read it back';
 
-interface ClientInfo {
-  readonly version: P11Version;
-  readonly options: { readonly profile: Profile };
+/** @throws P11Failure MECHANISM_PARAM_INVALID */
+export function requireIv({ iv }: Pick<FrameMechanism, 'iv'>): Uint8Array {
+  if (!iv) throw fail('MECHANISM_PARAM_INVALID', 'AES-GCM needs an IV');
+  return iv;
 }
 
 /**
@@ -100,32 +102,23 @@ interface ClientInfo {
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 export function needsIv(
-  { version, options }: ClientInfo,
-  { iv }: Pick<FrameMechanism, 'iv'>,
-  encrypts: boolean,
+  { version }: { readonly version: P11Version },
+  { rules }: Pick<TokenView, 'rules'>,
+  mechanism: Pick<FrameMechanism, 'iv'>,
 ): boolean {
-  if (!iv) throw fail('MECHANISM_PARAM_INVALID', 'AES-GCM needs an IV');
-  if (!encrypts) return false;
+  const iv = requireIv(mechanism);
   const isOwn = version === P11_DIALECT;
   const isMissing = isBlank(iv);
-  const isRefused = isMissing
-    ? !isOwn || iv.length !== IV_BYTES
-    : isOwn && options.profile === 'cloudhsm';
+  const isRefused = isMissing ? !isOwn || iv.length !== IV_BYTES : isOwn && rules.has('gcm-iv');
   if (isRefused) throw fail('MECHANISM_PARAM_INVALID', isMissing ? BLANK_IV_RULE : OWN_IV_RULE);
   return isMissing;
 }
 
 export const CKD_NULL = 1;
 
-/**
- * AWS's clients derive a raw ECDH secret only if their configuration allows it.
- * @throws P11Failure MECHANISM_PARAM_INVALID
- */
-export function requireKdf(kdf: number, component: string): void {
-  if (kdf !== CKD_NULL) return;
-  const reason = `ECDH with CKD_NULL needs configure-${component} --enable-ecdh-without-kdf`;
-  throw fail('MECHANISM_PARAM_INVALID', reason);
-}
+/** AWS's clients derive a raw ECDH secret only if their configuration allows it. */
+export const explainMissingKdf = (component = 'pkcs11'): string =>
+  `ECDH with CKD_NULL needs configure-${component} --enable-ecdh-without-kdf`;
 
 /** The inputs of a derivation other than its parameter. */
 interface DerivationNeeds {
@@ -133,7 +126,6 @@ interface DerivationNeeds {
   readonly key: KnownObject;
   readonly mechanismInfo: MechanismInfo;
   readonly length: number | undefined;
-  readonly profile: Profile;
 }
 
 /** The HSM request fields that describe how a key is derived. */
@@ -152,7 +144,8 @@ export function derivation(parameter: P11Parameter, of: DerivationNeeds): Deriva
       const { kdf, sharedData, publicData } = parameter;
       if (!publicData)
         throw fail('MECHANISM_PARAM_INVALID', "ECDH needs the other party's public key");
-      if (of.view.cloudHsm?.ecdhWithoutKdf === false) requireKdf(kdf, of.view.cloudHsm.component);
+      if (kdf === CKD_NULL && of.view.rules.has('ecdh-without-kdf'))
+        throw fail('MECHANISM_PARAM_INVALID', explainMissingKdf(of.view.cloudHsm?.component));
       return { kdf, ...(sharedData && sharedData.length > 0 && { sharedData }), publicData };
     }
     case 'kdf':
@@ -188,8 +181,8 @@ const COUNTER_BITS = [8, 16, 24, 32] as const;
 /** the counter widths that CloudHSM supports */
 const CLOUDHSM_COUNTER_BITS = [16, 32] as const;
 
-export const counterWidthsIn = (profile: Profile): readonly (typeof COUNTER_BITS)[number][] =>
-  profile === 'cloudhsm' ? CLOUDHSM_COUNTER_BITS : COUNTER_BITS;
+export const listCounterWidths = (rules: RuleSet): readonly (typeof COUNTER_BITS)[number][] =>
+  rules.has('kdf-counter') ? CLOUDHSM_COUNTER_BITS : COUNTER_BITS;
 
 /**
  * Converts a counter-mode KDF parameter (PKCS #11 3.0, 2.42). The new key's length is known here,
@@ -200,9 +193,9 @@ function counterKdf(
   of: DerivationNeeds,
 ): Derivation {
   const outputBytes = prfBytes(prf, of);
-  const { length = outputBytes, profile } = of;
+  const { length = outputBytes, view } = of;
   const [counter, another] = inputs.filter((one) => one.type === 'counter');
-  const widths = counterWidthsIn(profile);
+  const widths = listCounterWidths(view.rules);
   const bits = widths.find((one) => one === counter?.bits);
   if (!counter || another || !bits)
     throw fail(

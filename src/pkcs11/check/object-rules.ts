@@ -1,0 +1,80 @@
+// Judges an object by its attributes, for when its template was not seen or did not say enough.
+import { CKA, CKK } from '../../core/pkcs11.js';
+import type { Breach } from '../../protocol/cloudhsm/rules.js';
+import { isKeyClass, type ObjectClass } from '../../protocol/hsm/objects.js';
+import type { P11Attribute } from '../../protocol/p11/attributes.js';
+import { nameAttribute, nameKeyType } from '../../protocol/p11/names.js';
+import { P11Failure } from '../failure.js';
+import {
+  findColumn,
+  findKeyKind,
+  getCell,
+  type KeyKind,
+} from '../server/cloudhsm/attribute-tables.js';
+import { KEY_TYPES } from '../server/cloudhsm/creation.js';
+import { countModulusBits } from '../server/key-material.js';
+import { checkRsaBits, checkSecretLength, parseCurve, type Template } from '../server/template.js';
+import { attempt, toBreach } from './attempt.js';
+
+export interface ObjectKind {
+  readonly class: ObjectClass;
+  /** undefined unless it is a key of a type that CloudHSM has */
+  readonly kind: KeyKind | undefined;
+}
+
+export function findKind(of: ObjectClass, attributes: Template): ObjectKind {
+  const type = attributes.number(CKA.KEY_TYPE) ?? -1;
+  return { class: of, kind: findKeyKind(of, type === CKK.ML_DSA ? 'ml-dsa' : KEY_TYPES[type]) };
+}
+
+/** The subjects are those of creating the object, so that a baseline has only one for both. */
+export function checkObject({ class: of, kind }: ObjectKind, attributes: Template): Breach[] {
+  if (of === 'certificate') return [{ rule: 'certificate-storage' }];
+  if (!isKeyClass(of)) return [{ rule: 'object-class', subject: `a ${of} object` }];
+  const curve = kind?.startsWith('ec') && attributes.bytes(CKA.EC_PARAMS);
+  const parsed = curve && attempt(() => parseCurve(curve));
+  if (parsed instanceof P11Failure) return [toBreach(parsed)];
+  const isGenerated = attributes.flag(CKA.LOCAL) === true;
+  const toSize = (subject: string, limit: string | undefined): Breach[] =>
+    limit === undefined ? [] : [{ rule: 'key-size', subject, reason: `on CloudHSM, ${limit}` }];
+  const modulus = attributes.bytes(CKA.MODULUS);
+  if (modulus) {
+    const bits = countModulusBits(modulus);
+    const subject = isGenerated ? `CKA_MODULUS_BITS is ${bits}` : `CKA_MODULUS has ${bits} bits`;
+    return toSize(subject, checkRsaBits(bits));
+  }
+  const length = attributes.number(CKA.VALUE_LEN);
+  if (!length || (kind !== 'aes' && kind !== 'generic')) return [];
+  const subject = isGenerated ? `CKA_VALUE_LEN is ${length}` : `CKA_VALUE has ${length} bytes`;
+  return toSize(subject, checkSecretLength(kind === 'aes' ? kind : 'generic-secret', length));
+}
+
+export function checkKeyType({ class: of, kind }: ObjectKind, attributes: Template): Breach[] {
+  const type = attributes.number(CKA.KEY_TYPE);
+  if (kind || type === undefined) return [];
+  const subject = `a ${of.replace('-', ' ')} of the type ${nameKeyType(type)}`;
+  return [{ rule: 'key-type', subject, reason: 'CloudHSM does not have this type of key' }];
+}
+
+const SECRET_VALUES: ReadonlySet<number> = new Set([
+  CKA.VALUE,
+  CKA.PRIVATE_EXPONENT,
+  CKA.PRIME_1,
+  CKA.PRIME_2,
+  CKA.EXPONENT_1,
+  CKA.EXPONENT_2,
+  CKA.COEFFICIENT,
+  CKA.SEED,
+]);
+
+/** @param answer the attributes that C_GetAttributeValue returned */
+export function checkReading(object: ObjectKind, answer: readonly P11Attribute[]): Breach[] {
+  const isSecret = object.class === 'secret-key' || object.class === 'private-key';
+  const column = findColumn('C_GetAttributeValue', object.kind);
+  return answer.flatMap(({ type, value }): Breach[] => {
+    if (value === undefined) return [];
+    if (isSecret && SECRET_VALUES.has(type)) return [{ rule: 'read-value' }];
+    if (!column || getCell(column, type) === 'allowed') return [];
+    return [{ rule: 'read-attribute', subject: `reading ${nameAttribute(type)}` }];
+  });
+}
