@@ -71,6 +71,8 @@ type Noun = readonly [names: string, load: () => Promise<{ define(program: Comma
 const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
   'Starting and watching:': [
     ['run', () => import('./run/run.js')],
+    ['check', () => import('./run/check/command.js')],
+    ['drill', () => import('./run/drill/command.js')],
     ['up start', () => import('./installation/up.js')],
     ['restart', () => import('./installation/restart.js')],
     ['down stop', () => import('./installation/down.js')],

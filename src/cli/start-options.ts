@@ -23,7 +23,7 @@ const GROUPS: OptionGroups = [
 ];
 
 /** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
-export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
+export function withStartOptions(command: Command, flags: typeof FLAGS, groups = GROUPS): Command {
   for (const { name, flag, help, type } of flags) {
     if (help === undefined) continue;
     const option = new Option(flag, help);
@@ -38,8 +38,10 @@ export function withStartOptions(command: Command, flags: typeof FLAGS): Command
   const token = 'create a token as in SoftHSM2, and select the softhsm profile; repeatable';
   command.option('--token <label:pin[:so_pin]>', token, each);
   const help = 'how long to wait until it is ready; 660 by default';
-  command.option('--timeout <seconds>', help, integer(1, 3600));
-  groupOptions(command, GROUPS);
+  // a drill has its own
+  const hasTimeout = command.options.some((option) => option.name() === 'timeout');
+  if (!hasTimeout) command.option('--timeout <seconds>', help, integer(1, 3600));
+  groupOptions(command, groups);
   return command.hook('preAction', () => checkAccount(command.opts()));
 }
 

@@ -22,6 +22,12 @@ export interface ApplicationFault extends Listed<ApplicationAction> {
 
 export const isPkcs11Call = (name: string): boolean => name.startsWith('C_');
 
+/** The daemon's end of a TCP connection. */
+export interface ClientSocket {
+  readonly localPort?: number | undefined;
+  readonly remotePort?: number | undefined;
+}
+
 /** A call that has arrived at an endpoint. */
 export interface ApplicationCall {
   /** `C_Sign` or `kms:Decrypt` */
@@ -29,6 +35,10 @@ export interface ApplicationCall {
   readonly requestId?: string;
   /** identifies its PKCS #11 session among those of all applications */
   readonly session?: string | undefined;
+  /** the process id of its program or, if that is unknown, a name for its connection */
+  readonly program?: number | string | undefined;
+  /** the connection of an AWS request, by which its program can be found */
+  readonly socket?: ClientSocket | undefined;
   /** whether it only asks for the length of its output */
   readonly isLengthQuery?: boolean;
   /** whether the JCE provider has made it */

@@ -12,7 +12,8 @@ export async function performWithFaults(
   { exchange, verified }: { readonly exchange: Exchange; readonly verified: object },
 ): Promise<AwsAnswer> {
   const { service, action } = codec.readAction(exchange) ?? {};
-  const call = { name: `${service}:${action}`, requestId: exchange.requestId };
+  const { requestId, request } = exchange;
+  const call = { name: `${service}:${action}`, requestId, socket: request.socket };
   let answer: AwsAnswer | undefined;
   try {
     return await faults.perform(call, async () => (answer = await codec.perform(verified)));

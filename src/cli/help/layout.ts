@@ -4,6 +4,7 @@ import { Help, Option, type Command, type HelpConfiguration } from 'commander';
 export const INTRODUCTION = `Test PKCS #11 code, in CI or on a laptop:
   keyspan run --softhsm -- make check   run tests written for SoftHSM2 unchanged
   keyspan run --token ci:1234 -- CMD    run a command with a new token and PIN
+  keyspan check -- make check           report what CloudHSM would refuse
   keyspan up --detach --token ci:1234   keep one running; keyspan token has more
 Use KMS and its key stores:
   keyspan up --detach                   start; keyspan down stops it

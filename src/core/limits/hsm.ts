@@ -118,6 +118,8 @@ export const HSM_LIMITS = {
   /** how much of the end of a run's output is kept, and how much of that is shown */
   drill_output_max_bytes: 8_192,
   drill_shown_lines: 10,
+  /** how much of the end of a failed run's output is written to a file */
+  drill_log_max_bytes: 16 << 20,
   restart_backoff_first_ms: 100,
   restart_backoff_max_ms: 10_000,
   hsms_per_cluster_max: 28,

@@ -72,11 +72,14 @@ export const PKCS11_LIMITS = {
   /** objects that are read at the same time to explain refusals */
   p11_trace_lookups_max: 64,
   p11_last_refusals_max: 10,
-  /** findings of `run --check`, and the keys of one application that it remembers */
+  /** findings of a check, and the keys of one application that it remembers */
   p11_check_findings_max: 500,
   p11_check_keys_max: 10_000,
   /** programs and mechanisms that its report names */
   p11_check_names_max: 200,
+  /** the size of its printed summary */
+  p11_check_summary_lines: 40,
+  p11_check_summary_columns: 120,
   p11_check_baseline_max_bytes: 16 << 20,
   /** tokens of the `softhsm` profile in one cluster */
   partitions_max: 1_000,

@@ -6,7 +6,7 @@ import type { DrillResults } from '../../protocol/keyspan/drill.js';
 import type { DaemonContext } from '../context.js';
 import { HsmTrouble } from './hsm-trouble.js';
 
-/** The operator's actions behind `keyspan run --drill`. */
+/** The operator's actions behind `keyspan drill`. */
 export function drillHandlers(
   { faults: given, events }: DaemonContext,
   clusters: Clusters,

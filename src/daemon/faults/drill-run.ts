@@ -16,10 +16,12 @@ import type {
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { Injection } from './injection.js';
+import { findSocketOwner } from './socket-owner.js';
 
 const ORIGIN = 'the drill';
 /** The calls that fail without an HSM. A library can answer the others, such as C_CloseSession. */
 const NEEDS_HSM = /^C_(?!Get(?:Slot|Token|Mechanism)|Close|Logout|FindObjectsFinal|SessionCancel)/;
+const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSessionInfo)/;
 
 const error = (code: string, when: Injection['when'] = 'before'): Injection => ({
   origin: ORIGIN,
@@ -56,6 +58,9 @@ function nameError(call: ApplicationCall, cause: unknown): string {
   return call.nameError?.(cause) ?? (cause as { code?: string }).code ?? 'InternalFailure';
 }
 
+const findProgram = ({ program, socket }: ApplicationCall): ApplicationCall['program'] =>
+  program ?? (socket && findSocketOwner(socket));
+
 /** One call during a drill. */
 interface DrillStep {
   readonly injection: Injection | undefined;
@@ -69,10 +74,15 @@ export class DrillRun {
   readonly #failure: PlannedFailure | undefined;
   readonly #hsms: HsmTrouble;
   readonly #counts = new Map<string, number>();
+  readonly #completed = new Map<string, number>();
+  readonly #jceCalls = new Set<string>();
   readonly #later = new Map<string, LaterCalls>();
   #fired: FiredFailure | undefined;
   /** the call at which the failure struck */
-  #struck: ApplicationCall | undefined;
+  #struck: (ApplicationCall & { readonly atMs: number }) | undefined;
+  /** the newest call of each name, because KMS tells `DrilledKeys` only the action */
+  readonly #newest = new Map<string, ApplicationCall>();
+  #hasContinued = false;
   #outageEnd: Deadline = 0;
 
   constructor(
@@ -83,26 +93,45 @@ export class DrillRun {
     this.#hsms = hsms;
     this.keys = new DrilledKeys(failure?.name, (action, code) => {
       events.faultEvent({ action, origin: ORIGIN, effect: `${code} before the call` });
-      this.#fired ??= { call: action, nth: this.#counts.get(action) ?? 0, error: code };
+      if (this.#fired) return;
+      this.#fired = { call: action, nth: this.#counts.get(action) ?? 0, error: code };
+      this.#noteStruck(this.#newest.get(action) ?? { name: action });
     });
   }
 
   get observation(): RunObservation {
     const { keyStoreUse, newResourceUse } = this.keys;
-    const [calls, later] = [Object.fromEntries(this.#counts), [...this.#later.values()]];
-    const hasStruckJce = this.#struck?.isJce;
-    return { calls, keyStoreUse, newResourceUse, hasStruckJce, fired: this.#fired, later };
+    return {
+      calls: Object.fromEntries(this.#counts),
+      completed: Object.fromEntries(this.#completed),
+      jceCalls: [...this.#jceCalls],
+      keyStoreUse,
+      newResourceUse,
+      hasStruckJce: this.#struck?.isJce,
+      fired: this.#fired,
+      firedAtMs: this.#struck?.atMs,
+      hasContinued: this.#hasContinued,
+      later: [...this.#later.values()],
+    };
   }
 
   begin(call: ApplicationCall): DrillStep {
+    const { name } = call;
     const nth = this.#count(call);
     const isLater = this.#fired !== undefined;
+    // the program must be found while it is still connected
+    const isOwn = isLater && this.#isOfStruckProgram(call);
     const injection = this.#decide(call, nth);
     const isFirst = injection !== undefined && !isLater;
-    if (isFirst) [this.#fired, this.#struck] = [{ call: call.name, nth }, call];
+    if (isFirst) {
+      this.#fired = { call: name, nth };
+      this.#noteStruck(call);
+    }
     const note = (error?: string): void => {
-      if (isFirst) this.#fired = { call: call.name, nth, error };
-      else if (isLater && (error || !call.isLengthQuery)) this.#noteLater(call, error);
+      if (!error && nth > 0) this.#completed.set(name, (this.#completed.get(name) ?? 0) + 1);
+      if (!error && isLater && !CLEANS_UP.test(name)) this.#hasContinued = true;
+      if (isFirst) this.#fired = { call: name, nth, error };
+      else if (isOwn && (error || !call.isLengthQuery)) this.#noteLater(call, error);
     };
     const observe = async <T>(run: () => T | Promise<T>): Promise<T> => {
       try {
@@ -118,13 +147,29 @@ export class DrillRun {
   }
 
   /** @returns the call's number, or 0 if it does not count */
-  #count({ name, isLengthQuery }: ApplicationCall): number {
+  #count(call: ApplicationCall): number {
+    const { name, isLengthQuery, isJce } = call;
     const before = this.#counts.get(name);
     // callers can invent any number of actions
     const isFull = before === undefined && this.#counts.size >= LIMITS.drill_call_names_max;
     if (isLengthQuery || isFull) return 0;
     this.#counts.set(name, (before ?? 0) + 1);
+    this.#newest.set(name, call);
+    if (isJce) this.#jceCalls.add(name);
     return (before ?? 0) + 1;
+  }
+
+  #noteStruck(call: ApplicationCall): void {
+    this.#struck = { ...call, program: findProgram(call), atMs: Date.now() };
+  }
+
+  /** If either program is unknown, only the interface tells them apart. */
+  #isOfStruckProgram(call: ApplicationCall): boolean {
+    const { name = '', program: struck } = this.#struck ?? {};
+    const program = struck === undefined ? undefined : findProgram(call);
+    return program === undefined
+      ? isPkcs11Call(call.name) === isPkcs11Call(name)
+      : program === struck;
   }
 
   #decide(call: ApplicationCall, count: number): Injection | undefined {

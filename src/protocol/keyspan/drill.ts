@@ -1,4 +1,4 @@
-// What `keyspan run --drill` and the daemon tell each other about one run of the command.
+// What `keyspan drill` and the daemon tell each other about one run of the command.
 import { int, object, oneOf, optional, text, type Infer } from '../schema.js';
 
 export const FAILURE_NAMES = [
@@ -51,6 +51,10 @@ export interface FiredFailure {
 export interface RunObservation {
   /** how often each call was made, without queries for a length */
   readonly calls: Readonly<Record<string, number>>;
+  /** how many of those succeeded */
+  readonly completed: Readonly<Record<string, number>>;
+  /** the names of those that the JCE provider made */
+  readonly jceCalls: readonly string[];
   /** the first action that used a key in a custom key store */
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */
@@ -58,7 +62,11 @@ export interface RunObservation {
   /** whether the JCE provider made the call at which the failure struck */
   readonly hasStruckJce?: boolean | undefined;
   readonly fired?: FiredFailure | undefined;
-  /** in the order of their first occurrence */
+  /** when it struck, in milliseconds since 1970 */
+  readonly firedAtMs?: number | undefined;
+  /** whether any program did more than clean up afterwards */
+  readonly hasContinued: boolean;
+  /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
 }
 

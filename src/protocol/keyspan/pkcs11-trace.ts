@@ -35,6 +35,8 @@ export interface TracedCall {
   /** the program's name and process id; absent unless it uses Keyspan's module */
   readonly program?: string;
   readonly pid?: number;
+  /** the name of the test that was running, if it is known */
+  readonly test?: string;
   readonly function: string;
   readonly arguments: TraceFields;
   readonly results: TraceFields;
@@ -96,6 +98,8 @@ export interface CheckReport {
   readonly notes: readonly Finding[];
   /** how many more findings occurred after the list was full */
   readonly omitted: number;
+  /** how many calls could not be recorded */
+  readonly unseen?: number;
   /** how many calls each program made, by its name */
   readonly programs: Readonly<Record<string, number>>;
   /** how often each mechanism was asked for */

@@ -242,9 +242,9 @@ test('the command that repeats a row keeps the other options, but overwrites no 
   const command = ['sh', '-c', "echo 'a b'"];
   const own = 'run --softhsm --drill hsm-dies,login-lost --drill-junit x --drill-timeout 5 --';
   const quoted = String.raw`sh -c 'echo '\''a b'\'''`;
-  expect(formatRepetition('login-lost', { argv: [...own.split(' '), ...command], command })).toBe(
-    `keyspan run --drill=login-lost --softhsm --drill-timeout 5 -- ${quoted}`,
-  );
+  expect(
+    formatRepetition({ name: 'login-lost' }, { argv: [...own.split(' '), ...command], command }),
+  ).toBe(`keyspan run --drill=login-lost --softhsm --drill-timeout 5 -- ${quoted}`);
 });
 
 test('the report shows an exception that has a long stack trace', () => {

@@ -5,8 +5,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { monotonic } from '../../../core/clock.js';
 import { pause } from '../../../core/deadline.js';
 import { tryOr } from '../../../core/fallback.js';
-import { LIMITS } from '../../../core/limits.js';
 import { waitForExit, type ExitStatus } from '../../child.js';
+import { OutputLog } from './output-log.js';
 
 /** Starts the command with the installation's variables, and with these options and variables. */
 export type Launch = (options: SpawnOptions, variables: NodeJS.ProcessEnv) => ChildProcess;
@@ -17,6 +17,8 @@ export interface CommandRun extends ExitStatus {
   readonly ms: number;
   /** the end of its standard output and standard error */
   readonly output: string;
+  /** more of both, with the time at which each part arrived */
+  readonly log: OutputLog;
 }
 
 /** A variable by which the processes of a run are found after they have left its process group. */
@@ -35,13 +37,12 @@ export async function runCommand(
   signal.throwIfAborted();
   const id = randomUUID();
   const beganMs = monotonic();
-  const child = launch({ detached: true, stdio: ['ignore', 'pipe', 'pipe'] }, { [MARK]: id });
-  let output = Buffer.alloc(0);
-  const keep = (chunk: Buffer): void => {
-    output = Buffer.concat([output, chunk]).subarray(-LIMITS.drill_output_max_bytes);
-  };
+  // output that waits in a buffer could not be matched with the moment of the failure
+  const variables = { [MARK]: id, PYTHONUNBUFFERED: '1' };
+  const child = launch({ detached: true, stdio: ['ignore', 'pipe', 'pipe'] }, variables);
+  const log = new OutputLog();
   const streams = [child.stdout, child.stderr];
-  for (const stream of streams) stream?.on('data', keep);
+  for (const stream of streams) stream?.on('data', (chunk: Buffer) => log.add(chunk));
   const closed = new AbortController();
   const close = (): void => closed.abort();
   once(child, 'close').then(close, close);
@@ -60,7 +61,7 @@ export async function runCommand(
     kill();
     await pause(LAST_OUTPUT_MS, closed.signal);
     signal.throwIfAborted();
-    return { ...ended, isHung, ms, output: output.toString() };
+    return { ...ended, isHung, ms, output: log.end, log };
   } finally {
     clearTimeout(timer);
     signal.removeEventListener('abort', kill);

@@ -6,6 +6,8 @@ import type {
   PlannedFailure,
   RunObservation,
 } from '../../../protocol/keyspan/drill.js';
+import { nameForJava } from '../java-names.js';
+import type { DrillExtras } from './options.js';
 
 type Site = Omit<PlannedFailure, 'name'>;
 
@@ -15,18 +17,18 @@ interface Failure {
   readonly advice: string;
   /** the same for the JCE provider, where `advice` is in the terms of PKCS #11 */
   readonly jceAdvice?: string;
-  /** Finds where it strikes in a run like the normal one, at most once for each interface. */
-  readonly findSites: (normal: RunObservation) => readonly (Site | undefined)[];
+  /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
+  readonly findSites: (normal: RunObservation) => readonly (readonly Site[])[];
 }
 
 /** A test of a call's name. */
 type Kind = Pick<RegExp, 'test'>;
 
-/** Selects the most frequent call of the first kind that was made, a quarter of the way in. */
-function findSite({ calls }: RunObservation, kinds: readonly Kind[]): Site | undefined {
+/** Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in. */
+function listSites({ calls }: RunObservation, kinds: readonly Kind[]): Site[] {
   const made = Object.entries(calls).sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
-  const [[call, count] = []] = kinds.flatMap((kind) => made.filter(([name]) => kind.test(name)));
-  return call === undefined ? undefined : { call, nth: Math.ceil((count ?? 1) / 4) };
+  const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
+  return [...matching].map(([call, count]) => ({ call, nth: Math.ceil(count / 4) }));
 }
 
 const PKCS11_CHANGES = [
@@ -34,7 +36,7 @@ const PKCS11_CHANGES = [
   /^C_(?:DestroyObject|SetAttributeValue)$/,
 ];
 const PKCS11_WORK = [
-  /^C_(?:(?:Sign|Decrypt|Encrypt|Verify)(?:Final)?|WrapKey|UnwrapKey|DeriveKey)$/,
+  /^C_(?:(?:Sign|Decrypt|Encrypt|Verify)(?:Final)?|WrapKey|UnwrapKey|Derive\w+|ExtractKey)$/,
   ...PKCS11_CHANGES,
   /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
   /^C_FindObjectsInit$/,
@@ -49,9 +51,9 @@ const KMS_CHANGES: readonly Kind[] = [
   { test: (name) => name.startsWith('kms:') && isMutating(name.slice('kms:'.length)) },
 ];
 
-const atPkcs11 = (normal: RunObservation) => [findSite(normal, PKCS11_WORK)];
-const atKms = (normal: RunObservation) => [findSite(normal, KMS_WORK)];
-const atFirst = (call: string | undefined) => (call === undefined ? [] : [{ call }]);
+const atPkcs11 = (normal: RunObservation) => [listSites(normal, PKCS11_WORK)];
+const atKms = (normal: RunObservation) => [listSites(normal, KMS_WORK)];
+const atFirst = (call: string | undefined) => (call === undefined ? [] : [[{ call }]]);
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
 
@@ -123,7 +125,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'The change may have been made. Look for its result before repeating it, and accept that ' +
       'a repetition finds it done.',
-    findSites: (normal) => [findSite(normal, PKCS11_CHANGES), findSite(normal, KMS_CHANGES)],
+    findSites: (normal) => [listSites(normal, PKCS11_CHANGES), listSites(normal, KMS_CHANGES)],
   },
   'key-store-unavailable': {
     description: `a key store is away for ${OUTAGE}`,
@@ -142,5 +144,19 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
 };
 
 /** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
-export const planFailure = (name: FailureName, normal: RunObservation): PlannedFailure[] =>
-  FAILURES[name].findSites(normal).flatMap((site) => (site ? { name, ...site } : []));
+export function planFailure(
+  name: FailureName,
+  normal: RunObservation,
+  { eachCall, call: wanted }: DrillExtras,
+): PlannedFailure[] {
+  const isWanted = ({ call }: Site): boolean =>
+    [call, call.replace(/^kms:/, ''), nameForJava(call)].includes(wanted);
+  const select = (sites: readonly Site[]): readonly Site[] => {
+    if (wanted !== undefined) return sites.filter(isWanted);
+    return eachCall ? sites : sites.slice(0, 1);
+  };
+  return FAILURES[name]
+    .findSites(normal)
+    .flatMap(select)
+    .map((site) => ({ name, ...site }));
+}

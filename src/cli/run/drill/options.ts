@@ -13,11 +13,24 @@ export interface DrillOptions {
   readonly drillJunit?: string | undefined;
   /** seconds */
   readonly drillTimeout?: number | undefined;
+  /** the options that only `keyspan drill` has */
+  readonly drillExtras?: DrillExtras | undefined;
 }
 
-const DAY_SECONDS = 86_400;
+export interface DrillExtras {
+  /** injects each failure into every kind of call, and not only into the most frequent one */
+  readonly eachCall?: boolean | undefined;
+  /** injects the failures only into this call */
+  readonly call?: string | undefined;
+  /** fails a row whose command exited with 0 without completing the operation */
+  readonly strict?: boolean | undefined;
+  /** an earlier report, whose failed rows are accepted */
+  readonly baseline?: string | undefined;
+}
 
-function parseNames(text: string): FailureName[] {
+export const parseTimeout = integer(1, 86_400);
+
+export function parseNames(text: string): FailureName[] {
   const names = [...new Set(text.split(','))];
   const isKnown = (name: string): name is FailureName =>
     FAILURE_NAMES.includes(name as FailureName);
@@ -35,7 +48,7 @@ export const withDrillOptions = (command: Command): Command =>
     )
     .option('--drill-report <file>', "also write the drill's report as JSON")
     .option('--drill-junit <file>', "also write the drill's report as JUnit XML")
-    .option('--drill-timeout <seconds>', 'the time limit of each run', integer(1, DAY_SECONDS));
+    .option('--drill-timeout <seconds>', 'the time limit of each run', parseTimeout);
 
 /**
  * Separates the drill's options from the others, and checks them before a cluster starts.
@@ -44,32 +57,45 @@ export const withDrillOptions = (command: Command): Command =>
 export function takeDrillOptions<T extends DrillOptions>(
   options: T,
 ): [DrillOptions, Omit<T, keyof DrillOptions>] {
-  const { drill, drillReport, drillJunit, drillTimeout, ...rest } = options;
+  const { drill, drillReport, drillJunit, drillTimeout, drillExtras, ...rest } = options;
   const given = { report: drillReport, junit: drillJunit, timeout: drillTimeout };
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue;
     if (!drill) throw new KeyspanError('KeyspanUsage', `--drill-${name} needs --drill.`);
     if (typeof value === 'string') requireWritableOutput(value);
   }
-  return [{ drill, drillReport, drillJunit, drillTimeout }, rest];
+  return [{ drill, drillReport, drillJunit, drillTimeout, drillExtras }, rest];
 }
 
 const quote = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
+/** The options that select rows or name reports. Those of the first group need no value. */
+const REPLACED = /^--(?:(drill|each-call)|(?:drill-)?(?:report|junit)|only|call|baseline)(=.*)?$/s;
+
 /**
- * Formats the command line that repeats one failure.
+ * Formats the command line that repeats one row.
  * @param argv the arguments of this process, which end with the command
  */
 export function formatRepetition(
-  name: FailureName,
+  { name, call }: { readonly name: FailureName; readonly call?: string | undefined },
   { argv, command }: { readonly argv: readonly string[]; readonly command: readonly string[] },
 ): string {
-  const own = argv.slice(argv.indexOf('run') + 1, -command.length);
-  const isReplaced = (word: string, at: number): boolean =>
-    /^--(?:drill(?:-report|-junit)?(?:=.*)?)?$/s.test(word) ||
-    /^--drill-(?:report|junit)$/.test(own[at - 1] ?? '') ||
-    (own[at - 1] === '--drill' && !word.startsWith('-'));
-  const kept = own.filter((word, at) => !isReplaced(word, at));
-  return ['keyspan', 'run', `--drill=${name}`, ...kept, '--', ...command].map(quote).join(' ');
+  const start = argv.findIndex(
+    (word, at) => /^(?:run|drill)$/.test(word) && argv[at - 1] !== '--home',
+  );
+  const own = argv.slice(start + 1, -command.length);
+  const isValue = (word: string, at: number): boolean => {
+    const [option, flag, value] = REPLACED.exec(own[at - 1] ?? '') ?? [];
+    if (option === undefined || value !== undefined || flag === 'each-call') return false;
+    return flag === undefined || !word.startsWith('-');
+  };
+  const kept = own.filter(
+    (word, at) => word !== '--' && !REPLACED.test(word) && !isValue(word, at),
+  );
+  const selection =
+    argv[start] === 'run'
+      ? ['run', `--drill=${name}`]
+      : ['drill', '--only', name, ...(call === undefined ? [] : ['--call', call])];
+  return ['keyspan', ...selection, ...kept, '--', ...command].map(quote).join(' ');
 }
