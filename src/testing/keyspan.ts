@@ -3,8 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { callOperator, callLongRunning } from '../cli/operator-client.js';
+import type { JceClient } from '../cli/cloudhsm-client/jce-client.js';
 import { orderEndpoints } from '../cli/cluster-client.js';
 import { credentialVariables, readVariables } from '../cli/client-variables.js';
+import { homeModuleVariables } from '../cli/pkcs11/home-module.js';
 import { buildFault, type FaultSettings } from '../cli/simulation/fault.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
@@ -43,12 +45,16 @@ export class Keyspan implements AsyncDisposable {
   readonly accountId: string;
   /** where the installation listens */
   readonly endpoints: InstallationStatus['endpoints'];
-  /** what `keyspan env` prints: the variables for AWS clients and PKCS #11 applications */
+  /**
+   * the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them. Here
+   * `KEYSPAN_PKCS11_MODULE` is a module that finds this installation without any variable
+   */
   readonly env: Readonly<Record<string, string>>;
   readonly clock: SimulatedClock;
   readonly #home: Home;
   readonly #end: () => Promise<void>;
   readonly #clients: KeyspanClient[] = [];
+  #jce: Promise<JceClient> | undefined;
 
   private constructor(
     home: Home,
@@ -85,7 +91,8 @@ export class Keyspan implements AsyncDisposable {
     added: Readonly<Record<string, string>> = {},
   ): Promise<Keyspan> {
     const { status, variables } = await readVariables(home);
-    return new Keyspan(home, { status, env: { ...variables, ...added } }, end);
+    const env = { ...variables, ...(await homeModuleVariables(home)), ...added };
+    return new Keyspan(home, { status, env }, end);
   }
 
   /**
@@ -127,6 +134,15 @@ export class Keyspan implements AsyncDisposable {
     });
     this.#clients.push(client);
     return client;
+  }
+
+  /**
+   * The system properties with which a JVM's JCE provider connects and logs in, until `stop`.
+   * @throws KeyspanError KeyspanUsage if there is no default cluster
+   */
+  async jceProperties(): Promise<Readonly<Record<string, string>>> {
+    const { openJceClient } = await import('../cli/cloudhsm-client/jce-client.js');
+    return (await (this.#jce ??= openJceClient(this.#home))).properties;
   }
 
   /** Creates a separate account for a test or a worker. No other account can see its keys. */
@@ -176,6 +192,7 @@ export class Keyspan implements AsyncDisposable {
   /** Closes the clients, and stops the installation if this process started it. */
   async stop(): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+    (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();
     await this.#end();
   }
 

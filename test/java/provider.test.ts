@@ -1,10 +1,12 @@
 // The provider on one HSM, with the JDK on the PATH.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { openJceClient } from '../../src/cli/cloudhsm-client/jce-client.js';
 import { failNextCall } from '../support/faults/call-fault.js';
 import {
   expectChecks,
   expectSignature,
   JavaScene,
+  QUICK_START,
   type Signer,
 } from '../support/programs/java-scene.js';
 
@@ -25,6 +27,19 @@ test("it refuses what AWS's provider refuses", async () => {
 test('every algorithm agrees with the JDK', async () => {
   onTestFinished(await scene.allowClearSecrets());
   expectChecks(await scene.java(['Algorithms']), 70);
+});
+
+test('system properties take the place of all variables', async () => {
+  using client = await openJceClient(scene.daemon.home);
+  const configure = `${client.properties['keyspan.cloudhsm.prefix']}/bin/configure-jce`;
+  await scene.run(configure, ['--disable-key-availability-check']);
+  const options = Object.entries(client.properties).map(([name, value]) => `-D${name}=${value}`);
+  const unset = ['KEYSPAN_HOME', ...Object.keys(scene.client.env)].filter((one) => one !== 'PATH');
+  const signer = await scene.startSigner('by-properties', {
+    ...Object.fromEntries(unset.map((name) => [name, undefined])),
+    JAVA_TOOL_OPTIONS: [QUICK_START, ...options].join(' '),
+  });
+  expectSignature(await signer.ask('sign'), signer);
 });
 
 describe('a running application', () => {

@@ -3,13 +3,15 @@ import { environmentCredentials } from '../caller.js';
 import { usageError } from '../cloudhsm/context.js';
 import type { SharedOptions } from '../global-options.js';
 import { findStatus } from '../operator-client.js';
-import type { InstallRecord } from './layout.js';
+import type { Component, InstallRecord } from './layout.js';
 
 export interface InstallOptions extends SharedOptions {
   readonly prefix: string;
   readonly endpoint?: string;
   readonly storeAccessKey?: boolean;
   readonly jceVersion?: string;
+  /** by default all */
+  readonly components?: readonly Component[];
 }
 
 /** Where `keyspan up` listens unless that port is taken. */

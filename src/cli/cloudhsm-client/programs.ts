@@ -26,7 +26,7 @@ export async function collectPrograms(layout: Layout, options: InstallOptions): 
   };
   const missing: Partial<Record<Component, string>> = {};
   let module: Promise<Uint8Array> | undefined;
-  for (const name of COMPONENT_NAMES) {
+  for (const name of options.components ?? COMPONENT_NAMES) {
     const { library, files: listOwnFiles } = COMPONENTS[name];
     files[`bin/configure-${name}`] = toolScript(layout, `configure-${name}`);
     try {

@@ -9,7 +9,8 @@ import { COMPONENTS } from './components.js';
 import { configure } from './configure.js';
 import { writeClient } from './install.js';
 import { writeClientFile } from './installed-files.js';
-import { CA_FILE, COMPONENT_NAMES, type Layout } from './layout.js';
+import { CA_FILE, COMPONENT_NAMES, type Component, type Layout } from './layout.js';
+import type { Programs } from './programs.js';
 
 /**
  * Installs every component, and configures it for an installation's default cluster.
@@ -22,16 +23,7 @@ export async function prepareClient(
   home: Home,
   env: Environment,
 ): Promise<Record<string, string>> {
-  const { cluster } = await callOperator(home, 'Status');
-  const { cryptoUser } = await callOperator(home, 'Credentials');
-  if (!cluster || !cryptoUser) {
-    const message =
-      "AWS's client can be configured only for the default cluster. Omit --no-cluster.";
-    throw new KeyspanError('KeyspanUsage', message);
-  }
-  const { missing } = await writeClient(layout, { prefix: layout.prefix, home: home.root });
-  writeClientFile(layout.path(CA_FILE), { content: readFileSync(home.customerCa), mode: 0o644 });
-  const { username, password } = cryptoUser;
+  const { username, password, missing } = await installConfigured(layout, home, COMPONENT_NAMES);
   const variables = {
     KEYSPAN_CLOUDHSM_PREFIX: layout.prefix,
     PATH: [layout.path('bin'), readVariable('PATH', env) ?? '/usr/bin:/bin'].join(delimiter),
@@ -43,9 +35,33 @@ export async function prepareClient(
     ...(readVariable('CLOUDHSM_CONFIG_FILENAME', env) && { CLOUDHSM_CONFIG_FILENAME: '' }),
   };
   for (const component of COMPONENT_NAMES) {
-    await configure({ layout, component }, { clusterId: cluster.id });
     if (component in missing) continue;
     Object.assign(variables, await COMPONENTS[component].variables?.(layout, env));
   }
   return variables;
+}
+
+/**
+ * Installs components, and configures them for an installation's default cluster.
+ * @returns the cluster's crypto-user, and what the components lack
+ * @throws KeyspanError KeyspanUsage if there is no default cluster
+ */
+export async function installConfigured(
+  layout: Layout,
+  home: Home,
+  components: readonly Component[],
+): Promise<{ username: string; password: string; missing: Programs['missing'] }> {
+  const { cluster } = await callOperator(home, 'Status');
+  const { cryptoUser } = await callOperator(home, 'Credentials');
+  if (!cluster || !cryptoUser) {
+    const message =
+      "AWS's client can be configured only for the default cluster. Omit --no-cluster.";
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const options = { prefix: layout.prefix, home: home.root, components };
+  const { missing } = await writeClient(layout, options);
+  writeClientFile(layout.path(CA_FILE), { content: readFileSync(home.customerCa), mode: 0o644 });
+  for (const component of components)
+    await configure({ layout, component }, { clusterId: cluster.id });
+  return { ...cryptoUser, missing };
 }

@@ -47,7 +47,7 @@ const TABLE = {
     build: compileBinding,
   },
   /** what applications load */
-  module: { ...MODULE, file: 'libkeyspan_pkcs11.so', hasStablePath: true },
+  module: { ...MODULE, file: 'libkeyspan_pkcs11.so', flags: ['-ldl'], hasStablePath: true },
   /** what applications in containers with musl, such as Alpine's, download from the daemon */
   muslModule: {
     ...MODULE,

@@ -19,6 +19,9 @@ const matching =
 const stem = (name: string): string => name.slice(0, name.indexOf('.'));
 const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
+const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
+/** The home's own PKCS #11 module, and the folders of JCE providers. */
+const CLIENT = /^(libkeyspan_home\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6})$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
@@ -26,7 +29,7 @@ const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['secrets', matching(/^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json)$/)],
-  ['public', (name) => CERTIFICATE.test(name) || /^hsm-addresses\.json(\.new)?$/.test(name)],
+  ['public', (name) => [CERTIFICATE, ADDRESSES, CLIENT].some((names) => names.test(name))],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
   ['hsms', isHsmId],

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "home.h"
 
 #ifndef CONFIGURATION
 #define CONFIGURATION "/etc/keyspan/pkcs11.conf"
@@ -134,6 +135,10 @@ static bool read_initial_variable(struct address *address) {
 
 bool find_address(unsigned turn, struct address *address) {
   memset(address, 0, sizeof *address);
+  if (own_home() != NULL) {
+    read_record(own_home(), address);
+    return turn == 0;
+  }
   const char *socket = variable("KEYSPAN_PKCS11_SOCKET");
 #ifdef AS_SOFTHSM
   if (given.is_owned) {

@@ -23,6 +23,7 @@ struct address {
  * first, then /etc/keyspan/pkcs11.conf. Returns false after the last one. The path is empty if a
  * location has no daemon. The build that stands in for SoftHSM2 prefers KEYSPAN_SOFTHSM_SOCKET, and
  * never uses TCP, because its daemon must see the application's files.
+ * A home's own copy of the module (`home.h`) looks only there.
  */
 bool find_address(unsigned turn, struct address *address);
 

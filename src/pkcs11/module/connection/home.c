@@ -1,0 +1,28 @@
+#define _GNU_SOURCE
+#include "home.h"
+#include <stddef.h>
+
+#if defined(AS_SOFTHSM) || defined(AS_CLOUDHSM)
+const char *own_home(void) { return NULL; }
+#else
+#include <dlfcn.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+static char home[PATH_MAX];
+
+/* This runs on loading, because the library's path may be relative to the working directory. */
+__attribute__((constructor)) static void find_home(void) {
+  static const char SUFFIX[] = "/public/libkeyspan_home.so";
+  char library[PATH_MAX];
+  Dl_info found;
+  if (dladdr(home, &found) == 0 || realpath(found.dli_fname, library) == NULL) return;
+  size_t length = strlen(library);
+  if (length < sizeof SUFFIX) return;
+  length -= sizeof SUFFIX - 1;
+  if (strcmp(library + length, SUFFIX) == 0) memcpy(home, library, length);
+}
+
+const char *own_home(void) { return home[0] == '\0' ? NULL : home; }
+#endif
