@@ -14,11 +14,11 @@ import {
   type Schema,
 } from '../../protocol/schema.js';
 import {
-  isPublic,
   normalizePolicy,
   parseBucketPolicy,
   readBucketPolicy,
 } from '../../aws/s3/access/bucket-policy.js';
+import { isPublic } from '../../aws/s3/access/public-policy.js';
 import { S3Error } from '../../aws/s3/errors.js';
 import { requireValidTags } from '../../aws/s3/formats/tags.js';
 import { isBucketName, NEW_BUCKET, type BucketRecords } from '../../aws/s3/records/buckets.js';

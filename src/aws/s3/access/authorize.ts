@@ -10,7 +10,7 @@ import type { Principal, PrincipalArn } from '../../../auth/principal.js';
 import { S3Error } from '../errors.js';
 import { bucketArn, objectArn, type Bucket } from '../records/buckets.js';
 import type { S3Caller, S3Request } from '../request.js';
-import { isPublic } from './bucket-policy.js';
+import { isPublic } from './public-policy.js';
 import { describeBucketTags, describeCaller, describeRequest, toConditions } from './conditions.js';
 
 /** An unsigned request is like the root of an account that no policy can name. */

@@ -93,17 +93,3 @@ function isActionSpecific(condition: Condition): boolean {
   if (POLICY_ACTIONS.some(({ keys }) => hasKey(keys, condition))) return true;
   throw malformed(`Policy has an invalid condition key: ${condition.name}`);
 }
-
-/** S3 user guide, "The meaning of public" */
-const LIMITING_KEY =
-  /^aws:(?:principal(?:org\w+|account|arn)|source(?:ip|arn|vpce?|owner|account)|userid)$/;
-
-const isLimiting = ({ key, negated, ifExists, values }: Condition): boolean =>
-  LIMITING_KEY.test(key) && !negated && !ifExists && !values.some((one) => /^\*$|\/0$/.test(one));
-
-/** Whether a policy allows something to everyone. */
-export const isPublic = ({ statements }: PolicyDocument): boolean =>
-  statements.some(
-    ({ effect, principals, conditions }) =>
-      effect === 'Allow' && principals?.everyone === true && !conditions.some(isLimiting),
-  );

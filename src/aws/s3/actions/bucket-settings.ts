@@ -1,6 +1,7 @@
 import { action, BODY_PARTS, type S3Actions } from '../action.js';
 import { blocked } from '../access/authorize.js';
-import { isPublic, normalizePolicy, parseBucketPolicy } from '../access/bucket-policy.js';
+import { normalizePolicy, parseBucketPolicy } from '../access/bucket-policy.js';
+import { isPublic } from '../access/public-policy.js';
 import type { Operation, S3Context } from '../context.js';
 import { invalidArgument, s3Error, unsupported } from '../errors.js';
 import { readSmallBody, readXmlBody } from '../formats/stated-checksums.js';
