@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { isAccount } from '../core/arn.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/system/home.js';
 import type { InstallationStatus, StartSettings } from '../protocol/keyspan/operator.js';
@@ -30,7 +31,10 @@ export function describeStart(
   { flags, file, variables, secretVariables }: StartSettings,
 ): LastStart {
   const ports = findPorts(status);
-  const kept = FLAGS.filter(({ name }) => name in flags && !USED_ONCE.has(name)).map(
+  // an account that is not in AWS's form belongs to the seed
+  const isUsedOnce = (name: string): boolean =>
+    USED_ONCE.has(name) || (name === 'account' && !isAccount(String(flags[name])));
+  const kept = FLAGS.filter(({ name }) => name in flags && !isUsedOnce(name)).map(
     // where any free port would do, clients now rely on the one that it got
     ({ name, option }) => [option, flags[name] === 0 ? (ports[name] ?? 0) : flags[name]],
   );

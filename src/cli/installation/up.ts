@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { isAccount } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
@@ -210,7 +211,10 @@ function announce(
   status: InstallationStatus,
   options: UpOptions & { readonly already?: boolean },
 ): void {
-  for (const warning of describeIgnoredFlags(options, status)) note(warning);
+  // a start gives an account that is not in AWS's form to the seed's keys
+  const isForSeed = !options.already && !isAccount(options.account ?? '');
+  const compared = isForSeed ? { ...options, account: undefined } : options;
+  for (const warning of describeIgnoredFlags(compared, status)) note(warning);
   if (options.json) {
     printJson(status);
     return;

@@ -97,6 +97,16 @@ test('other keys get neither such an id nor such an ARN', async () => {
   await expect(kms.createKey({ Tags })).rejects.toThrow('must be a UUID');
 });
 
+test('a start does not call such an account ignored, and a restart does not need it', async () => {
+  await using other = DaemonFixture.prepare();
+  const home = other.home.root;
+  const options = ['--hsms', '1', '--port', '0', '--seed', seed, '--account', '999999999'];
+  expect((await keyspan(['up', '--detach', ...options], { home })).stderr).not.toContain('ignored');
+  expect(await keyspan(['restart'], { home })).toMatchObject({ code: 0 });
+  const shown = await keyspan(['key', 'show', 'development-key'], { home });
+  expect(shown.stdout.toString()).toContain(PREFIX);
+});
+
 test("such an account is refused with a seed in Keyspan's own format", async () => {
   const path = join(temporaryDirectory(), 'seed.yaml');
   writeFileSync(path, 'keys: [{}]');
