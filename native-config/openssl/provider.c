@@ -7,6 +7,8 @@
 #include <openssl/obj_mac.h>
 #include <openssl/params.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <string.h>
 #include "cluster.h"
 #include "methods.h"
 
@@ -55,11 +57,24 @@ static const OSSL_ALGORITHM *list_algorithms(void *context, int operation, int *
   return NULL;
 }
 
+/* Another OpenSSL would never call the methods that we change, nor read our error queue. */
+static bool is_loaded_by_openssl_3(const OSSL_CORE_HANDLE *core, const OSSL_DISPATCH *in) {
+  char *version = NULL;
+  OSSL_PARAM wanted[] = {OSSL_PARAM_utf8_ptr(OSSL_PROV_PARAM_CORE_VERSION, &version, 0),
+                         OSSL_PARAM_END};
+  for (; in->function_id != 0; in++) {
+    if (in->function_id == OSSL_FUNC_CORE_GET_PARAMS) OSSL_FUNC_core_get_params(in)(core, wanted);
+  }
+  if (version == NULL || strncmp(version, "3.", 2) == 0) return true;
+  fprintf(stderr, "Keyspan's provider cloudhsm needs OpenSSL 3, but this is %s.\n", version);
+  return false;
+}
+
 __attribute__((visibility("default"))) int OSSL_provider_init(const OSSL_CORE_HANDLE *core,
                                                               const OSSL_DISPATCH *in,
                                                               const OSSL_DISPATCH **out,
                                                               void **context) {
-  (void)in;
+  if (!is_loaded_by_openssl_3(core, in)) return 0;
   static const OSSL_DISPATCH functions[] = {
       {OSSL_FUNC_PROVIDER_GET_PARAMS, (void (*)(void))describe},
       {OSSL_FUNC_PROVIDER_QUERY_OPERATION, (void (*)(void))list_algorithms},

@@ -178,6 +178,18 @@ test(
   INSTALL_TIMEOUT_MS,
 );
 
+test(
+  'the provider refuses OpenSSL 4, where it could not sign',
+  { timeout: INSTALL_TIMEOUT_MS },
+  () => {
+    const openssl = join(condaPackages('openssl=4.0'), 'bin/openssl');
+    scene.expectFailure(
+      `${openssl} list -providers ${PROVIDER}`,
+      'needs OpenSSL 3, but this is 4.0',
+    );
+  },
+);
+
 /** Resolves if the server proves that it has the key of this certificate. */
 async function shakeHands(port: number, kind: 'rsa' | 'ec', version: SecureVersion): Promise<void> {
   const sigalgs =
