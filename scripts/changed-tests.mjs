@@ -5,6 +5,7 @@ import { basename, dirname } from 'node:path';
 
 /** For files without a test of the same name: where its tests are, if not in the same folder. */
 const TESTED_IN = [
+  [/^scripts\/test$/, 'scripts/summary.'],
   [/^scripts\/archive\//, 'scripts/archive.'],
   [/^scripts\/(?:pack\b|try-package)/, 'scripts/package.'],
   [/^scripts\/benchmarks\//, 'scripts/bench.'],
@@ -18,6 +19,7 @@ const TESTED_IN = [
   [/^native-config\/pkcs11\//, 'cli/pkcs11/configuration.'],
   [/^softhsm\//, 'token/softhsm.'],
   [/^src\/pkcs11\/module\/.+\.[ch]$/, 'pkcs11/module/module.'],
+  [/^src\/pkcs11\/module\/.*?([\w-]+)\.[ch]$/, 'pkcs11/module/$1.'],
   [/^src\/pkcs11\/[^/]+$|^src\/cluster\/objects\//, 'pkcs11/server/'],
   [/^src\/store\/etcd\//, 'conformance/store-etcd.'],
   [/^src\/daemon\/faults\//, 'faults/application-'],
@@ -59,8 +61,11 @@ export function selectTests(path, tests) {
   const mirrored = `test/${path.replace(/^(?:src|test)\//, '')}`;
   const own = startingWith(mirrored.replace(/(?:\.\w+)?$/, '.'));
   if (own.length > 0) return own;
-  const [, place] = TESTED_IN.find(([pattern]) => pattern.test(path)) ?? [];
-  if (place && !path.endsWith('.md')) return preferQuick(startingWith(`test/${place}`));
+  const listed = TESTED_IN.flatMap(([pattern, place]) => {
+    const match = path.endsWith('.md') ? null : pattern.exec(path);
+    return match ? preferQuick(startingWith(`test/${place.replace('$1', match[1])}`)) : [];
+  });
+  if (listed.length > 0) return listed;
   if (isSource(path)) return findForFolder(dirname(mirrored), tests);
   // such as the programs that a test beside them compiles
   const beside = path.startsWith('test/') ? findForFolder(dirname(path), tests) : [];

@@ -14,6 +14,7 @@ test.each([
   ['src/store/move.ts', 'store/move.slow'],
   ['src/cli/run/drill/rows.ts', 'cli/run/drill.slow'],
   ['src/pkcs11/module/connection/peer.c', 'pkcs11/module/module.slow'],
+  ['src/pkcs11/module/connection/port.c', 'pkcs11/module/port'],
   ['java/keyspan/jce/bridge/Bridge.java', 'java/provider'],
   ['test/java/programs/Keys.java', 'java/provider'],
   ['native-config/openssl/engine.c', 'clients/openssl/openssl'],
