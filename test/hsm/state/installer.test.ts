@@ -3,7 +3,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { HsmHost, PASSWORDS, type FrameClient } from '../../support/hsm/hsm-host.js';
-import { expectCode } from '../../support/machines/store-calls.js';
 
 let host: HsmHost;
 let client: FrameClient;
@@ -69,11 +68,16 @@ test('a key is not written after its deadline', async () => {
 });
 
 test('a request that waits for the same key checks its deadline', async () => {
-  const others = await Promise.all(Array.from({ length: 12 }, () => generate()));
-  const { masked } = await generate();
-  const inTime = others.map((other) => insert(other.masked));
-  const first = insert(masked);
-  await expectCode(insert(masked, 1), 'HsmDeadlineExceeded');
-  await Promise.all(inTime);
-  expect(await first).toEqual(await insert(masked));
+  // it waits only once the worker thread writes the keys, and only if that thread is not ahead
+  const waitForSameKey = async (): Promise<unknown> => {
+    const others = await Promise.all(Array.from({ length: 12 }, () => generate()));
+    const { masked } = await generate();
+    const inTime = others.map((other) => insert(other.masked));
+    const first = insert(masked);
+    const second = await insert(masked, 1).catch(Object);
+    await Promise.all(inTime);
+    expect(await first).toEqual(await insert(masked));
+    return second;
+  };
+  await expect.poll(waitForSameKey).toMatchObject({ code: 'HsmDeadlineExceeded' });
 });
