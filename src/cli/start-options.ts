@@ -15,7 +15,7 @@ const GROUPS: OptionGroups = [
   ['Common options:', 'detach softhsm token seed port region hsms faults keep-logs home json'],
   ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
-  ['PKCS #11:', 'pkcs11-profile cloudhsm-client pkcs11-group'],
+  ['PKCS #11:', 'pkcs11-profile cloudhsm-client pkcs11-group pkcs11-port'],
   ['AWS:', 'account auth no-cluster check-principals s3-require-tls time-scale'],
   ['Beside another emulator:', 'per-service except with'],
   ['Network:', 'bind name eni-mode xks-port metrics'],

@@ -76,6 +76,10 @@ export const describeFaults = (count: number): string =>
 export function statusText(status: InstallationStatus): string {
   const { cluster, clusters, tokens, keyStores } = status;
   const profile = status.settings?.['pkcs11Profile'];
+  const pkcs11 = [
+    status.endpoints.pkcs11Address,
+    typeof profile === 'string' && profile !== 'pkcs11' && `${profile} profile`,
+  ].filter(Boolean);
   const kind = status.ephemeral ? ', ephemeral' : '';
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
@@ -87,10 +91,7 @@ export function statusText(status: InstallationStatus): string {
     ...(status.endpoints.awsRemote ? [line`          ${status.endpoints.awsRemote}`] : []),
     ...(status.endpoints.metrics ? [`metrics   ${status.endpoints.metrics}`] : []),
     ...(status.endpoints.xks ? [`xks       ${status.endpoints.xks}`] : []),
-    ...(status.endpoints.pkcs11Address ? [line`pkcs11    ${status.endpoints.pkcs11Address}`] : []),
-    ...(typeof profile === 'string' && profile !== 'pkcs11'
-      ? [`pkcs11    ${profile} profile`]
-      : []),
+    ...(pkcs11.length > 0 ? [line`pkcs11    ${pkcs11.join(', ')}`] : []),
     ...(status.activeFaults
       ? [`faults    ${describeFaults(status.activeFaults)}; see keyspan fault list`]
       : []),

@@ -4,7 +4,8 @@ const DISCONNECTED = 'HSM is disconnected';
 
 const CLOSED =
   'The cluster closed the connection. Either it enforces mutual TLS and this client has no ' +
-  "certificate, or the client's certificate is not from one of its trust anchors.";
+  "certificate, or the client's certificate is not from one of its trust anchors. " +
+  'Keyspan may also have just stopped.';
 const NOT_LISTENING =
   'Keyspan must be running, and the cluster must be initialized and have an active HSM.';
 const UNAUTHORIZED =

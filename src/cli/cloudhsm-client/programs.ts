@@ -57,14 +57,22 @@ const listCommand = ({ prefix }: Layout): string[] => [
 const formatCommand = (layout: Layout, tool: string): string =>
   `${[...listCommand(layout), tool].map(shellWord).join(' ')} "$@"`;
 
-const script = (body: string): ClientFile => ({
-  content: `#!/bin/sh\n# Written by keyspan cloudhsm-client install.\n${body}\n`,
-  mode: 0o755,
-});
+const MOVED = 'Keyspan or Node.js has moved. Run keyspan cloudhsm-client install again.';
+
+function script(layout: Layout, body: string): ClientFile {
+  const [node, keyspan] = listCommand(layout).map(shellWord);
+  const lines = [
+    '#!/bin/sh',
+    '# Written by keyspan cloudhsm-client install.',
+    `[ -e ${node} ] && [ -e ${keyspan} ] || { echo ${shellWord(MOVED)} >&2; exit 127; }`,
+    body,
+  ];
+  return { content: `${lines.join('\n')}\n`, mode: 0o755 };
+}
 
 const toolScript = (layout: Layout, tool: string): ClientFile =>
-  script(`exec ${formatCommand(layout, tool)}`);
+  script(layout, `exec ${formatCommand(layout, tool)}`);
 
 /** The bridge runs in the background, so that the application is not left with a child process. */
 const bridgeScript = (layout: Layout, component: Component): ClientFile =>
-  script(`exec 3<&0\n${formatCommand(layout, `${component}-bridge`)} <&3 3<&- &`);
+  script(layout, `exec 3<&0\n${formatCommand(layout, `${component}-bridge`)} <&3 3<&- &`);

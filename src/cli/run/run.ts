@@ -279,7 +279,7 @@ function fail(code: number, message: string): ExitStatus {
  * @returns its path, or how this process ends without it
  */
 function findProgram(program: string): string | ExitStatus {
-  const folders = (readVariable('PATH') ?? '').split(delimiter);
+  const folders = (readVariable('PATH') ?? '/usr/bin:/bin').split(delimiter);
   const isPath = program.includes('/');
   const places = isPath ? [program] : folders.map((folder) => resolve(folder, program));
   const files = places.filter((path) => mayBeFile(path, { ifDenied: isPath }));

@@ -55,10 +55,9 @@ export async function waitUntilReady(
       if (hasPassed(wanted.some(isOnItsWay) ? deadline : settled)) return;
     }
     if (wanted.every(isHopeless)) {
-      throw new KeyspanError(
-        'KeyspanRefused',
-        `No HSM could be brought into service. ${formatReasons(wanted)} ${NO_NEW_KEYS}`,
-      );
+      const message = `No HSM could be brought into service. ${formatReasons(wanted)}`;
+      const isNew = cluster.record.clusterKey === null;
+      throw new KeyspanError('KeyspanRefused', isNew ? message : `${message} ${NO_NEW_KEYS}`);
     }
     if (hasPassed(deadline)) {
       const message = describeTimeout('the HSMs did not come up (startTimeoutSeconds)', timeoutMs);

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { packageFile } from '../package-file.js';
+import { isArchive } from './distribution.js';
 import { readVariable } from './environment.js';
 import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';
@@ -94,7 +95,9 @@ export function findLibraryPath(file: ModuleProfileFile): string {
   const found = findUsualLibrary(file);
   if (found !== undefined) return found;
   if (ownProfile() !== undefined) throw notInstalled(file);
-  const message = `${file.title} is not installed. Run: keyspan doctor --fix`;
+  const message = isArchive()
+    ? `The archive is damaged: its ${file.title} is missing. Unpack it again.`
+    : `${file.title} is not installed. Run: keyspan doctor --fix`;
   throw new KeyspanError('KeyspanConfig', message);
 }
 

@@ -50,7 +50,8 @@ export class P11Port implements Disposable {
     try {
       await listen(this.#listener, at);
     } catch (cause) {
-      const message = `Cannot listen for PKCS #11 applications on port ${at.port} of ${at.host}.`;
+      const place = `port ${at.port} of ${at.host} (${(cause as NodeJS.ErrnoException).code})`;
+      const message = `Cannot listen for PKCS #11 applications on ${place}.`;
       throw new KeyspanError('KeyspanConfig', message, { cause });
     }
     return (this.#listener.address() as AddressInfo).port;
