@@ -70,7 +70,8 @@ describe('hostile text stays text', () => {
     expect(copied).not.toContain('\u202e');
     expect(JSON.parse(copied).requestParameters.encryptionContext).toEqual({ name: HOSTILE });
     await tab.go(`keys?key=${encodeURIComponent(HOSTILE)}`);
-    await expectShownAsText(tab.page.getByRole('alert'));
+    await tab.sees('Key not found');
+    await expectShownAsText(tab.page.locator('main'));
     await run('test ! -e pwned');
   });
 
