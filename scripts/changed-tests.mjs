@@ -18,6 +18,7 @@ const TESTED_IN = [
   [/^native-config\/modules\/|^src\/token\/examination\//, 'cli/pkcs11/modules.'],
   [/^native-config\/pkcs11\//, 'cli/pkcs11/configuration.'],
   [/^softhsm\//, 'token/softhsm.'],
+  [/^src\/pkcs11\/(?:module\/)?watch[/-]/, 'pkcs11/watch/watcher.'],
   [/^src\/pkcs11\/module\/.+\.[ch]$/, 'pkcs11/module/module.'],
   [/^src\/pkcs11\/module\/.*?([\w-]+)\.[ch]$/, 'pkcs11/module/$1.'],
   [/^src\/pkcs11\/[^/]+$|^src\/cluster\/objects\//, 'pkcs11/server/'],

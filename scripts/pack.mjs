@@ -7,9 +7,9 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
-import { JAVA_TABLES_FOLDER, MODULE_FOLDER } from '../dist/core/native/artifacts.js';
+import { JAVA_TABLES_FOLDER, MODULE_FOLDER, WATCH_FOLDER } from '../dist/core/native/artifacts.js';
 import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
-import { writeSources } from '../dist/pkcs11/module/sources.js';
+import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
 import { bindingLoader, packBinding } from './pack-binding.mjs';
 import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
@@ -93,6 +93,7 @@ function collectLicences(modules) {
 }
 
 writeSources('src/pkcs11/module', MODULE_FOLDER, manifest.version);
+writeWatchSources('src/pkcs11/module', WATCH_FOLDER, manifest.version);
 writeJavaTables(JAVA_TABLES_FOLDER);
 // the C++ compiler works while the bundles are written
 const packingBinding = packBinding().catch((error) => {

@@ -86,6 +86,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
   'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
   'pkcs11/trace': rule(`core protocol ${PKCS11_SERVER}`),
+  'pkcs11/watch': rule(`core protocol audit cluster ${PKCS11_SERVER} pkcs11/trace`),
   'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
   'hsm-users': rule('core protocol auth audit cluster'),
   operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
@@ -100,7 +101,8 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   daemon: rule(
     'core protocol store auth audit hsm/supervision cluster settings machines ' +
       `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
-      `${PKCS11_SERVER} pkcs11/trace pkcs11/check hsm-users operator websocket console/server`,
+      `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch ` +
+      'hsm-users operator websocket console/server',
   ),
   client: rule('core protocol', 'ws'),
   cli: rule(

@@ -217,13 +217,64 @@ static bool is_unpacked_softhsm(const char *path) {
 
 EXPORTED unsigned la_version(unsigned version) { return version; }
 
+/* The module asks for the real library by this name (src/pkcs11/module/watch/library.c). */
+#define HIDDEN_LIBRARY "/proc/keyspan/softhsm2"
+/*
+ * The real library is loaded by a path with this prefix. The loader recognizes a path that it has
+ * loaded without searching, so no program may use the same.
+ */
+#define OWN_PREFIX "/.//./"
+
+/* Joins the parts. The loader's lock protects the result until it has been copied. */
+static char *spell(const char *first, const char *second, const char *third) {
+  static char path[2 * PATH_BYTES];
+  copy(copy(copy(copy(path, OWN_PREFIX), first), second), third);
+  return path;
+}
+
+/* `keyspan softhsm install` has moved it aside, if the switch is in its place. */
+static char *find_real_library(void) {
+  bool is_moved = is_same_file(spell(library, ".keyspan", ""), library);
+  return spell(library, is_moved ? ".real" : "", "");
+}
+
+/* The unpacked copy brings the libraries that the system lacks. */
+static char *find_dependency(const char *name, const struct link_map *caller) {
+  bool is_own = root[0] != '\0' && skip(caller->l_name, OWN_PREFIX) != NULL;
+  if (!is_own || measure(name) > PATH_BYTES / 2) return (char *)name;
+  char *path = spell(root, "/../lib/", name);
+  struct stat unused;
+  return read_status(path, &unused) ? path : (char *)name;
+}
+
+/* The loader replaces $ORIGIN only after it has asked. */
+static const char *expand_origin(const char *name, const struct link_map *caller) {
+  static char path[PATH_BYTES];
+  const char *rest = skip((char *)name, "$ORIGIN/");
+  if (rest == NULL) rest = skip((char *)name, "${ORIGIN}/");
+  if (rest == NULL || measure(caller->l_name) + measure(rest) >= PATH_BYTES / 2) return name;
+  long length = copy(path, caller->l_name) - path;
+  if (length == 0) {
+    long link = (long)"/proc/self/exe";
+    length = call_kernel(SYS_readlinkat, AT_FDCWD, link, (long)path, PATH_BYTES / 2);
+  }
+  while (length > 0 && path[length - 1] != '/') length--;
+  if (length <= 0) return name;
+  copy(path + length, rest);
+  return path;
+}
+
 /* For a name without a slash, the loader calls this again with each path that it tries. */
 EXPORTED char *la_objsearch(const char *name, uintptr_t *cookie, unsigned flag) {
-  (void)cookie, (void)flag;
+  (void)flag;
+  const struct link_map *caller = (const struct link_map *)*cookie;
+  if (module[0] == '\0') return (char *)name;
+  if (find((char *)name, "/") == NULL) return find_dependency(name, caller);
+  if (skip((char *)name, HIDDEN_LIBRARY) != NULL) return find_real_library();
+  const char *path = expand_origin(name, caller);
   struct stat unused;
   /* a shell keeps its variables after the installation has stopped */
-  bool is_redirected = module[0] != '\0' && find((char *)name, "/") != NULL &&
-                       (is_same_file(name, library) || is_unpacked_softhsm(name)) &&
+  bool is_redirected = (is_same_file(path, library) || is_unpacked_softhsm(path)) &&
                        read_status(socket_path, &unused);
   return is_redirected ? module : (char *)name;
 }

@@ -38,10 +38,9 @@ static bool is_listening(const struct sockaddr_un *endpoint) {
 
 static bool find_named(struct installation *found) {
   const char *path = secure_getenv("KEYSPAN_SOFTHSM_SOCKET");
-  struct stat status;
   if (path == NULL || strlen(path) >= sizeof found->endpoint.sun_path) return false;
-  if (stat(path, &status) != 0) return false;
-  *found = (struct installation){{.sun_family = AF_UNIX}, status.st_uid};
+  /* the module takes the owner from its variables, because anyone can listen in /tmp */
+  *found = (struct installation){{.sun_family = AF_UNIX}, geteuid()};
   strcpy(found->endpoint.sun_path, path);
   return is_listening(&found->endpoint);
 }
@@ -110,8 +109,8 @@ static void choose(void) {
     fprintf(stderr, "keyspan: %s\n", dlerror());
     return;
   }
-  void (*use_socket)(const char *, uid_t) = is_running ? dlsym(library, USE_SOCKET) : NULL;
-  if (use_socket != NULL) use_socket(found.endpoint.sun_path, found.owner);
+  void (*use_socket)(const char *, uid_t, const char *) = dlsym(library, USE_SOCKET);
+  if (is_running && use_socket != NULL) use_socket(found.endpoint.sun_path, found.owner, REAL_LIBRARY);
   without_function = CKR_FUNCTION_NOT_SUPPORTED;
 #define LOOK_UP(name, parameters) chosen_##name = dlsym(library, #name);
   FUNCTIONS(LOOK_UP)

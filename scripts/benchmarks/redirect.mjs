@@ -1,8 +1,10 @@
-// Measures what `--softhsm` costs a suite of short processes, against SoftHSM2 itself.
+// Measures what `--softhsm` costs short processes and a loop of calls, against SoftHSM2.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { callOperator } from '../../dist/cli/operator-client.js';
+import { findHome } from '../../dist/core/system/home.js';
 import { execFileSync } from './deadlines.mjs';
-import { bareToken, compare, measure } from './softhsm.mjs';
+import { bareToken, compare, measure, rate } from './softhsm.mjs';
 
 const TOOL_RUNS = 200;
 const IDLE_RUNS = 1_000;
@@ -39,16 +41,26 @@ export async function redirect({ root, cli }) {
         { keyspan: repeat(count, commands, redirected), bare: repeat(count, commands, bare) },
         ROUNDS,
       );
-    const suite = await both(TOOL_RUNS / SUITE.length, SUITE);
+    const microseconds = (env) => async () => 1e6 / (await rate(env, 'ecb')());
+    const subjects = async (suffix) => {
+      const suite = await both(TOOL_RUNS / SUITE.length, SUITE);
+      const loop = await measure({ keyspan: microseconds(redirected), bare: microseconds(bare) });
+      return [
+        compare(`short programs${suffix}`, 'ms', suite, ['keyspan', 'bare']),
+        compare(`aes loop${suffix}`, 'us', loop, ['keyspan', 'bare']),
+      ];
+    };
+    const plain = await subjects('');
     const starts = (await both(IDLE_RUNS, ['/bin/true'])).map((round) => ({
       keyspan: round.keyspan / IDLE_RUNS,
       bare: round.bare / IDLE_RUNS,
     }));
     const start = compare('audit library', 'ms', starts, ['keyspan', 'bare']);
-    return [
-      compare('short programs', 'ms', suite, ['keyspan', 'bare']),
-      { ...start, above: start.value - start.reference },
-    ];
+    await callOperator(findHome(home), 'Pkcs11CheckStart');
+    const checked = await subjects(', check');
+    const { calls, unseen } = await callOperator(findHome(home), 'Pkcs11CheckReport');
+    if (calls === 0 || unseen > 0) throw new Error('The check has not seen every call.');
+    return [...plain, ...checked, { ...start, above: start.value - start.reference }];
   } finally {
     cli(home, 'down');
   }

@@ -106,7 +106,7 @@ async function start(program) {
  */
 async function idleTracer(variables) {
   const tracer = new Tracer({ revokeDirectUse() {}, log: console });
-  const application = { tokens: { sessions: new Map([[1, {}]]) } };
+  const application = { softHsm: {} };
   const init = { call: 'C_SignInit', args: [1, { type: CKM.ECDSA }, 2] };
   const sign = { call: 'C_Sign', args: [1, Buffer.alloc(32), 64] };
   const signature = Buffer.alloc(64);

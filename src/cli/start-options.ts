@@ -17,7 +17,7 @@ const GROUPS: OptionGroups = [
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
   ['PKCS #11:', 'pkcs11-profile cloudhsm-client pkcs11-group pkcs11-port'],
   ['AWS:', 'account auth no-cluster check-principals s3-require-tls time-scale'],
-  ['Beside another emulator:', 'per-service except with'],
+  ['Beside another emulator:', 'per-service except with keep-aws'],
   ['Network:', 'bind name eni-mode xks-port metrics'],
   ['Several machines:', MACHINE_OPTIONS],
 ];

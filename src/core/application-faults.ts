@@ -64,6 +64,8 @@ export interface KeyConditions {
 export interface ApplicationFaults {
   /** whether Keyspan's module must send every call, even those that it could answer itself */
   readonly needsEveryCall: boolean;
+  /** called when `needsEveryCall` may have become true */
+  onArmed?: () => void;
   /** present during a drill */
   readonly keys: KeyConditions | undefined;
   /**

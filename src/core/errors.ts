@@ -122,7 +122,6 @@ export const ERRORS = {
   HsmDeviceError: 'the token failed',
   HsmEpochStale: 'the frame refers to an earlier membership of the cluster',
   HsmFactorRefused: 'the key cannot be registered, or it did not sign a token of this login',
-  HsmFileLocked: "another process holds a lock in the application's token directory",
   HsmKeyNotFound: 'the HSM has no such key, or the session may not see it',
   HsmKeyUnproven: "the HSM's copy of the key failed its integrity check",
   HsmMechanismInvalid: 'the HSM does not support this mechanism for this key',

@@ -19,7 +19,7 @@ export const SCALED_LIMITS = [
   'client_key_pair_timeout_ms',
   'client_request_timeout_ms',
   'create_wait_ms',
-  'directory_lock_wait_ms',
+  'watch_wait_ms',
   'drill_grace_ms',
   'ephemeral_stop_timeout_ms',
   'frame_hello_timeout_ms',

@@ -46,6 +46,8 @@ export interface DaemonContext {
   readonly log: Logger;
   readonly store: Store;
   readonly sealer: Sealer;
+  /** derives a secret for one purpose, which stays the same across restarts */
+  readonly deriveSecret: (purpose: string) => Uint8Array;
   readonly secrets: Secrets;
   readonly clock: OperatorClock;
   /** simulated time, in milliseconds since 1970 */

@@ -51,6 +51,7 @@ export async function startDaemon(
       log,
       store,
       sealer,
+      deriveSecret: (purpose) => key.derive(purpose),
       secrets: new Secrets(store, sealer),
       clock,
       simulated: () => clock.simulated(),

@@ -53,7 +53,7 @@ export async function prepareSeed(config: DaemonConfig): Promise<Seed | undefine
   const seed = config.seed === undefined ? undefined : await loadSeed(config.seed, config);
   if (seed?.tokens?.length) checkProfileForTokens(config);
   // an HSM would notice only at an application's call, which would then blame the token
-  if (config.softhsm || config.pkcs11Profile === 'softhsm' || seed?.tokens?.length) {
+  if (config.pkcs11Profile === 'softhsm' || seed?.tokens?.length) {
     loadKoffiBinary();
   }
   return seed;

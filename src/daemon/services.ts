@@ -61,7 +61,7 @@ export async function startServices(
 
   const operator = await openOperatorSocket(context, { hsms, dataPlane, xks, tracing, status });
   cleanup.use(tracing.tracer);
-  const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
+  const pkcs11 = await openPkcs11(context, hsms, tracing.tracer);
   const served = await openKmsServices(context, hsms);
   opened.kms = served.kms;
   const aws = await openAwsEndpoint({ ...context, ...served, hsms });

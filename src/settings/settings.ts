@@ -280,7 +280,7 @@ export const SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
-    help: 'answer the programs that load SoftHSM2, on their own token directories',
+    help: 'watch the programs that load SoftHSM2, and inject failures into them',
   },
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {

@@ -51,7 +51,7 @@ test('names a truncated binary, even if its package goes on to try another', asy
   expect(() => loadOptionalPackage(folder)).toThrow(`(${binary} is truncated)`);
 });
 
-test.each([['--softhsm'], ['--pkcs11-profile=softhsm'], ['--token=test:1234']])(
+test.each([['--pkcs11-profile=softhsm'], ['--token=test:1234']])(
   "%s does not start without koffi's binary",
   async (option) => {
     const hook = join(temporaryDirectory(), 'omit-koffi.cjs');

@@ -105,6 +105,9 @@ async function addTokens(
   if (tokens.length === 0 && !status.tokens) return status;
   const { createTokens } = await import('../softhsm/create-tokens.js');
   await createTokens(tokens, home);
+  if (tokens.length > 0 && status.settings?.['softhsm'] === true) {
+    note((await import('../softhsm/side-effects.js')).TOKEN_IS_ELSEWHERE);
+  }
   const { callOperator } = await import('../operator-client.js');
   return { ...status, ...(await callOperator(home, 'TokenList')) };
 }

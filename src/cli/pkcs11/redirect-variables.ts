@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { basename } from 'node:path';
+import { readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { provideArtifact } from '../../core/native/lookup.js';
@@ -11,6 +11,7 @@ import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.
 import { line } from '../../core/text/printable-text.js';
 import { AUDIT_LIBRARY_NAME } from '../../pkcs11/module/redirect-libraries.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { WATCH_SECRET_FILE } from '../../protocol/p11/watch.js';
 
 /** glibc ignores a longer entry of LD_AUDIT without a word. */
 const AUDIT_PATH_MAX_BYTES = 254;
@@ -52,11 +53,19 @@ export async function redirectVariables(home: Home): Promise<Record<string, stri
   ]);
   return {
     KEYSPAN_SOFTHSM_SOCKET: softHsmSocket(home),
+    KEYSPAN_SOFTHSM_SECRET: readSecret(home),
     KEYSPAN_SOFTHSM_LIBRARY: files.path,
     KEYSPAN_SOFTHSM_MODULE: module,
     ...(cache && { KEYSPAN_SOFTHSM_ROOT: cache.root }),
     ...(audit && auditVariables(audit)),
   };
+}
+
+/** It begins with the daemon's user, so that other users' programs know whom to trust. */
+function readSecret(home: Home): string {
+  const path = join(dirname(softHsmSocket(home)), WATCH_SECRET_FILE);
+  // a daemon of 0.4.0 has none
+  return tryOr(() => `${statSync(path).uid}:${readFileSync(path, 'utf8')}`, '');
 }
 
 /** LD_AUDIT, and the variables that make up for its side effects. */

@@ -8,6 +8,7 @@ import { findHome, HSM_PID_FILE, newHome, type Home } from '../../core/system/ho
 import { isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
 import { findRunning, readIdentity } from '../../core/system/process-identity.js';
+import { removeWatchFolder } from '../../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { readVariables } from '../client-variables.js';
 import { Layout } from '../cloudhsm-client/layout.js';
@@ -44,6 +45,7 @@ export class EphemeralInstallation implements AsyncDisposable {
   #stopping: Promise<void> | undefined;
   #wrapsUtil = false;
   #isRedirecting = false;
+  #hasTokens = false;
   #clientPrefix: string | undefined;
 
   private constructor(given: string | undefined) {
@@ -97,6 +99,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     await createTokens(tokens, this.home);
     this.#isRedirecting = answersForSoftHsm(status);
+    this.#hasTokens = tokens.length > 0;
     this.#wrapsUtil = status.tokens !== undefined && !this.#isRedirecting;
     // let this process exit even while the installation is running
     child.unref();
@@ -107,6 +110,11 @@ export class EphemeralInstallation implements AsyncDisposable {
   /** whether programs that load SoftHSM2 get this installation */
   get isRedirecting(): boolean {
     return this.#isRedirecting;
+  }
+
+  /** whether it was started with `--token` */
+  get hasTokens(): boolean {
+    return this.#hasTokens;
   }
 
   /** The environment variables for the command of `keyspan run`. Call it only once. */
@@ -151,6 +159,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     const mark = readIdentity(this.home.ephemeralMark);
     if (mark ? mark.pid !== pid : isHome(this.home)) return;
     removeHome(this.home);
+    removeWatchFolder(this.home);
     rmSync(this.home.runtime, { recursive: true, force: true });
     if (this.#isTemporary) rmSync(this.home.root, { recursive: true, force: true });
   }
@@ -168,6 +177,7 @@ function removeAbandoned(): void {
     for (const path of findAbandonedFolders()) {
       const home = findHome(path);
       killHsms(home);
+      removeWatchFolder(home);
       for (const folder of [home.runtime, path]) rmSync(folder, { recursive: true, force: true });
     }
   } catch {

@@ -22,6 +22,11 @@ import { isClientTool } from '../cloudhsm-client/layout.js';
 import { openSeed } from '../daemon-process.js';
 import { redirectVariables } from '../pkcs11/redirect-variables.js';
 import type { RoutingOptions } from '../service-endpoints.js';
+import {
+  keepAwsVariables,
+  TOKEN_IS_ELSEWHERE,
+  warnOfAwsVariables,
+} from '../softhsm/side-effects.js';
 import { EXIT, getExitCode, note, printError } from '../terminal/output.js';
 import { startCheck, takeCheckOptions, type CheckOptions } from './check/check.js';
 import { takeDrillOptions, type DrillOptions } from './drill/options.js';
@@ -53,6 +58,8 @@ export interface RunOptions extends EphemeralOptions, CheckOptions, DrillOptions
   readonly keepLogs?: string;
   /** adds `--softhsm` if this machine allows it, unless that option was decided */
   readonly watchesSoftHsm?: boolean;
+  /** leaves the job's own AWS variables as they are */
+  readonly keepAws?: boolean | undefined;
 }
 
 /** The command with its arguments. */
@@ -62,6 +69,9 @@ interface Invocation extends RoutingOptions {
   /** the program that the command's first word names */
   readonly path: string;
   readonly command: Words;
+  readonly keepAws: boolean | undefined;
+  /** whether the user has asked for `--softhsm`, and so may expect nothing else to change */
+  readonly isForSoftHsm: boolean;
 }
 
 /** A signal that arrived before the command started. */
@@ -93,6 +103,7 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     home,
     keepLogs,
     watchesSoftHsm,
+    keepAws,
     perService,
     except,
     with: extras,
@@ -103,12 +114,16 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
   // the client's tools will be on the PATH only once it is installed
   const path = start.cloudhsmClient && isClientTool(name) ? name : findProgram(name);
   if (typeof path !== 'string') return path;
+  if (keepAws && perService) {
+    throw new KeyspanError('KeyspanUsage', '--keep-aws cannot be combined with --per-service.');
+  }
+  const isForSoftHsm = start.softhsm ?? !watchesSoftHsm;
   if (watchesSoftHsm && start.cluster !== false) start.softhsm ??= await canRedirect();
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
   // reading a pipe can block, so signals must still end this process
   using seed = openSeed(start);
   using _signals = holdSignals();
-  const invocation = { path, command, perService, except, with: extras };
+  const invocation = { path, command, keepAws, isForSoftHsm, perService, except, with: extras };
   if (drilling.drill) {
     const settings = { ...start, ...(seed && { seed: seed.path }), faults: true };
     return await drill(drilling, { command, logs }, () => openVenue(home, settings, invocation));
@@ -141,11 +156,16 @@ async function runOn(
  */
 async function prepareLaunch(
   installation: EphemeralInstallation,
-  { path, command: [argv0, ...args], ...routing }: Invocation,
+  { path, command: [argv0, ...args], keepAws, isForSoftHsm, ...routing }: Invocation,
   start: () => Promise<unknown>,
 ): Promise<(options: SpawnOptions, variables?: NodeJS.ProcessEnv) => ChildProcess> {
   const starting = start().then(() => installation.variables());
-  const env = environmentWith(await unlessInterrupted(starting), routing);
+  const own = environmentWith(await unlessInterrupted(starting), routing);
+  const env = keepAws ? keepAwsVariables(own) : own;
+  if (isForSoftHsm && installation.isRedirecting) {
+    warnOnce(warnOfAwsVariables(env));
+    if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
+  }
   // the new PATH may start with Keyspan's softhsm2-util
   const program = argv0 === 'softhsm2-util' ? argv0 : path;
   return (options, variables) =>
@@ -154,6 +174,15 @@ async function prepareLaunch(
       argv0,
       env: { ...env, ...defeatGoCache(env), ...variables },
     });
+}
+
+const warnings = new Set<string>();
+
+/** A drill may start several installations. */
+function warnOnce(warning: string | undefined): void {
+  if (warning === undefined || warnings.has(warning)) return;
+  warnings.add(warning);
+  note(warning);
 }
 
 /**

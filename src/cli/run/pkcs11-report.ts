@@ -1,9 +1,14 @@
 // What `keyspan run` says about its command's PKCS #11 calls.
+import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
+import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../operator-client.js';
 import type { ExitStatus } from '../child.js';
 import { formatCall, formatCaller, formatOutcome } from '../pkcs11/trace-text.js';
+import { examineTokenDirectory } from '../softhsm/examine-directory.js';
 import { note } from '../terminal/output.js';
 import { finishCheck, type PreparedCheck } from './check/check.js';
 
@@ -20,7 +25,7 @@ ${CACHED}
   - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
     For these, run: keyspan softhsm install
   - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.
-  - it runs as another user, who gets the real SoftHSM2. Run Keyspan as that user.`;
+  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.`;
 const NOT_LOADED = `${NOT_REACHED}:
 ${CACHED}
   - it loads another module than $KEYSPAN_PKCS11_MODULE. If that is SoftHSM2, add --softhsm.
@@ -43,9 +48,19 @@ export async function reportOnCalls(
   // the command may have stopped the daemon
   const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
   if (seen && ended.code !== 0) printRefusals(seen.calls);
+  const problems = isRedirecting && ended.code !== 0 ? findDirectoryProblems(seen) : [];
+  for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
   if (expectsCalls && seen?.total === 0) note(isRedirecting ? NOT_REDIRECTED : NOT_LOADED);
   if (isRedirecting && !seen) note(NOT_ANSWERING);
   return options.check === undefined ? ended : await finishCheck(home, options, ended);
+}
+
+/** A script may name its own configuration, so the default one is suspected only without calls. */
+function findDirectoryProblems(seen: OperatorResults['Pkcs11Refusals'] | undefined): string[] {
+  const isSuspected = readVariable('SOFTHSM2_CONF') !== undefined || seen?.total === 0;
+  const own = isSuspected ? explainDirectory(examineTokenDirectory()) : undefined;
+  const problems = new Set([...(seen?.directories ?? []), ...(own === undefined ? [] : [own])]);
+  return [...problems].filter((one) => !seen?.calls.some(({ reason }) => reason === one));
 }
 
 function printRefusals(calls: readonly TracedCall[]): void {

@@ -17,6 +17,7 @@ export function withInstallationOptions(command: Command, groups?: OptionGroups)
   command
     .option('--home <path>', 'home of the cluster; by default a temporary folder')
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
+    .option('--keep-aws', "leave the job's own AWS variables as they are")
     .option(
       '--cloudhsm-client',
       "install AWS's client layout for the cluster in a temporary folder",

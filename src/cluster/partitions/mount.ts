@@ -21,8 +21,6 @@ export type InstanceCall = Omit<HsmFields<'partition-call'>, 'body'> & {
 
 export interface CallOptions {
   readonly timeoutMs?: number | undefined;
-  /** whether SoftHSM2 may write a file, as it also does at a login */
-  readonly writes?: boolean;
 }
 
 /**
@@ -34,7 +32,7 @@ export class Mount {
   /** the ledger entry of each file in the directory, by file name */
   readonly files: Map<string, HsmKeyId>;
   readonly #channel: Channel | undefined;
-  protected readonly pid: number | undefined;
+  readonly #pid: number | undefined;
   readonly #crashes: number;
   /** assigned by the HSM */
   id = 0;
@@ -45,7 +43,7 @@ export class Mount {
     this.member = member;
     this.files = new Map(files);
     this.#channel = member.channel;
-    this.pid = member.supervisor.pid;
+    this.#pid = member.supervisor.pid;
     this.#crashes = member.supervisor.crashes;
   }
 
@@ -140,7 +138,7 @@ export class Mount {
     const deadline = deadlineIn(LIMITS.partition_exit_wait_ms);
     const hasCrashed = (): boolean => supervisor.crashes > this.#crashes;
     // the socket closes shortly before the process's exit is reported
-    while (!hasCrashed() && supervisor.pid === this.pid && !hasPassed(deadline)) {
+    while (!hasCrashed() && supervisor.pid === this.#pid && !hasPassed(deadline)) {
       await pause(POLL_MS);
     }
     return hasCrashed();

@@ -77,6 +77,9 @@ export type Step = (name: StepName) => Promise<void>;
  * when its process exits.
  */
 export class FaultInjector {
+  /** whether an HSM may have a fault; only the HSM knows when it is used up */
+  isArmed = false;
+  onArmed: (() => void) | undefined;
   readonly #members: () => readonly Member[];
   readonly #own = new FaultRules();
   #next: FaultRule[] = [];
@@ -95,6 +98,8 @@ export class FaultInjector {
       const message = `${rule.operation} must be one of: *, ${known.join(', ')}`;
       throw new KeyspanError('KeyspanUsage', message);
     }
+    this.isArmed ||= place !== 'daemon';
+    this.onArmed?.();
     if (place !== 'next' && place !== 'daemon') return await this.#addTo(place, rule);
     const waiting = place === 'next' ? this.#next.length : this.#own.list().length;
     if (waiting >= LIMITS.faults_max) throw new KeyspanError('LimitExceededException');
@@ -117,6 +122,7 @@ export class FaultInjector {
   }
 
   async clear(): Promise<void> {
+    this.isArmed = false;
     this.#own.clear();
     this.#next = [];
     const deadline = deadlineIn(LIMITS.status_timeout_ms);

@@ -103,12 +103,22 @@ export const PKCS11_LIMITS = {
   partition_exit_wait_ms: 250,
   /** how long a mount waits for its HSM to get a file that another machine has written */
   partition_copy_wait_ms: 1_000,
-  /** an application's configuration file of SoftHSM2, with `--softhsm` */
+  /** the configuration file of SoftHSM2 that `run --softhsm` examines */
   directory_configuration_max_bytes: 65_536,
-  /** the slots of a user's token directory */
-  directory_slots_max: 4_096,
-  /** how long a call waits for another process's file lock; below the module's timeout */
-  directory_lock_wait_ms: 50_000,
+  /** programs that are watched at the same time, with `--softhsm` */
+  watch_programs_max: 4_096,
+  /** calls of one program that wait for an answer or are under way */
+  watch_questions_max: 16_384,
+  /** how long a program waits for a daemon that does not read, during a check */
+  watch_wait_ms: 10_000,
+  /** how soon programs learn that a trace or a fault has ended */
+  watch_refresh_ms: 250,
+  /** turns of the event loop in which the daemon reads all that a socket can hold */
+  watch_settle_turns: 6,
+  /** a record's data counts as at most this long */
+  watch_data_max_bytes: 1 << 30,
+  /** lost session objects of one program that cannot be destroyed, and are hidden instead */
+  watch_hidden_objects_max: 4_096,
   p11_options_max_bytes: 4_096,
   /** 16 MiB of data and the rest of the message */
   p11_body_max_bytes: (16 << 20) + (64 << 10),

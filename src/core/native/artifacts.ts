@@ -30,6 +30,8 @@ export interface Artifact {
 
 /** The C sources of Keyspan's PKCS #11 module, as the build writes them. */
 export const MODULE_FOLDER = 'dist/pkcs11-module';
+/** Those of the module that is loaded in SoftHSM2's place. */
+export const WATCH_FOLDER = 'dist/softhsm-module';
 /** The C++ sources of pkcs11js and the headers of Node-API, as the build copies them. */
 export const BINDING_FOLDER = 'dist/pkcs11js';
 /** The JCE provider's constants, as the build writes them. */
@@ -58,11 +60,14 @@ const TABLE = {
     isOptional: true,
     platforms: /-glibc$/,
   },
-  /** the build of the module that is loaded in SoftHSM2's place */
+  /** loaded in SoftHSM2's place; it passes each call on to the real library */
   softHsmModule: {
     ...MODULE,
     file: 'libkeyspan_softhsm.so',
-    flags: ['-DAS_SOFTHSM'],
+    sources: [WATCH_FOLDER],
+    // a later search for SoftHSM2 by name must find this, and not the library that it has loaded
+    flags: ['-ldl', '-Wl,-soname,libsofthsm2.so'],
+    platforms: /^linux-/,
     hasStablePath: true,
   },
   /** the build of the module that AWS's client layout gets copies of */

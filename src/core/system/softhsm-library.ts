@@ -1,7 +1,15 @@
 // The places that `--softhsm` and `keyspan softhsm install` agree on.
 import { createHash } from 'node:crypto';
-import { realpathSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  lstatSync,
+  statSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import type { Home } from './home.js';
 
@@ -36,8 +44,28 @@ function nameSoftHsmFiles(path: string): SoftHsmFiles {
   };
 }
 
-/** A link to the PKCS #11 socket that exists only while the daemon runs with `--softhsm`. */
-export const softHsmSocket = ({ runtime }: Home): string => join(runtime, 'softhsm.sock');
+/** A link to the socket for the programs' records. It exists only with `--softhsm`. */
+export const softHsmLink = ({ runtime }: Home): string => join(runtime, 'softhsm.sock');
+
+/** That socket, which is in a folder that other users can enter. */
+export const softHsmSocket = (home: Home): string =>
+  tryOr(() => readlinkSync(softHsmLink(home)), softHsmLink(home));
+
+export const WATCH_FOLDER_SUFFIX = '-softhsm';
+
+/** Removes that folder, and makes the programs that still use it look for the next daemon. */
+export function removeWatchFolder(home: Home): void {
+  const folder = dirname(softHsmSocket(home));
+  rmSync(softHsmLink(home), { force: true });
+  // the link of older versions leads to the PKCS #11 socket
+  if (folder === home.runtime || !folder.endsWith(WATCH_FOLDER_SUFFIX)) return;
+  tryOr(() => {
+    if (lstatSync(folder).uid !== statSync(home.runtime).uid) return;
+    const control = readdirSync(folder).find((name) => /^[\da-f]+$/.test(name));
+    if (control) writeFileSync(join(folder, control), new Uint32Array(1), { flag: 'r+' });
+    rmSync(folder, { recursive: true });
+  }, undefined);
+}
 
 /**
  * With a user's id appended, the folder in which that user's installations register their sockets.

@@ -23,7 +23,7 @@ export function applicationViews(
       slots: pkcs11.endpoint
         .listSlots()
         .map(({ id, cluster }) => ({ slot: id, cluster: cluster.id })),
-      applications: pkcs11.endpoint.listApplications(),
+      applications: pkcs11.listApplications(),
     }),
     ConnectionShow: async () => {
       files.module ??= await findCompiled('module');

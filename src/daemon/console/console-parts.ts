@@ -16,7 +16,7 @@ export interface ConsoleParts extends DaemonContext {
   readonly kms: Kms;
   readonly hsms: ServedClusters;
   readonly operator: OperatorServer;
-  readonly pkcs11: Pick<Pkcs11Services, 'endpoint' | 'tracer'>;
+  readonly pkcs11: Pick<Pkcs11Services, 'endpoint' | 'listApplications' | 'tracer'>;
   readonly status: () => Promise<InstallationStatus>;
   readonly loadViews: () => Promise<ServiceViews>;
   /** by default, this daemon's traffic */

@@ -23,13 +23,23 @@ interface CallFaultsOptions {
 
 /** The faults of `--call` and `--action`, and those of a drill. */
 export class CallFaults implements ApplicationFaults {
-  /** the run of a drill that is in progress */
-  drill: DrillRun | undefined;
+  onArmed?: () => void;
+  #drill: DrillRun | undefined;
   readonly #options: CallFaultsOptions;
   readonly #rules = new FaultRules<ApplicationAction>();
 
   constructor(options: CallFaultsOptions) {
     this.#options = options;
+  }
+
+  /** the run of a drill that is in progress */
+  get drill(): DrillRun | undefined {
+    return this.#drill;
+  }
+
+  set drill(run: DrillRun | undefined) {
+    this.#drill = run;
+    this.onArmed?.();
   }
 
   get needsEveryCall(): boolean {
@@ -47,7 +57,9 @@ export class CallFaults implements ApplicationFaults {
     if (this.#rules.list().length >= LIMITS.faults_max) {
       throw new KeyspanError('LimitExceededException', `At most ${LIMITS.faults_max} faults wait.`);
     }
-    return this.#rules.add(rule);
+    const id = this.#rules.add(rule);
+    this.onArmed?.();
+    return id;
   }
 
   list(): ApplicationFault[] {

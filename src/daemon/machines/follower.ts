@@ -167,12 +167,12 @@ async function followClusters(
 /** Opens the PKCS #11 endpoint, and adds the operator's actions that concern its applications. */
 async function serveApplications(
   context: DaemonContext,
-  { clusters }: ServedClusters,
+  { clusters, changes }: ServedClusters,
   operator: OperatorServer,
 ): Promise<Pkcs11Services> {
   const tracing = createTracing(clusters, context.log);
   context.cleanup.use(tracing.tracer);
-  const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
+  const pkcs11 = await openPkcs11(context, { clusters, changes }, tracing.tracer);
   operator.add({
     ...tracing.handlers,
     TokenList: async () => ({ tokens: listTokens(clusters.all) }),

@@ -12,10 +12,11 @@ import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from './seeded-tokens.js';
 import { showToken } from './show-token.js';
-import { registerForSoftHsm } from './softhsm-registration.js';
+import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
 
 export interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
+  readonly listApplications: P11Endpoint['listApplications'];
   readonly tracer: Tracer;
   readonly tokens: SeededTokens;
   readonly handlers: Pick<OperatorHandlers, 'TokenDefault' | 'TokenShow'>;
@@ -24,9 +25,10 @@ export interface Pkcs11Services {
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
 export async function openPkcs11(
   context: DaemonContext,
-  clusters: ClusterSet,
+  watched: WatchedClusters,
   tracer: Tracer,
 ): Promise<Pkcs11Services> {
+  const { clusters } = watched;
   const { config, secrets, events, log, version } = context;
   const listSlots = numberSlots(context, clusters);
   const endpoint = new P11Endpoint({
@@ -37,7 +39,6 @@ export async function openPkcs11(
     log,
     version,
     profile: config.pkcs11Profile,
-    receipts: config.softhsm ? config.home.runtime : undefined,
     // a PIN without a user name is allowed, because some programs limit PINs to 32 characters
     defaultUser: ({ record }) =>
       config.pkcs11User ?? (record.origin === 'installation' ? USERS.cryptoUser : undefined),
@@ -48,7 +49,7 @@ export async function openPkcs11(
   const link = pkcs11Group && home.pkcs11Socket;
   if (!context.isUnlisted) await endpoint.listen(getPkcs11SocketPath(config), link);
   context.cleanup.use(endpoint);
-  if (!context.isUnlisted) registerForSoftHsm(context);
+  const watcher = context.isUnlisted ? undefined : await watchSoftHsm(context, watched, tracer);
   const tokens = new SeededTokens(context, clusters);
   const findDefault = (id: string | undefined): DefaultToken | undefined => {
     if (config.pkcs11Profile === 'softhsm') return tokens.findDefault();
@@ -59,6 +60,10 @@ export async function openPkcs11(
   };
   return {
     endpoint,
+    listApplications: () => [
+      ...endpoint.listApplications(),
+      ...(watcher?.listApplications() ?? []),
+    ],
     tracer,
     tokens,
     handlers: {

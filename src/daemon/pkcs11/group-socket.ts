@@ -31,16 +31,10 @@ export const getPkcs11SocketPath = ({ home, pkcs11Group }: DaemonConfig): string
  * killed daemon.
  * @throws KeyspanError KeyspanConfig if the group is unknown or the daemon's user cannot assign it
  */
-export function openGroupFolder({ home, pkcs11Group: group, softhsm }: DaemonConfig): void {
+export function openGroupFolder({ home, pkcs11Group: group }: DaemonConfig): void {
   const folder = groupFolder(home);
   removeGroupFolder(home);
   if (group === undefined) return;
-  if (softhsm) {
-    const errorText =
-      '--softhsm cannot be combined with --pkcs11-group, whose members could then open ' +
-      "this user's token directories.";
-    throw new KeyspanError('KeyspanConfig', errorText);
-  }
   try {
     // fails if the directory belongs to another user
     mkdirSync(folder, { mode: 0o700 });

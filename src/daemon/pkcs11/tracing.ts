@@ -21,21 +21,28 @@ export function createTracing(clusters: ClusterSet, log: Logger): Tracing {
   };
   const tracer = new Tracer({ revokeDirectUse, log });
   let check: CloudHsmCheck | undefined;
+  let unseenBefore = 0;
   return {
     tracer,
     handlers: {
       Pkcs11Trace: (params) => tracer.read(params),
-      Pkcs11Refusals: async () => ({ calls: await tracer.lastRefusals(), total: tracer.total }),
+      Pkcs11Refusals: async () => {
+        const calls = await tracer.lastRefusals();
+        return { calls, total: tracer.total, directories: tracer.directoryProblems };
+      },
       Pkcs11CheckStart: async ({ target }) => {
         const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
+        await tracer.settle();
+        unseenBefore = tracer.unseen;
         if (!check) tracer.listen((call) => check?.check(call));
         check = new loaded.CloudHsmCheck(target);
         return {};
       },
       Pkcs11CheckReport: async () => {
         if (!check) throw new KeyspanError('KeyspanRefused', 'No check has been started.');
+        await tracer.settle();
         await check.settle();
-        return check.report;
+        return { ...check.report, unseen: tracer.unseen - unseenBefore };
       },
     },
   };

@@ -10,20 +10,18 @@ import type {
   InstanceObject,
   MechanismInfo,
 } from '../../protocol/hsm/partition-frames.js';
-import type { P11CallName, P11Values } from '../../protocol/p11/calls.js';
+import type { P11Values } from '../../protocol/p11/calls.js';
 import { readRequest } from '../../protocol/p11/codec.js';
 import { P11WireError } from '../../protocol/p11/wire.js';
 import { WorkingDirectory } from '../../token/instances/working-directory.js';
 import type { Session } from '../authority/authority.js';
 import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
 import type { Machine } from '../state/machine.js';
-import { DirectoryMount } from './directory-mount.js';
 import type { Instance } from './instance.js';
 import { removeAfterExit } from './janitor.js';
 import { LibraryPool } from './library-pool.js';
 import { Mount } from './mount.js';
-import { callSlots } from './native-slots.js';
-import { withReceipt } from './receipt.js';
+import { listMechanisms, readInfo } from './native-slots.js';
 import { openFiles, sealFile } from './sealed-files.js';
 
 const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
@@ -40,7 +38,6 @@ export class PartitionHost implements HostedPartitions {
   readonly #directory: string;
   readonly #pool: LibraryPool;
   readonly #mounts = new Map<number, Mount>();
-  readonly #directories = new Map<number, DirectoryMount>();
   readonly #instances = new Map<number, Instance>();
   #lastId = 0;
 
@@ -56,11 +53,11 @@ export class PartitionHost implements HostedPartitions {
     const directory = new WorkingDirectory(join(this.#directory, 'empty'), []);
     const { library, slot } = this.#pool.open(directory);
     try {
-      const read = (call: HsmFields<'directory-call'>['call'], number?: number) =>
-        callSlots(library, { call, slot, number }).values;
-      const [types] = read('C_GetMechanismList', LIMITS.p11_mechanisms_max) as [number[]];
-      const mechanisms = types.map((type) => [type, ...read('C_GetMechanismInfo', type)]);
-      const [, , , , version] = read('C_GetInfo') as P11Values<'C_GetInfo'>;
+      const mechanisms = listMechanisms(library, slot).map((type) => [
+        type,
+        ...readInfo(library, 'C_GetMechanismInfo', [slot, type]).values,
+      ]);
+      const [, , , , version] = readInfo(library, 'C_GetInfo', []).values as P11Values<'C_GetInfo'>;
       return { mechanisms: mechanisms as unknown as MechanismInfo[], version };
     } finally {
       this.#pool.release(library);
@@ -79,29 +76,6 @@ export class PartitionHost implements HostedPartitions {
     mount.lacking = lacking;
     this.#mounts.set(id, mount);
     return { mount: id };
-  }
-
-  openDirectory(session: Session, fields: HsmFields<'directory-open'>): number {
-    this.#directories.set(this.#lastId + 1, new DirectoryMount(session.id, fields, this.#pool));
-    return ++this.#lastId;
-  }
-
-  callSlots(
-    session: Session,
-    fields: HsmFields<'directory-call'>,
-  ): CallOutcome | Promise<CallOutcome> {
-    const mount = this.#findDirectory(session, fields.mount);
-    const { call, slot } = fields;
-    if (call === 'C_GetTokenInfo') mount.requireFree(slot, { objects: [], writes: false });
-    if (call === 'C_InitToken') mount.requireFree(slot, { objects: 'all', writes: true });
-    return write(mount, fields.receipt, () => mount.callSlots(fields));
-  }
-
-  /** @throws KeyspanError HsmKeyNotFound */
-  #findDirectory(session: Session, id: number): DirectoryMount {
-    const mount = this.#directories.get(id);
-    if (mount?.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
-    return mount;
   }
 
   /** @throws KeyspanError HsmKeyNotFound if this HSM lacks a file */
@@ -138,22 +112,20 @@ export class PartitionHost implements HostedPartitions {
   }
 
   close(session: Session, id: number): void {
-    if (this.#directories.get(id)?.owner !== session.id) this.mount(session, id);
+    this.mount(session, id);
     this.#close(id);
   }
 
   #close(id: number): void {
-    const mount = this.#mounts.get(id) ?? this.#directories.get(id);
+    const mount = this.#mounts.get(id);
     for (const [one, instance] of this.#instances) if (instance.mount === mount) this.#detach(one);
     this.#mounts.delete(id);
-    this.#directories.delete(id);
     mount?.close();
   }
 
   /** Closes the mounts of a session that has ended. */
   end(session: number): void {
-    for (const [id, { owner }] of [...this.#mounts, ...this.#directories])
-      if (owner === session) this.#close(id);
+    for (const [id, { owner }] of this.#mounts) if (owner === session) this.#close(id);
   }
 
   /** @throws KeyspanError HsmKeyNotFound */
@@ -177,20 +149,13 @@ export class PartitionHost implements HostedPartitions {
     return sealFile(this.#machine, session, this.mount(session, fields.mount), fields);
   }
 
-  attach(session: Session, { mount: id, slot }: HsmFields<'partition-attach'>): number {
-    const instance =
-      slot === undefined
-        ? this.#attach(this.mount(session, id))
-        : this.#findDirectory(session, id).attach(slot);
-    this.#instances.set(++this.#lastId, instance);
-    return this.#lastId;
-  }
-
-  #attach(mount: Mount): Instance {
+  attach(session: Session, { mount: id }: HsmFields<'partition-attach'>): number {
+    const mount = this.mount(session, id);
     mount.requireIdle();
     mount.directory.verifyListing();
     this.#addArrivals(mount);
-    return mount.attach();
+    this.#instances.set(++this.#lastId, mount.attach());
+    return this.#lastId;
   }
 
   detach(session: Session, id: number): void {
@@ -206,7 +171,7 @@ export class PartitionHost implements HostedPartitions {
 
   call(
     session: Session,
-    { instance: id, body, version, handles, receipt }: HsmFields<'partition-call'>,
+    { instance: id, body, version, handles }: HsmFields<'partition-call'>,
     deadline: Deadline,
   ): HsmResults['partition-call'] | Promise<HsmResults['partition-call']> {
     const instance = this.instance(session, id);
@@ -214,8 +179,7 @@ export class PartitionHost implements HostedPartitions {
     const bytes = body ? asBuffer(body) : Buffer.concat(instance.transfers.get(key) ?? []);
     instance.transfers.delete(key);
     const request = decode(bytes, version);
-    requireFree(instance, request.call, { handles, writes: receipt !== undefined });
-    const outcome = write(instance.mount, receipt, () => instance.call(request, handles, deadline));
+    const outcome = instance.call(request, handles, deadline);
     if (outcome instanceof Promise || !mayBeLarge(outcome)) return outcome;
     const encoded = encodeCbor(outcome);
     if (encoded.length <= PIECE_BYTES) return outcome;
@@ -224,9 +188,7 @@ export class PartitionHost implements HostedPartitions {
   }
 
   listObjects(session: Session, id: number): InstanceObject[] {
-    const instance = this.instance(session, id);
-    requireFree(instance, 'C_FindObjectsInit', { handles: [], writes: false });
-    return instance.objects.listTokenObjects();
+    return this.instance(session, id).objects.listTokenObjects();
   }
 
   /** Receives one piece of a request that is too large for a frame. */
@@ -257,31 +219,6 @@ export class PartitionHost implements HostedPartitions {
     return ({ init, request, permits }) =>
       instance.mount.isBusy ? undefined : instance.direct.perform(init, request, permits);
   }
-}
-
-/** @throws KeyspanError HsmFileLocked if a call in a user's directory would wait for a lock */
-function requireFree(
-  { mount, slot, objects }: Instance,
-  call: P11CallName | undefined,
-  { handles, writes }: { handles: readonly number[]; writes: boolean },
-): void {
-  if (!(mount instanceof DirectoryMount)) return;
-  const files = handles.slice(1).flatMap((handle) => objects.findFile(handle) ?? []);
-  // after a logout, the instance tries every handle
-  const usesAll = call === 'C_FindObjectsInit' || call === 'C_Logout';
-  if (!usesAll && !writes && files.length === 0) return;
-  mount.requireFree(slot, { objects: usesAll ? 'all' : files, writes });
-}
-
-/** @param receipt given if the call writes to a user's directory */
-function write(
-  mount: Instance['mount'],
-  receipt: string | undefined,
-  call: () => CallOutcome | Promise<CallOutcome>,
-): CallOutcome | Promise<CallOutcome> {
-  if (receipt === undefined || !(mount instanceof DirectoryMount)) return call();
-  mount.useUmask();
-  return withReceipt(receipt, call);
 }
 
 function decode(

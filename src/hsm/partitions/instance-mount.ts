@@ -22,7 +22,7 @@ export interface TrackedFiles {
   noteTokenChange(): FileChanges;
 }
 
-/** The files on which instances run: a partition's, or a user's directory. */
+/** The files on which instances run, which only one thread may use at a time. */
 export abstract class InstanceMount {
   /** the appliance user's session; the mount is closed when that session ends */
   readonly owner: number;

@@ -3,7 +3,6 @@ import type { InstanceObject } from '../../protocol/hsm/partition-frames.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
-import { TokenFolder } from '../../token/instances/token-folder.js';
 import { tagType, type WorkingDirectory } from '../../token/instances/working-directory.js';
 import { callNative } from './native-calls.js';
 
@@ -37,13 +36,13 @@ export function searchObjects(
 /** Tracks the handles that an instance has issued, and the file or session that each belongs to. */
 export class InstanceObjects {
   readonly #library: LibraryCopy;
-  readonly #directory: WorkingDirectory | TokenFolder;
+  readonly #directory: WorkingDirectory;
   /** a session that is hidden from the application */
   readonly #session: number;
   readonly #files = new Map<number, string>();
   readonly #owners = new Map<number, number>();
 
-  constructor(library: LibraryCopy, directory: WorkingDirectory | TokenFolder, session: number) {
+  constructor(library: LibraryCopy, directory: WorkingDirectory, session: number) {
     this.#library = library;
     this.#directory = directory;
     this.#session = session;
@@ -64,34 +63,16 @@ export class InstanceObjects {
     return [handle, place.file ?? null];
   }
 
-  /** Adds a new object in a user's directory, which may be on the token or not. */
-  addCreated(handle: number, session: number): InstanceObject {
-    const buffers = [{ type: CKA.TOKEN, capacity: 1 }];
-    const read = callNative(this.#library, 'C_GetAttributeValue', [this.#session, handle, buffers]);
-    if ((read.values[0] as P11Attribute[] | undefined)?.[0]?.value) this.#findFiles([handle]);
-    return this.add(handle, { file: this.#files.get(handle), session });
-  }
-
   /** Pairs each handle from a search with its file name, or with `null` for a session object. */
   describe(handles: readonly number[]): InstanceObject[] {
-    this.#findFiles(handles.filter((one) => !this.#files.has(one) && !this.#owners.has(one)));
+    if (handles.some((one) => !this.#files.has(one) && !this.#owners.has(one))) this.#readTags();
     return handles.map((handle) => [handle, this.#files.get(handle) ?? null]);
   }
 
   /** Lists all token objects that are visible with the current login. */
   listTokenObjects(): InstanceObject[] {
-    const directory = this.#directory;
-    if (directory instanceof TokenFolder) this.describe(this.#search([ON_TOKEN]));
-    else this.#readTags(directory);
+    this.#readTags();
     return [...this.#files];
-  }
-
-  #findFiles(handles: readonly number[]): void {
-    const directory = this.#directory;
-    if (handles.length === 0) return;
-    if (!(directory instanceof TokenFolder)) return this.#readTags(directory);
-    const found = directory.findFiles(handles, (handle) => void this.#exists(handle));
-    for (const [handle, file] of found) this.#files.set(handle, file);
   }
 
   #exists(handle: number): boolean {
@@ -104,7 +85,8 @@ export class InstanceObjects {
    * Finds the file of every visible token object. The files' numbers are read from their tags, with
    * one search per bit.
    */
-  #readTags(directory: WorkingDirectory): void {
+  #readTags(): void {
+    const directory = this.#directory;
     const numbers = new Map<number, number>();
     for (let bit = 0; bit < directory.tagBits; bit += 1) {
       for (const handle of this.#search([{ type: tagType(bit), value: true }, ON_TOKEN])) {

@@ -20,7 +20,6 @@ import {
 } from '../../protocol/p11/relayed-calls.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import { callMemory } from '../../token/instances/native-memory.js';
-import { TokenFolder } from '../../token/instances/token-folder.js';
 import { CrashGuard } from './crash-guard.js';
 import { DirectKeys } from './direct-keys.js';
 import type { InstanceMount, TrackedFiles } from './instance-mount.js';
@@ -76,17 +75,12 @@ export class Instance {
   /** requests and outcomes that are too large for a frame, by session */
   readonly transfers = new Map<number, Buffer[]>();
   readonly slot: number;
-  /** undefined in a user's directory, whose files and their size are SoftHSM2's business */
-  readonly #files: TrackedFiles | undefined;
+  readonly #files: TrackedFiles;
   readonly #guard: CrashGuard;
 
-  constructor(
-    mount: InstanceMount,
-    { library, slot }: OpenLibrary,
-    files: TrackedFiles | TokenFolder,
-  ) {
+  constructor(mount: InstanceMount, { library, slot }: OpenLibrary, files: TrackedFiles) {
     this.mount = mount;
-    this.#files = files instanceof TokenFolder ? undefined : files;
+    this.#files = files;
     this.library = library;
     this.slot = slot;
     // read-write, because a read-only session would prevent the security officer from logging in
@@ -94,22 +88,21 @@ export class Instance {
       callNative(library, 'C_OpenSession', [slot, CKF.SERIAL_SESSION | CKF.RW_SESSION])
         .values[0] as number;
     const session = openSession();
-    const place = files instanceof TokenFolder ? files : files.directory;
-    this.objects = new InstanceObjects(library, place, session);
+    this.objects = new InstanceObjects(library, files.directory, session);
     this.#guard = new CrashGuard(library, session);
-    const copies = this.#files && new WorkingCopies(library, this.#files.directory, session);
+    const copies = new WorkingCopies(library, files.directory, session);
     this.direct = new DirectKeys({ library, session, openSession, copies, guard: this.#guard });
   }
 
   /** @throws KeyspanError HsmBusy while a key is generated; HsmKeyUnproven after damage */
   requireUsable(): void {
     this.mount.requireIdle();
-    this.#files?.directory.verify();
+    this.#files.directory.verify();
   }
 
   /** @returns the application's ticket */
   permitDirect(fields: HsmFields<'partition-direct'>): string {
-    this.#files?.directory.verifyListing();
+    this.#files.directory.verifyListing();
     this.#verifyObjects([fields.key]);
     this.#catchUp();
     this.direct.permit(fields);
@@ -153,7 +146,6 @@ export class Instance {
 
   /** Checks the files that SoftHSM2 will use for a call, so that it never acts on damage. */
   #verify({ name, effect, writes }: Call, objects: readonly number[]): void {
-    if (!this.#files) return;
     const { directory } = this.#files;
     if (name === 'C_FindObjectsInit') directory.verifyAll();
     if (writes) directory.verifyListing();
@@ -162,23 +154,21 @@ export class Instance {
   }
 
   #verifyObjects(handles: readonly number[]): void {
-    this.#files?.directory.verify(handles.flatMap((handle) => this.objects.findFile(handle) ?? []));
+    this.#files.directory.verify(handles.flatMap((handle) => this.objects.findFile(handle) ?? []));
   }
 
   #checkLimits({ name, args, effect, writes }: Call): number | undefined {
-    const directory = this.#files?.directory;
-    if (writes && !directory) return undefined;
-    if (writes && name !== 'C_DestroyObject' && !directory?.hasFreeSpace) return CKR.DEVICE_MEMORY;
+    const { directory } = this.#files;
+    if (writes && name !== 'C_DestroyObject' && !directory.hasFreeSpace) return CKR.DEVICE_MEMORY;
     if (writes && args.some(isTooLarge)) return CKR.DEVICE_MEMORY;
     if (effect !== 'create') return undefined;
-    const count = writes && directory ? directory.objectCount : this.objects.sessionObjectCount;
+    const count = writes ? directory.objectCount : this.objects.sessionObjectCount;
     return count + countCreated(name) > LIMITS.partition_objects_max
       ? CKR.DEVICE_MEMORY
       : undefined;
   }
 
   #prepare({ name, effect, object, writes }: Call): void {
-    if (!this.#files) return;
     if (name === 'C_Logout') this.direct.revoke(() => true);
     if (effect === 'change') this.direct.revoke((key) => key === object);
     const file = effect === 'change' ? this.objects.findFile(object) : undefined;
@@ -203,8 +193,7 @@ export class Instance {
    */
   #finish(call: Call, outcome: CallOutcome): CallOutcome {
     const { name, effect, session } = call;
-    const changes =
-      call.writes && this.#files ? this.#findChanges(this.#files, call, outcome) : undefined;
+    const changes = call.writes ? this.#findChanges(call, outcome) : undefined;
     const isDone = outcome.rv === CKR.OK;
     if (effect === 'operation') {
       const isActive = this.#isActive(session);
@@ -217,7 +206,6 @@ export class Instance {
     if (effect !== 'create') return { ...outcome, changes, invalidated: this.#invalidate(call) };
     const handles = outcome.values as readonly number[];
     const objects = handles.map((handle, i) => {
-      if (call.writes && !this.#files) return this.objects.addCreated(handle, session);
       const file = this.#findNewFile(handles.length === 1 ? undefined : i, changes);
       return this.objects.add(handle, { file, session });
     });
@@ -238,20 +226,16 @@ export class Instance {
   /** @param half 0 for the public key of a pair, 1 for the private key */
   #findNewFile(half: number | undefined, changes: FileChanges | undefined): string | undefined {
     const wanted = half === 0 ? CKO.PUBLIC_KEY : CKO.PRIVATE_KEY;
-    const directory = this.#files?.directory;
+    const { directory } = this.#files;
     return changes?.written.find(
-      (file) => half === undefined || directory?.readClass(file) === wanted,
+      (file) => half === undefined || directory.readClass(file) === wanted,
     );
   }
 
   /** Finds the files that a call changed. Even a failed call can leave a file behind. */
-  #findChanges(
-    files: TrackedFiles,
-    { name, effect, object }: Call,
-    { rv }: CallOutcome,
-  ): FileChanges | undefined {
-    if (effect === 'pin') return rv === CKR.OK ? files.noteTokenChange() : undefined;
-    const { directory } = files;
+  #findChanges({ name, effect, object }: Call, { rv }: CallOutcome): FileChanges | undefined {
+    if (effect === 'pin') return rv === CKR.OK ? this.#files.noteTokenChange() : undefined;
+    const { directory } = this.#files;
     const file = this.objects.findFile(object);
     const { added: written, removed } = directory.scan({
       added: effect === 'create' ? countCreated(name) : 0,

@@ -35,7 +35,7 @@ export class LibraryPool {
   open({ root }: WorkingDirectory): OpenLibrary {
     // written again, in case it was lost or changed
     prepareTokenDirectory(root);
-    const library = this.initialize(readFileSync(join(root, this.#profile.configuration.file)));
+    const library = this.#initialize(readFileSync(join(root, this.#profile.configuration.file)));
     try {
       return { library, slot: findSlot(library) };
     } catch (error) {
@@ -48,7 +48,7 @@ export class LibraryPool {
    * @param configuration the content of SoftHSM2's configuration file
    * @throws KeyspanError HsmBusy; HsmDeviceError if SoftHSM2 refuses the configuration
    */
-  initialize(configuration: Uint8Array): LibraryCopy {
+  #initialize(configuration: Uint8Array): LibraryCopy {
     const library = this.#unused.pop() ?? this.#load();
     // always use the same path, because the C library never frees the old values of an environment
     // variable

@@ -1,7 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
-import type { PartitionResults } from '../../protocol/hsm/partition-frames.js';
+import { NO_INSTANCE, type PartitionResults } from '../../protocol/hsm/partition-frames.js';
 import type { Session } from '../authority/authority.js';
 import { listenForApplications } from '../direct/permit.js';
 import type { Machine } from '../state/machine.js';
@@ -47,14 +47,14 @@ const permitDirect: Handler<'partition-direct'> = async (machine, session, field
   return { socket, ticket: instance.permitDirect(fields) };
 };
 
+const call = hosted<'partition-call'>((host, session, fields, timeoutMs) =>
+  host.call(session, fields, deadlineIn(timeoutMs)),
+);
+
 export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
   'partition-mechanisms': hosted<'partition-mechanisms'>((host) => host.describeLibrary()),
-  'directory-open': hosted<'directory-open'>((host, session, fields) => ({
-    mount: host.openDirectory(session, fields),
-  })),
-  'directory-call': hosted<'directory-call'>((host, session, fields) =>
-    host.callSlots(session, fields),
-  ),
+  'directory-open': () => ({}),
+  'directory-call': () => ({}),
   'partition-open': hosted<'partition-open'>((host, session, fields) => host.open(session, fields)),
   'partition-update': hosted<'partition-update'>((host, session, fields) => {
     host.update(session, fields);
@@ -78,9 +78,10 @@ export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
   'partition-objects': hosted<'partition-objects'>((host, session, { instance }) => ({
     objects: host.listObjects(session, instance),
   })),
-  'partition-call': hosted<'partition-call'>((host, session, fields, timeoutMs) =>
-    host.call(session, fields, deadlineIn(timeoutMs)),
-  ),
+  'partition-call': (machine, session, fields, timeoutMs) =>
+    fields.instance === NO_INSTANCE
+      ? { rv: 0, values: [] }
+      : call(machine, session, fields, timeoutMs),
   'partition-upload': hosted<'partition-upload'>((host, session, fields) => {
     host.upload(session, fields);
     return {};

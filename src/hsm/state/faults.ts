@@ -4,15 +4,6 @@ import type { FaultRule, FaultRules } from '../../core/fault-rules.js';
 import { CKR } from '../../core/pkcs11.js';
 import { CkrFailure, tokenError } from '../../token/ckr.js';
 
-/** the calls that write to a user's directory from another thread */
-const writes = new Set<Promise<unknown>>();
-
-/** Makes an injected crash wait for this work, which it would leave half done. */
-export function delayCrash<T>(work: Promise<T>): Promise<T> {
-  writes.add(work);
-  return work.finally(() => writes.delete(work));
-}
-
 /**
  * Injects a fault, if a rule matches this operation. Rules exist only in a daemon started with
  * `--faults`.
@@ -32,7 +23,6 @@ export async function injectFault(
     case 'drop':
       return await new Promise<never>(() => undefined);
     case 'crash':
-      while (writes.size > 0) await Promise.allSettled(writes);
       process.kill(process.pid, 'SIGKILL');
   }
 }

@@ -8,7 +8,6 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { identify, isRunning, readIdentity } from '../../core/system/process-identity.js';
 import { HSM_PID_FILE } from '../../core/system/home.js';
-import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { accept } from '../../protocol/schema.js';
 import { HEARTBEAT_FD, failed, listening, type Launch, type Launched } from './launch.js';
 import { takeProcess } from './process-pool.js';
@@ -34,13 +33,6 @@ const KILL_TRIES_MAX = 500;
 /** the heartbeat bytes that an HSM sends */
 const BEATS: Readonly<Record<string, Beat>> = { a: 'turned', b: 'busy', c: 'beginning' };
 
-/** by process id: held shared by the work that signals must wait for */
-const signalLocks = new Map<number | undefined, ReadWriteLock>();
-
-/** Runs work during which the daemon does not kill, stop or pause an HSM's process. */
-export const withoutSignals = <T>(pid: number | undefined, work: () => Promise<T>): Promise<T> =>
-  signalLocks.get(pid)?.shared(work) ?? work();
-
 /** The daemon's view of an HSM's operating-system process. */
 export class HsmProcess {
   readonly #child: ChildProcess;
@@ -48,7 +40,6 @@ export class HsmProcess {
   readonly #events: ProcessEvents;
   readonly #environment: Environment;
   readonly #exit: Promise<void>;
-  readonly #signals = new ReadWriteLock();
   #endWatch: (() => void) | undefined;
   #heartbeats = new HeartbeatMonitor(monotonic());
 
@@ -73,7 +64,6 @@ export class HsmProcess {
       this.#child.once('error', () => undefined).kill('SIGKILL');
       throw error;
     }
-    signalLocks.set(this.#child.pid, this.#signals);
     this.#exit = new Promise((resolve) => this.#child.once('exit', () => resolve()));
     this.#child.once('error', ({ message }) => this.#ended(message));
     this.#child.once('exit', (code, signal) => this.#ended(describeExit(code, signal)));
@@ -90,9 +80,7 @@ export class HsmProcess {
   }
 
   signal(name: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT'): void {
-    const send = async (): Promise<boolean> => this.pid !== undefined && this.#child.kill(name);
-    // the work that holds the lock may itself be waiting for the process to continue
-    void (name === 'SIGCONT' ? this.#signals.shared(send) : this.#signals.exclusive(send));
+    if (this.pid !== undefined) this.#child.kill(name);
   }
 
   /**
@@ -156,7 +144,6 @@ export class HsmProcess {
 
   #ended(how?: string): void {
     this.#endWatch?.();
-    signalLocks.delete(this.#child.pid);
     try {
       rmSync(join(this.#directory, HSM_PID_FILE), { force: true });
     } catch {

@@ -1,16 +1,17 @@
 // What the check needs to know about an application, whichever token answers it.
 import { CKA, CKU } from '../../core/pkcs11.js';
-import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
-import { readAttributes } from '../trace/softhsm-keys.js';
-import type { FinishedCall } from '../trace/tracer.js';
+import type { Attributes, ObservedApplication } from '../observed-application.js';
+import { Application } from '../server/application.js';
 
-type Application = FinishedCall['application'];
-export type Attributes = readonly P11Attribute[] | undefined;
+export type { Attributes };
 
 /** With `--softhsm`, SoftHSM2 answers whatever the installation's profile is. */
-export const findAnsweringProfile = ({ tokens, options }: Application): Profile =>
-  tokens ? 'softhsm' : options.profile;
+export const findAnsweringProfile = ({ softHsm, options }: ObservedApplication): Profile =>
+  softHsm ? 'softhsm' : options.profile;
+
+const findView = (application: ObservedApplication, session: number) =>
+  application instanceof Application ? application.sessions.get(session)?.view : undefined;
 
 interface SessionState {
   /** known only for a token whose label the user chose */
@@ -18,14 +19,13 @@ interface SessionState {
   readonly hasUser: boolean;
 }
 
-export function findSession(application: Application, handle: number): SessionState | undefined {
-  if (application.tokens) {
-    const client = application.tokens.sessions.get(handle)?.client;
-    return (
-      client && { label: client.partition.info?.label, hasUser: client.login.user === CKU.USER }
-    );
-  }
-  const view = application.sessions.get(handle)?.view;
+export function findSession(
+  application: ObservedApplication,
+  handle: number,
+): SessionState | undefined {
+  const state = application.softHsm?.findSession(handle);
+  if (state) return { label: state.label, hasUser: state.user === CKU.USER };
+  const view = findView(application, handle);
   return view && { label: undefined, hasUser: view.user === 'user' };
 }
 
@@ -33,16 +33,12 @@ const DESCRIBING = [CKA.CLASS, CKA.KEY_TYPE, CKA.LABEL, CKA.ID];
 
 /** Reads the public attributes of an object that a call has used. Never rejects. */
 export function readObject(
-  application: Application,
+  application: ObservedApplication,
   { session, object }: { readonly session: number; readonly object: number },
 ): Attributes | Promise<Attributes> {
-  const { tokens } = application;
-  if (tokens) {
-    const own = tokens.sessions.get(session);
-    return own && readAttributes(own, object, tokens.version).catch(() => undefined);
-  }
+  if (application.softHsm) return application.softHsm.readObject(session, object);
   // an HSM has only the sizes and curves that CloudHSM has
-  const view = application.sessions.get(session)?.view;
+  const view = findView(application, session);
   const known = view?.objectAt(object);
   if (!view || !known) return undefined;
   return DESCRIBING.flatMap((type) => {

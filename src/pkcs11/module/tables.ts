@@ -19,9 +19,9 @@ import {
   type P11Variant,
 } from '../../protocol/p11/parameter.js';
 import { PORT_ACCEPTED, PORT_GREETING, PORT_REFUSED } from '../../protocol/p11/port-greeting.js';
-import { SOFTHSM_HANDSHAKE } from '../../protocol/p11/softhsm-configuration.js';
 import { NO_POINTER, P11_DIALECT, P11_STRICT_DIALECT } from '../../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
+import { WATCH_CONSTANTS, watchTable } from './watch-tables.js';
 
 const NOTICE = '/* Written by src/pkcs11/module/tables.ts. */\n';
 const NAMES = Object.keys(P11_CALLS) as P11CallName[];
@@ -56,7 +56,6 @@ export function tablesHeader(version: string): string {
     define('NO_POINTER', hex(NO_POINTER)),
     define('CKA_KEY_REFERENCE', hex(CKA_KEY_REFERENCE)),
     define('HANDSHAKE', JSON.stringify(P11_HANDSHAKE)),
-    define('SOFTHSM_HANDSHAKE', JSON.stringify(SOFTHSM_HANDSHAKE)),
     define('PORT_GREETING', JSON.stringify(PORT_GREETING)),
     define('PORT_ACCEPTED', JSON.stringify(PORT_ACCEPTED)),
     define('PORT_REFUSED', JSON.stringify(PORT_REFUSED)),
@@ -64,7 +63,6 @@ export function tablesHeader(version: string): string {
     define('PORT_CONNECT_MS', LIMITS.p11_port_connect_ms),
     define('PORT_PROBE_AFTER_S', LIMITS.p11_port_probe_after_ms / 1_000),
     define('SECRET_MAX', LIMITS.p11_port_secret_max_chars),
-    define('CONFIGURATION_MAX', LIMITS.directory_configuration_max_bytes),
     define('BODY_MAX', LIMITS.p11_body_max_bytes),
     define('ATTRIBUTES_MAX', LIMITS.p11_attributes_max),
     define('TEMPLATE_DEPTH_MAX', LIMITS.p11_template_depth_max),
@@ -86,6 +84,7 @@ export function tablesHeader(version: string): string {
     ...Object.entries({ CKA, CKF, CKM, CKO, CKR }).flatMap(([prefix, constants]) =>
       Object.entries(constants).map(([name, value]) => define(`${prefix}_${name}`, hex(value))),
     ),
+    ...Object.entries(WATCH_CONSTANTS).map(([name, value]) => define(name, value)),
     'enum call_id {',
     ...NAMES.map((name) => `  CALL_${name} = ${P11_CALLS[name].id},`),
     '};',
@@ -102,6 +101,7 @@ export function tablesSource(): string {
     'const struct call_format CALL_FORMATS[] = {',
     ...NAMES.map(formatCall),
     '};\n',
+    ...watchTable(),
     ...attributeTable(),
     ...parameterTables(),
   ].join('\n');

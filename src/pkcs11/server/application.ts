@@ -1,5 +1,4 @@
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
-import { UserDirectory } from '../../cluster/partitions/user-directory.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
@@ -12,9 +11,12 @@ import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { Program } from '../../protocol/p11/frames.js';
-import type { SoftHsmHandshake } from '../../protocol/p11/softhsm-configuration.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
-import { DirectoryApplication } from '../softhsm/directory-application.js';
+import {
+  newApplicationId,
+  type ObservedApplication,
+  type SoftHsmView,
+} from '../observed-application.js';
 import { TokenApplication, type TokenApplicationOptions } from '../softhsm/token-application.js';
 import type { Catalogs } from '../../cluster/objects/catalog.js';
 import { describeAsLibrary } from './cloudhsm/mechanism-rules.js';
@@ -41,7 +43,10 @@ export interface Slot {
 
 /** A request, and what the daemon learned while it ran. */
 export interface ObservedRequest extends P11Request {
-  readonly body: Uint8Array;
+  /** what the application got, if Keyspan did not answer the call itself */
+  readonly rv?: number;
+  /** the fault that was injected into it, for the trace */
+  fault?: string | undefined;
   /** whether it is over the size limit, so that only its call and session are known */
   readonly isCut?: boolean | undefined;
   /** see `TokenCall` */
@@ -62,7 +67,7 @@ export interface CallObserver {
   /** whether calls must pass through the daemon instead of going directly to an HSM */
   readonly needsEveryCall: boolean;
   /** Never throws, and never makes the application wait. */
-  observe(application: Application, request: ObservedRequest, result: CallResult): void;
+  observe(application: ObservedApplication, request: ObservedRequest, result: CallResult): void;
 }
 
 export interface P11Options {
@@ -81,8 +86,6 @@ export interface P11Options {
   readonly isLocal: boolean;
   /** the IP address of an application that uses the TCP port */
   readonly peer?: string | undefined;
-  /** a private folder for `DirectoryMount`; set only if users' own token directories are served */
-  readonly receipts?: string | undefined;
   /** set if the application is one too many, so that all its calls are refused */
   readonly isSurplus?: boolean | undefined;
   /** returns the crypto-user for a PIN that has no username */
@@ -92,10 +95,8 @@ export interface P11Options {
 }
 
 /** The state of one PKCS #11 application, which has one connection. */
-export class Application {
-  static #count = 0;
-  /** identifies it in the trace */
-  readonly id = ++Application.#count;
+export class Application implements ObservedApplication {
+  readonly id = newApplicationId();
   readonly connectedMs = Date.now();
   /** known only if it uses Keyspan's module */
   program: Program | undefined;
@@ -146,34 +147,8 @@ export class Application {
     };
   }
 
-  /**
-   * Initializes an application that has loaded Keyspan in SoftHSM2's place.
-   * @throws P11Failure GENERAL_ERROR, as SoftHSM2 does without a usable configuration
-   */
-  async openDirectory(handshake: SoftHsmHandshake): Promise<void> {
-    const { receipts, isLocal } = this.options;
-    const { text, cwd, umask, path } = handshake;
-    const max = LIMITS.directory_configuration_max_bytes;
-    if (!isLocal) throw fail('GENERAL_ERROR', 'only local applications can name a token directory');
-    if (!receipts) throw fail('GENERAL_ERROR', 'Keyspan was started without --softhsm');
-    if (!text)
-      throw fail(
-        'GENERAL_ERROR',
-        `SoftHSM2's configuration ${JSON.stringify(path)} cannot be read`,
-      );
-    if (text.length > max)
-      throw fail('GENERAL_ERROR', `Keyspan reads at most ${max >> 10} KiB of configuration`);
-    const members = () => this.#tokenCluster?.members ?? [];
-    const directory = new UserDirectory({ configuration: { text, cwd, umask }, members, receipts });
-    const tokens = new DirectoryApplication(this.#tokenOptions, directory, handshake);
-    this.tokens = tokens;
-    this.isInitialized = true;
-    try {
-      await tokens.initialize();
-    } catch (error) {
-      if (this.tokens === tokens) this.end();
-      throw error;
-    }
+  get softHsm(): SoftHsmView | undefined {
+    return this.tokens?.view;
   }
 
   /** Whether it would notice a new connection. SoftHSM2's slots last from C_Initialize on. */

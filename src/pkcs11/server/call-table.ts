@@ -36,26 +36,6 @@ const CLOUDHSM_HANDLERS: typeof HANDLERS = Object.fromEntries(
 export const findHandler = (call: P11CallName, profile: Profile): AnyHandler | undefined =>
   profile === 'cloudhsm' ? CLOUDHSM_HANDLERS[call] : HANDLERS[call];
 
-/** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
-export const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
-  'C_InitToken',
-  'C_InitToken2',
-  'C_InitPIN',
-  'C_SetPIN',
-  'C_CreateObject',
-  'C_CopyObject',
-  'C_DestroyObject',
-  'C_SetAttributeValue',
-  'C_GenerateKey',
-  'C_GenerateKeyPair',
-  'C_WrapKey',
-  'C_UnwrapKey',
-  'C_DeriveKey',
-  'C_DeriveKey2',
-  'C_DeriveSecret',
-  'C_ExtractKey',
-]);
-
 /** The calls that are the same in all profiles. */
 export const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
   'C_Initialize',

@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import {
   CALLS_WITHOUT_SESSION,
   findOperation,
+  MANAGEMENT,
   OPERATION_KINDS,
   P11_CALLS,
   type P11CallName,
@@ -38,13 +39,7 @@ import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { TokenSession } from '../softhsm/token-client.js';
 import type { TokenCall } from '../softhsm/token-session.js';
 import { Application, type ObservedRequest, type P11Options } from './application.js';
-import {
-  findHandler,
-  LIBRARY_CALLS,
-  MANAGEMENT,
-  READS_OBJECTS,
-  type AnyHandler,
-} from './call-table.js';
+import { findHandler, LIBRARY_CALLS, READS_OBJECTS, type AnyHandler } from './call-table.js';
 import { P11Failure, blameLostLogin, fail, returnValue } from './failure.js';
 import { isJce, requireUser } from './calls/handlers.js';
 import { JCE_CALLS } from './calls/jce-calls.js';
@@ -288,7 +283,7 @@ export class P11Connection {
     const { tokens } = application;
     if (tokens && !isUnsupported && !LIBRARY_CALLS.has(call)) {
       if (refusal !== undefined) throw new P11Failure(refusal, UNDECODABLE);
-      return tokens.perform(request as TokenCall);
+      return tokens.perform(request as ObservedRequest & TokenCall);
     }
     const { profile } = this.#options;
     const handler = isUnsupported ? undefined : this.#findHandler(call);

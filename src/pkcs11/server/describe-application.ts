@@ -1,7 +1,6 @@
 import { CKU } from '../../core/pkcs11.js';
 import type { ConnectedApplication, TokenUse } from '../../protocol/keyspan/application-views.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
-import { DirectoryApplication } from '../softhsm/directory-application.js';
 import type { TokenApplication } from '../softhsm/token-application.js';
 import type { Application } from './application.js';
 
@@ -14,14 +13,12 @@ export function describeApplication(application: Application): ConnectedApplicat
     isLocal: options.isLocal,
     peer: options.peer,
     connectedMs,
-    directory: tokens instanceof DirectoryApplication ? tokens.path : undefined,
     tokens: tokens ? listTokenUses(tokens) : listClusterUses(application),
   };
 }
 
-function nameLibrary({ options: { cloudHsm }, version, tokens }: Application): string {
+function nameLibrary({ options: { cloudHsm }, version }: Application): string {
   if (cloudHsm) return `CloudHSM client (${cloudHsm.component})`;
-  if (tokens instanceof DirectoryApplication) return 'SoftHSM2, redirected';
   return version === P11_DIALECT ? "Keyspan's module" : "p11-kit's client";
 }
 

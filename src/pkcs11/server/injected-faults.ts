@@ -5,7 +5,6 @@ import {
   type ApplicationCall,
   type ApplicationFaults,
 } from '../../core/application-faults.js';
-import { CKR, ckrName } from '../../core/pkcs11.js';
 import {
   CALLS_WITHOUT_SESSION,
   OPERATION_KINDS,
@@ -13,29 +12,12 @@ import {
   type OperationCall,
   type P11CallName,
 } from '../../protocol/p11/calls.js';
+import { LOSES } from '../../protocol/p11/watch.js';
 import { encodeCall } from '../softhsm/encode-call.js';
 import type { Application, ObservedRequest } from './application.js';
 import { isJce } from './calls/handlers.js';
 import { SESSION_CALLS } from './calls/session-calls.js';
-import { InjectedFailure, returnValue } from './failure.js';
-
-/** The calls that get no faults: the library's own, and those that the module makes by itself. */
-const EXEMPT: ReadonlySet<P11CallName | undefined> = new Set<P11CallName | undefined>([
-  undefined,
-  'C_Initialize',
-  'C_Finalize',
-  'C_GetInfo',
-  'C_WaitForSlotEvent',
-  'C_DirectUse',
-  'C_LocalAnswer',
-  'C_HasLogin',
-  'C_EndOperation',
-]);
-
-export interface FaultedRequest extends ObservedRequest {
-  /** the fault that was injected into it, for the trace */
-  fault?: string;
-}
+import { findLosses, isExempt, nameError, toFailure } from './injected-errors.js';
 
 interface CallSteps {
   readonly work: () => unknown;
@@ -56,11 +38,11 @@ export class InjectedFaults {
   }
 
   /** @returns the values of the reply, or a promise of them */
-  perform(request: FaultedRequest, { work, explain }: CallSteps): unknown {
+  perform(request: ObservedRequest, { work, explain }: CallSteps): unknown {
     if (request.call === 'C_HasFaults') {
       return [Number(this.#hasFailed || this.#faults.needsEveryCall)];
     }
-    if (EXEMPT.has(request.call) || !this.#application.isInitialized) return work();
+    if (isExempt(request.call) || !this.#application.isInitialized) return work();
     const handle = findHandle(request);
     const call: ApplicationCall = {
       name: (request.call as P11CallName).replace(/2$/, ''),
@@ -82,31 +64,18 @@ export class InjectedFaults {
     if (error instanceof DroppedResponse) await new Promise<never>(() => undefined);
     if (!(error instanceof InjectedError)) throw error;
     this.#hasFailed = true;
-    const rv = CKR[error.code.slice('CKR_'.length) as keyof typeof CKR];
+    const failure = toFailure(error);
     // a session or login that is gone already needs no change
-    await this.#matchState(request, rv).catch(() => undefined);
-    throw new InjectedFailure(rv, error.message);
+    await this.#matchState(request, findLosses(failure.rv)).catch(() => undefined);
+    throw failure;
   }
 
-  async #matchState(request: ObservedRequest, rv: number): Promise<void> {
+  async #matchState(request: ObservedRequest, losses: number): Promise<void> {
     const handle = findHandle(request);
-    const own = handle === undefined ? [] : [handle];
-    switch (rv) {
-      case CKR.SESSION_HANDLE_INVALID:
-      case CKR.SESSION_CLOSED:
-        return await this.#close(own);
-      case CKR.DEVICE_REMOVED:
-      case CKR.TOKEN_NOT_PRESENT:
-        return await this.#close(this.#listSessions(request));
-      case CKR.USER_NOT_LOGGED_IN:
-        await this.#endOperation(request);
-        return await this.#loseLogin(this.#listSessions(request));
-      case CKR.BUFFER_TOO_SMALL:
-      case CKR.OPERATION_ACTIVE:
-        return;
-      default:
-        await this.#endOperation(request);
-    }
+    if (losses & LOSES.OPERATION) await this.#endOperation(request);
+    if (losses & LOSES.SESSION && handle !== undefined) await this.#close([handle]);
+    if (losses & LOSES.TOKEN) await this.#close(this.#listSessions(request));
+    if (losses & LOSES.LOGIN) await this.#loseLogin(this.#listSessions(request));
   }
 
   get #sessions(): ReadonlyMap<number, { readonly handle: number; readonly slot: number }> {
@@ -167,6 +136,3 @@ function findHandle({ call, args: [first] }: ObservedRequest): number | undefine
   const hasSession = call !== undefined && !CALLS_WITHOUT_SESSION.has(call);
   return hasSession && typeof first === 'number' ? first : undefined;
 }
-
-const nameError = (error: unknown): string =>
-  error instanceof InjectedError ? error.code : ckrName(returnValue(error) ?? CKR.GENERAL_ERROR);

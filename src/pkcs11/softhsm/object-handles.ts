@@ -99,11 +99,6 @@ export class ObjectHandles {
     }
   }
 
-  /** Takes over another application's handles, which `rebind` then makes usable. */
-  inherit(parent: ObjectHandles): void {
-    for (const object of parent.#byFile.values()) this.#put({ ...object });
-  }
-
   /**
    * Maps the handles to a new instance that has the given token objects. Handles of all other
    * objects become invalid.

@@ -10,10 +10,10 @@ import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { fail } from '../failure.js';
 import { explainOldOpenSsl } from './own-refusals.js';
+import { ProfileView } from './profile-view.js';
 import { describeLibrary, SLOT_CALLS } from './slot-calls.js';
 import { Slots } from './slots.js';
 import { TokenClient, type ClientContext, type TokenSession } from './token-client.js';
-import type { ServedToken } from './token-instance.js';
 import type { TokenCall } from './token-session.js';
 
 export interface TokenApplicationOptions {
@@ -38,12 +38,13 @@ const FIRST_HANDLE_MAX = 2 ** 30;
 
 /** One PKCS #11 application in the `softhsm` profile (see src/cluster/partitions/DESIGN.md). */
 export class TokenApplication {
+  readonly view = new ProfileView(this);
   readonly slots: Slots;
   readonly version: P11Version;
   readonly ownVersion: P11CkVersion;
   readonly sessions = new Map<number, TokenSession>();
   readonly #options: TokenApplicationOptions;
-  readonly #clients = new Map<ServedToken, TokenClient>();
+  readonly #clients = new Map<Partition, TokenClient>();
   readonly #context: ClientContext;
   /** the number of sessions that are being opened */
   #opening = 0;
@@ -117,33 +118,6 @@ export class TokenApplication {
     for (const client of this.#clients.values()) this.#drop(client);
   }
 
-  /**
-   * @returns undefined for the free slot
-   * @throws P11Failure SLOT_ID_INVALID
-   */
-  protected async findToken(slot: number): Promise<ServedToken | undefined> {
-    return this.slots.find(slot);
-  }
-
-  /**
-   * Copies the sessions, logins and handles of a parent process.
-   * @param adopt returns this application's counterpart of one of the parent's tokens
-   */
-  protected inherit(
-    parent: TokenApplication,
-    adopt: (slot: number, token: ServedToken) => ServedToken,
-  ): void {
-    this.#lastHandle = parent.#lastHandle;
-    for (const [token, original] of parent.#clients) {
-      const [first] = original.sessions;
-      if (!first) continue;
-      const client = new TokenClient(adopt(first.slot, token), this.#context);
-      client.inherit(original);
-      this.#clients.set(client.partition, client);
-      for (const session of client.sessions) this.sessions.set(session.handle, session);
-    }
-  }
-
   /** A SoftHSM2 without ML-DSA gives its own error. */
   async #refuseIfHasMlDsa(reason: string): Promise<void> {
     const mechanisms = await this.partitions.mechanisms();
@@ -165,7 +139,7 @@ export class TokenApplication {
 
   async #open(request: TokenCall): Promise<P11Values<'C_OpenSession'>> {
     const [slot, flags] = request.args as P11Args<'C_OpenSession'>;
-    const partition = await this.findToken(slot);
+    const partition = this.slots.find(slot);
     if ((flags & CKF.SERIAL_SESSION) === 0) throw fail('SESSION_PARALLEL_NOT_SUPPORTED');
     if (!partition) throw fail('TOKEN_NOT_RECOGNIZED');
     for (const client of this.#clients.values()) if (client.isOver) this.#drop(client);
@@ -186,7 +160,7 @@ export class TokenApplication {
   }
 
   async #closeAll(slot: number): Promise<[]> {
-    const partition = await this.findToken(slot);
+    const partition = this.slots.find(slot);
     const client = partition && this.#clients.get(partition);
     if (!client) return [];
     await client.close();

@@ -1,5 +1,5 @@
 import type { Mount } from '../../cluster/partitions/mount.js';
-import { hsmCrashed } from '../../cluster/partitions/partition.js';
+import { hsmCrashed, type Partition } from '../../cluster/partitions/partition.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKR, CKU } from '../../core/pkcs11.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
@@ -11,9 +11,11 @@ import { encodeCall, encodeEnding } from './encode-call.js';
 import { byFile, ObjectHandles } from './object-handles.js';
 import { countBytes, measureObjects, type ObjectSize } from './object-sizes.js';
 import { blameKeyspan } from './own-refusals.js';
-import { TokenInstance, type ServedToken } from './token-instance.js';
+import { TokenInstance } from './token-instance.js';
 import { TokenLogin } from './token-login.js';
 import { RelayedSession, type ReplayBudget, type TokenCall } from './token-session.js';
+
+const KEY_INIT = /^C_(?:Encrypt|Decrypt|Sign|Verify)Init$/;
 
 export type TokenSession = RelayedSession<TokenClient>;
 
@@ -38,7 +40,7 @@ interface Relay {
 
 /** One application's use of one token: its sessions, its login and its handles. */
 export class TokenClient {
-  readonly partition: ServedToken;
+  readonly partition: Partition;
   readonly sessions = new Set<TokenSession>();
   readonly login: TokenLogin;
   readonly objects: ObjectHandles;
@@ -52,7 +54,7 @@ export class TokenClient {
   /** what the running calls may add to the session objects */
   #reservedBytes = 0;
 
-  constructor(partition: ServedToken, context: ClientContext) {
+  constructor(partition: Partition, context: ClientContext) {
     this.partition = partition;
     this.#context = context;
     this.#incarnation = partition.incarnation;
@@ -83,26 +85,12 @@ export class TokenClient {
         const session = new RelayedSession<TokenClient>(parts, budget);
         session.native = values[0] as number;
         this.sessions.add(session);
-        this.#release ??= this.partition.hold?.();
+        this.#release ??= this.partition.hold();
         return session;
       } finally {
         if (this.sessions.size === 0) await this.#reset();
       }
     });
-  }
-
-  /** Copies the state of a parent process, which the first call restores as after a failover. */
-  inherit(parent: TokenClient): void {
-    this.login.inherit(parent.login);
-    this.objects.inherit(parent.objects);
-    this.#release = this.partition.hold?.();
-    for (const { handle, slot, opening, operation, found } of parent.sessions) {
-      const parts = { handle, slot, opening, client: this };
-      const session = new RelayedSession<TokenClient>(parts, this.#context.budget);
-      for (const { body, objects } of operation) session.record(body, objects);
-      session.found = structuredClone(found);
-      this.sessions.add(session);
-    }
   }
 
   /**
@@ -250,20 +238,19 @@ export class TokenClient {
     const { mount } = instance;
     const handles = [session.native, ...objects.map((one) => this.objects.toNative(one))];
     const file = request.call === 'C_GetAttributeValue' && this.objects.findFile(objects[0] ?? 0);
-    const version = file && (this.partition.readVersion?.(file) ?? mount.files.get(file));
+    const version = file && mount.files.get(file);
     if (version) return await instance.read(request, handles, version);
     const timeoutMs = effect === 'create' ? creationTimeoutMs(request.call) : undefined;
     try {
-      const options = { timeoutMs, writes: writes || request.call === 'C_Login' };
-      const outcome = await instance.call(request.body, handles, options);
+      const outcome = await instance.call(request.body, handles, { timeoutMs });
       if (!outcome.changes) return outcome;
       const knowsPins = !instance.hasOldPins;
-      await this.partition.commit?.(mount, outcome.changes);
+      await this.partition.commit(mount, outcome.changes);
       if (knowsPins) instance.pins = mount.files.get(TOKEN_FILE);
       return outcome;
     } catch (error) {
       // discard the working directory, which may no longer match the committed files
-      if (writes && this.partition.commit) mount.close();
+      if (writes) mount.close();
       throw error;
     }
   }
@@ -282,6 +269,7 @@ export class TokenClient {
     const hasFailed = request.call === 'C_FindObjectsInit' && rv === CKR.GENERAL_ERROR;
     if (hasFailed && isActive) session.found = 'failed';
     if (rv !== CKR.OK) throw new P11Failure(rv, blameKeyspan(request, rv));
+    if (KEY_INIT.test(request.call)) session.lastInit = request;
     // a call that returned only a length has not advanced the operation
     const isStep = isActive === true && typeof values[0] !== 'number';
     const isContextLogin = request.call === 'C_Login' && request.args[1] === CKU.CONTEXT_SPECIFIC;

@@ -1,10 +1,8 @@
 import type { CallOptions, Mount } from '../../cluster/partitions/mount.js';
-import type { Partition } from '../../cluster/partitions/partition.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { CKR } from '../../core/pkcs11.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
 import type { P11AttributeBuffer } from '../../protocol/p11/attributes.js';
-import { P11_CALLS } from '../../protocol/p11/calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { P11Failure } from '../failure.js';
 import { AttributeRun } from './attribute-run.js';
@@ -13,20 +11,8 @@ import type { ObjectHandles } from './object-handles.js';
 import type { TokenLogin } from './token-login.js';
 import type { RelayedSession, TokenCall } from './token-session.js';
 
-/** A partition, or a token in a user's directory. */
-export interface ServedToken
-  extends
-    Pick<Partition, 'serial' | 'info' | 'incarnation' | 'wrongPinFlags' | 'host' | 'run' | 'alone'>,
-    Partial<Pick<Partition, 'hold' | 'commit'>> {
-  /** the token's slot, if its mount has several */
-  findSlot?(): number;
-  /** the version of an object's file, if the ledger does not have it */
-  readVersion?(file: string): string | undefined;
-}
-
 /** The application's state in an instance, which must be restored when a new instance starts. */
 export interface InstanceState {
-  readonly partition: ServedToken;
   readonly sessions: ReadonlySet<RelayedSession>;
   readonly login: TokenLogin;
   readonly objects: ObjectHandles;
@@ -57,9 +43,7 @@ export class TokenInstance {
     version: P11Version,
     state: InstanceState,
   ): Promise<TokenInstance> {
-    const slot = state.partition.findSlot?.();
-    const fields = { mount: mount.id, ...(slot !== undefined && { slot }) };
-    const { instance: id } = await mount.ask('partition-attach', fields);
+    const { instance: id } = await mount.ask('partition-attach', { mount: mount.id });
     const instance = new TokenInstance(mount, id, version);
     try {
       await instance.#restore(state);
@@ -114,9 +98,7 @@ export class TokenInstance {
     await Promise.all([...sessions].map((session) => this.#reopen(session)));
     const request = login.encode();
     if (request) {
-      const { rv } = await this.call(request, [first.native], { writes: true }).finally(() =>
-        request.fill(0),
-      );
+      const { rv } = await this.call(request, [first.native]).finally(() => request.fill(0));
       // the login fails if another application or a snapshot restore has changed the PIN
       if (rv !== CKR.OK) login.lose();
     }
@@ -140,9 +122,7 @@ export class TokenInstance {
   async #repeatOperation(session: RelayedSession, objects: ObjectHandles): Promise<void> {
     for (const step of session.operation) {
       const handles = [session.native, ...step.objects.map((one) => objects.toNative(one))];
-      // a step may be the login for one operation
-      const writes = step.body.readUInt32BE() === P11_CALLS.C_Login.id;
-      if ((await this.call(step.body, handles, { writes })).rv === CKR.OK) continue;
+      if ((await this.call(step.body, handles)).rv === CKR.OK) continue;
       const { native } = session;
       await this.#reopen(session);
       await this.call(encodeCall('C_CloseSession'), [native]);

@@ -59,10 +59,6 @@ export class TokenLogin {
     else if (call === 'C_Logout' && isDone) this.end();
   }
 
-  inherit(parent: TokenLogin): void {
-    if (parent.#login) this.#remember(parent.#login.user, parent.#login.pin);
-  }
-
   end(): void {
     this.#login?.pin.fill(0);
     this.#login = undefined;

@@ -42,6 +42,8 @@ export class RelayedSession<Client = unknown> {
   tail: Promise<void> | undefined;
   /** the results of the active search that have not been fetched yet, in reverse order */
   found: number[] | 'failed' | undefined;
+  /** the last Init with a key that succeeded, to explain a later step's refusal */
+  lastInit: P11Request | undefined;
   readonly #budget: ReplayBudget;
   /** undefined if the active operation has received too much input to be replayed */
   #operation: RecordedCall[] | undefined = [];

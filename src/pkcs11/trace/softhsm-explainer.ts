@@ -1,20 +1,13 @@
 import { LIMITS } from '../../core/limits.js';
 import { CKR } from '../../core/pkcs11.js';
-import { CALLS_WITHOUT_SESSION, callNamed } from '../../protocol/p11/calls.js';
+import { callNamed } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
-import type { TokenApplication } from '../softhsm/token-application.js';
-import type { TokenSession } from '../softhsm/token-client.js';
-import { readObjectSummary, type ObjectSummary } from './softhsm-keys.js';
+import type { SoftHsmView } from '../observed-application.js';
+import { summarize, type ObjectSummary } from './softhsm-keys.js';
 import { explainSoftHsmRefusal } from './softhsm-reasons.js';
 
-const KEY_INITS: ReadonlySet<string | undefined> = new Set([
-  'C_EncryptInit',
-  'C_DecryptInit',
-  'C_SignInit',
-  'C_VerifyInit',
-]);
 const OPERATION_STEP = /^C_(?:Encrypt|Decrypt|Sign|Verify)(?:Update|Final)?$/;
 
 /** Return values for which looking up the call's objects would not help to explain the refusal. */
@@ -28,59 +21,48 @@ const NEEDS_NO_OBJECT: ReadonlySet<number> = new Set([
   CKR.SIGNATURE_INVALID,
 ]);
 
-/** Gathers what is needed to explain a refusal in the `softhsm` profile. */
+/** Gathers what is needed to explain a refusal of SoftHSM2. */
 export class SoftHsmExplainer {
-  readonly #lastInits = new WeakMap<TokenSession, P11Request>();
   #lookups = 0;
-
-  /** Remembers an operation's mechanism and key, in case one of its later steps fails. */
-  noteSuccess(tokens: TokenApplication, request: P11Request): void {
-    const session = KEY_INITS.has(request.call) && tokens.sessions.get(request.args[0] as number);
-    if (session) this.#lastInits.set(session, request);
-  }
 
   /**
    * Works out why SoftHSM2 refused a call. The object lookups start immediately, so they run before
    * the application's next call.
    */
   async explain(
-    tokens: TokenApplication,
+    softHsm: SoftHsmView,
     request: P11Request,
     rv: number,
   ): Promise<string | undefined> {
     const { call, args } = request;
     if (call === undefined) return undefined;
-    const session = CALLS_WITHOUT_SESSION.has(call)
-      ? undefined
-      : tokens.sessions.get(args[0] as number);
-    const init = session && OPERATION_STEP.test(call) ? this.#lastInits.get(session) : undefined;
+    const session = args[0] as number;
+    const init = OPERATION_STEP.test(call) ? softHsm.findInit(session) : undefined;
     const source = init ?? request;
     const sourceCall = source.call ?? call;
     const hasMechanism = callNamed(sourceCall).requestFields[1]?.token === 'M';
     const mechanism = hasMechanism ? (source.args[1] as P11Mechanism | undefined) : undefined;
     const positions = NEEDS_NO_OBJECT.has(rv) ? [] : (RELAYED_CALLS[sourceCall]?.objects ?? []);
-    const objects = await Promise.all(
-      positions.map((at) => this.#lookUp(tokens, session, source.args[at] as number)),
-    );
-    const known = rv === CKR.MECHANISM_INVALID ? await tokens.partitions.mechanisms() : undefined;
-    const mechanismFlags = known && (known.find(([type]) => type === mechanism?.type)?.[3] ?? 0);
+    const isRefused = rv === CKR.MECHANISM_INVALID && mechanism;
+    const [mechanismFlags, objects] = await Promise.all([
+      isRefused ? softHsm.readMechanismFlags(mechanism.type) : undefined,
+      Promise.all(positions.map((at) => this.#lookUp(softHsm, session, source.args[at] as number))),
+    ]);
     return explainSoftHsmRefusal({ call, args, rv, mechanism, mechanismFlags, objects });
   }
 
   async #lookUp(
-    { version }: TokenApplication,
-    session: TokenSession | undefined,
+    softHsm: SoftHsmView,
+    session: number,
     handle: number,
   ): Promise<ObjectSummary | undefined> {
-    if (!session || this.#lookups >= LIMITS.p11_trace_lookups_max) return undefined;
-    this.#lookups += 1;
-    try {
-      return await readObjectSummary(session, handle, version);
-    } catch {
-      // the handle is invalid, or the object is private
-      return undefined;
-    } finally {
+    if (this.#lookups >= LIMITS.p11_trace_lookups_max) return undefined;
+    let attributes = softHsm.readObject(session, handle);
+    if (attributes instanceof Promise) {
+      this.#lookups += 1;
+      attributes = await attributes;
       this.#lookups -= 1;
     }
+    return attributes && summarize(attributes);
   }
 }

@@ -12,7 +12,8 @@ export type PendingCall = TracedCall | Promise<TracedCall>;
  * a slow reader never blocks a call. Calls are stored only if the buffer has been read recently.
  */
 export class TraceBuffer {
-  #ring: PendingCall[] = [];
+  /** a number stands for that many calls whose records were lost */
+  #ring: (PendingCall | number)[] = [];
   /** the positions of the oldest call in the ring, and of the next call */
   #first = 0;
   #next = 0;
@@ -29,7 +30,7 @@ export class TraceBuffer {
   }
 
   /** Counts a call, and stores it if there is a reader. */
-  add(call: PendingCall | undefined): void {
+  add(call: PendingCall | number | undefined): void {
     const position = this.#next++;
     if (call === undefined || !this.hasReader) {
       this.#first = this.#next;
@@ -47,10 +48,14 @@ export class TraceBuffer {
     this.#idle = setTimeout(() => this.#stop(), LIMITS.p11_trace_idle_ms).unref();
     const next = (this.#read = this.#next);
     const start = Math.min(Math.max(from, this.#first), next);
-    const calls = Array.from({ length: next - start }, async (_, i) => {
-      return await (this.#ring[(start + i) % LIMITS.p11_trace_buffer_max] as PendingCall);
-    });
-    return { calls: await Promise.all(calls), dropped: Math.max(0, start - from), next };
+    const calls: Promise<TracedCall>[] = [];
+    let dropped = Math.max(0, start - from);
+    for (let at = start; at < next; at += 1) {
+      const entry = this.#ring[at % LIMITS.p11_trace_buffer_max] as PendingCall | number;
+      if (typeof entry === 'number') dropped += entry;
+      else calls.push(Promise.resolve(entry));
+    }
+    return { calls: await Promise.all(calls), dropped, next };
   }
 
   #stop(): void {

@@ -1,16 +1,13 @@
 import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import type { Logger } from '../../core/system/log.js';
 import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
-import type {
-  Application,
-  CallObserver,
-  CallResult,
-  ObservedRequest,
-} from '../server/application.js';
-import type { FaultedRequest } from '../server/injected-faults.js';
+import { explainDirectory, type TokenDirectory } from '../../protocol/p11/watch.js';
+import type { ObservedApplication as Application } from '../observed-application.js';
+import type { CallObserver, CallResult, ObservedRequest } from '../server/application.js';
 import {
   describeArguments,
   describeResults,
@@ -25,9 +22,17 @@ import { TraceBuffer, type PendingCall } from './trace-buffer.js';
 
 export interface FinishedCall {
   readonly application: Application;
-  readonly request: FaultedRequest;
+  readonly request: ObservedRequest;
   readonly result: CallResult;
   readonly rv: number;
+}
+
+/** Programs that report their calls afterwards, and only those that are wanted. */
+export interface RecordSource {
+  /** Tells them what is wanted now. */
+  refresh(): void;
+  /** Waits until all that they have written has been observed. */
+  settle(): Promise<void>;
 }
 
 interface TracerOptions {
@@ -54,6 +59,8 @@ const isRoutine = ({ call }: ObservedRequest, rv: number): boolean =>
  * refusals.
  */
 export class Tracer implements CallObserver, AsyncDisposable {
+  /** set with `--softhsm` */
+  source: RecordSource | undefined;
   readonly #options: TracerOptions;
   readonly #calls = new TraceBuffer();
   readonly #errors = new TraceBuffer();
@@ -61,6 +68,9 @@ export class Tracer implements CallObserver, AsyncDisposable {
   /** each application's last call, if it may have been a probe for a sensitive value */
   readonly #undecided = new WeakMap<Application, PendingCall>();
   #total = 0;
+  #unseen = 0;
+  /** by path */
+  readonly #directoryProblems = new BoundedMap<string>(LIMITS.p11_last_refusals_max);
   readonly #softHsm = new SoftHsmExplainer();
   readonly #listeners = new Set<(call: FinishedCall) => void>();
 
@@ -81,10 +91,45 @@ export class Tracer implements CallObserver, AsyncDisposable {
     return this.#total;
   }
 
-  read({ from, errors }: { from?: number | undefined; errors: boolean }): Promise<TracePage> {
-    if (errors) return this.#errors.read(from);
+  get hasListener(): boolean {
+    return this.#listeners.size > 0;
+  }
+
+  /** the number of calls whose records were lost, as of the last `settle` */
+  get unseen(): number {
+    return this.#unseen;
+  }
+
+  get directoryProblems(): string[] {
+    return [...this.#directoryProblems.values()];
+  }
+
+  noteUnseen(count: number): void {
+    this.#unseen += count;
+    if (count > 0) this.#calls.add(count);
+  }
+
+  noteDirectory(directory: TokenDirectory): void {
+    const problem = explainDirectory(directory);
+    if (problem) this.#directoryProblems.set(directory.path, problem);
+    else this.#directoryProblems.delete(directory.path);
+  }
+
+  async settle(): Promise<void> {
+    await this.source?.settle();
+  }
+
+  async read({ from, errors }: { from?: number | undefined; errors: boolean }): Promise<TracePage> {
+    if (this.source) await this.settle();
+    if (errors) return await this.#errors.read(from);
+    const page = this.#calls.read(from);
+    this.#demandEveryCall();
+    return await page;
+  }
+
+  #demandEveryCall(): void {
     this.#options.revokeDirectUse();
-    return this.#calls.read(from);
+    this.source?.refresh();
   }
 
   /**
@@ -93,12 +138,13 @@ export class Tracer implements CallObserver, AsyncDisposable {
    */
   listen(listener: (call: FinishedCall) => void): () => void {
     this.#listeners.add(listener);
-    this.#options.revokeDirectUse();
+    this.#demandEveryCall();
     return () => void this.#listeners.delete(listener);
   }
 
-  lastRefusals(): Promise<TracedCall[]> {
-    return Promise.all(this.#lastRefusals.map(async (call) => await call));
+  async lastRefusals(): Promise<TracedCall[]> {
+    await this.settle();
+    return await Promise.all(this.#lastRefusals.map(async (call) => await call));
   }
 
   observe(application: Application, request: ObservedRequest, result: CallResult): void {
@@ -113,6 +159,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
       if (request.call !== 'C_DirectUse') this.#record(application, request, result);
       else if (this.needsEveryCall) this.#options.revokeDirectUse();
     } catch (error) {
+      this.#unseen += 1;
       this.#options.log.error({ err: error, call: request.call }, 'a call could not be traced');
     }
   }
@@ -123,9 +170,8 @@ export class Tracer implements CallObserver, AsyncDisposable {
   }
 
   #record(application: Application, request: ObservedRequest, result: CallResult): void {
-    const rv = findReturnValue(request, result);
+    const rv = request.rv ?? findReturnValue(request, result);
     const isOk = rv === CKR.OK;
-    if (isOk && application.tokens) this.#softHsm.noteSuccess(application.tokens, request);
     this.#total += 1;
     this.#decideProbe(application, request);
     const isError = !isOk && !isAttributeProbe(request, rv);
@@ -158,9 +204,9 @@ export class Tracer implements CallObserver, AsyncDisposable {
   #explain(finished: FinishedCall): PendingCall {
     const { application, request, result, rv } = finished;
     const call = describeCall(finished);
-    const { tokens } = application;
-    if (rv === CKR.OK || !tokens || findGivenReason(request, result, rv)) return call;
-    return this.#softHsm.explain(tokens, request, rv).then(
+    const { softHsm } = application;
+    if (rv === CKR.OK || !softHsm || findGivenReason(request, result, rv)) return call;
+    return this.#softHsm.explain(softHsm, request, rv).then(
       (reason) => (reason === undefined ? call : { ...call, reason }),
       () => call,
     );
@@ -187,10 +233,10 @@ export function describeCall(finished: FinishedCall): TracedCall {
   };
 }
 
-function findHsm({ application: { tokens }, request, result }: FinishedCall): string | undefined {
+function findHsm({ application: { softHsm }, request, result }: FinishedCall): string | undefined {
   const { call, args, hsmCall } = request;
-  if (!tokens) return hsmCall?.servedBy ?? hsmCall?.refusedBy;
+  if (!softHsm) return hsmCall?.servedBy ?? hsmCall?.refusedBy;
   if (call === undefined || !RELAYED_CALLS[call]) return undefined;
   const handle = call === 'C_OpenSession' ? result.values?.[0] : args[0];
-  return tokens.sessions.get(handle as number)?.client.partition.host;
+  return softHsm.findSession(handle as number)?.hsm;
 }

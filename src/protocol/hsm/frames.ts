@@ -299,7 +299,7 @@ export const HSM_OPERATIONS = {
   /** returns a file of the working directory, masked, for `insert` */
   'partition-seal': operation(PARTITION_FIELDS.seal, AU),
   /** starts an instance of SoftHSM2 for one application */
-  'partition-attach': operation(PARTITION_FIELDS.attach, AU),
+  'partition-attach': operation(PARTITION_FIELDS.mount, AU),
   'partition-detach': operation(PARTITION_FIELDS.instance, AU),
   /** the handles of the token objects that an instance's login can see */
   'partition-objects': operation(PARTITION_FIELDS.instance, AU),
@@ -307,10 +307,9 @@ export const HSM_OPERATIONS = {
   'partition-upload': operation(PARTITION_FIELDS.upload, AU),
   'partition-download': operation(PARTITION_FIELDS.download, AU),
   'partition-direct': operation(PARTITION_FIELDS.direct, AU),
-  /** initializes SoftHSM2 with an application's configuration; the result is used like a mount */
-  'directory-open': operation(PARTITION_FIELDS.openDirectory, AU),
-  /** a call about that SoftHSM2's slots */
-  'directory-call': operation(PARTITION_FIELDS.callSlots, AU),
+  /** under `--softhsm`, these stand for C_Initialize and the calls about slots, and do nothing */
+  'directory-open': operation(object({}), AU),
+  'directory-call': operation(object({}), AU),
   // cryptography
   random: operation(object({ length: randomLength }), ANY_ACTIVE),
   encrypt: operation(object({ keyId, aad, data }), CU),

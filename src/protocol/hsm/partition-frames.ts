@@ -10,6 +10,8 @@ import { keyId, stamp } from './key-schemas.js';
  */
 export const TOKEN_FILE = 'token';
 export const TOKEN_LABEL_BYTES = 32;
+/** A `partition-call` for this instance does nothing, so that only faults can affect it. */
+export const NO_INSTANCE = 0;
 
 const serial = text({ max: 16, pattern: /^[0-9a-f]{16}$/ });
 const file = text({ max: 64, pattern: /^[0-9a-z-]+$/ });
@@ -17,11 +19,6 @@ const number = int({ min: 0 });
 const pin = bytes({ max: LIMITS.partition_pin_max_bytes });
 const piece = bytes({ max: LIMITS.p11_chunk_max_bytes });
 const label = bytes({ min: TOKEN_LABEL_BYTES, max: TOKEN_LABEL_BYTES });
-const path = text({ max: 4_096 });
-/** a CK_ULONG, which is negative if it is too large for a number */
-const word = int({ min: -2 });
-/** for a call that writes to a user's directory: the file in which the HSM records its outcome */
-const receipt = optional(path);
 
 const ALL_FILES = { max: LIMITS.partition_objects_max + 1 };
 
@@ -34,31 +31,6 @@ export const PARTITION_FIELDS = {
   }),
   update: object({ mount: number, keyIds: list(keyId, ALL_FILES), removed: list(file, ALL_FILES) }),
   mount: object({ mount: number }),
-  /** `slot` selects a token in a user's directory */
-  attach: object({ mount: number, slot: optional(word) }),
-  openDirectory: object({
-    text: bytes({ max: LIMITS.directory_configuration_max_bytes }),
-    cwd: path,
-    umask: int({ min: 0, max: 0o777 }),
-  }),
-  callSlots: object({
-    mount: number,
-    call: oneOf(
-      'C_GetInfo',
-      'C_GetSlotList',
-      'C_GetSlotInfo',
-      'C_GetTokenInfo',
-      'C_GetMechanismList',
-      'C_GetMechanismInfo',
-      'C_InitToken',
-    ),
-    slot: word,
-    /** the capacity of a list, or a mechanism */
-    number: optional(word),
-    pin: optional(bytes({ max: LIMITS.partition_pin_max_bytes + 1 })),
-    label: optional(label),
-    receipt,
-  }),
   init: object({
     mount: number,
     label,
@@ -78,7 +50,6 @@ export const PARTITION_FIELDS = {
      * objects
      */
     handles: list(number, { min: 1, max: 3 }),
-    receipt,
   }),
   upload: object({ instance: number, session: number, offset: number, piece }),
   download: object({ instance: number, session: number, offset: number }),
@@ -130,8 +101,8 @@ export interface PartitionResults {
     readonly mechanisms: readonly MechanismInfo[];
     readonly version: { readonly major: number; readonly minor: number };
   };
-  'directory-open': { readonly mount: number };
-  'directory-call': CallOutcome;
+  'directory-open': Record<string, never>;
+  'directory-call': Record<string, never>;
   /** nothing is mounted if the HSM lacks a file that is not lost */
   'partition-open': { readonly mount: number } | { readonly lacking: readonly HsmKeyId[] };
   'partition-update': Record<string, never>;

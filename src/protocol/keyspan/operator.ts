@@ -358,7 +358,12 @@ export interface OperatorResults
   TokenDelete: TokenStatus;
   Pkcs11Trace: TracePage;
   /** the last refusals that are not routine, oldest first, and the number of all calls */
-  Pkcs11Refusals: { readonly calls: readonly TracedCall[]; readonly total: number };
+  Pkcs11Refusals: {
+    readonly calls: readonly TracedCall[];
+    readonly total: number;
+    /** what programs under `--softhsm` found wrong with their token directories */
+    readonly directories?: readonly string[];
+  };
   Pkcs11CheckStart: Record<string, never>;
   Pkcs11CheckReport: CheckReport;
   ClockShow: ClockStatus;

@@ -283,6 +283,26 @@ export const CALLS_WITHOUT_SESSION: ReadonlySet<P11CallName> = new Set<P11CallNa
   'C_HasFaults',
 ]);
 
+/** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
+export const MANAGEMENT: ReadonlySet<P11CallName> = new Set<P11CallName>([
+  'C_InitToken',
+  'C_InitToken2',
+  'C_InitPIN',
+  'C_SetPIN',
+  'C_CreateObject',
+  'C_CopyObject',
+  'C_DestroyObject',
+  'C_SetAttributeValue',
+  'C_GenerateKey',
+  'C_GenerateKeyPair',
+  'C_WrapKey',
+  'C_UnwrapKey',
+  'C_DeriveKey',
+  'C_DeriveKey2',
+  'C_DeriveSecret',
+  'C_ExtractKey',
+]);
+
 /** The values of a call's request, in the order of its signature. */
 export type P11Args<N extends P11CallName> = ValuesOf<
   TokensOf<(typeof P11_CALLS)[N]['request']>,

@@ -4,13 +4,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { readVersion } from '../../../src/core/package-file.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import { listen } from '../../../src/core/system/server.js';
 import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
-import { SOFTHSM_HANDSHAKE } from '../../../src/protocol/p11/softhsm-configuration.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture, signal } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
@@ -42,7 +40,7 @@ beforeAll(async () => {
   const preload = join(programs.folder, 'preload.cjs');
   writeFileSync(preload, EXPIRE_IDLE_LIMIT);
   const env = { KEYSPAN_PKCS11_SECRET: SECRET, NODE_OPTIONS: `--require ${preload}` };
-  fixture = await P11Fixture.start({ hsms: 1, pkcs11Port: 0, softhsm: true, env });
+  fixture = await P11Fixture.start({ hsms: 1, pkcs11Port: 0, env });
   ({ aws, pkcs11Address: address = '' } = (await fixture.daemon.status()).endpoints);
   port = Number(address.split(':')[1]);
   const download = await fetch(`${aws}/public/libkeyspan_pkcs11-glibc.so`);
@@ -113,7 +111,7 @@ test('a malformed address or secret, another server and a silent one are explain
   expect(slots.output).toBe(`${explained(at, 'the server did not answer')}0\n`);
 });
 
-test("the port gives out neither an HSM's socket nor a token directory", async () => {
+test("the port does not give out an HSM's socket", async () => {
   const requestDirectUse = async (client: P11Client): Promise<number> => {
     const session = await client.open((await client.slots())[0] ?? 0);
     await client.login(session, fixture.pin);
@@ -128,14 +126,6 @@ test("the port gives out neither an HSM's socket nor a token directory", async (
   const remote = await P11Client.over((await greetPort(port)).socket, { offer: P11_DIALECT });
   expect(await requestDirectUse(await fixture.connect(P11_DIALECT))).toBe(CKR.OK);
   expect(await requestDirectUse(remote)).toBe(CKR.FUNCTION_REJECTED);
-
-  await remote.call('C_Finalize', []);
-  const configuration = `directories.tokendir = ${programs.folder}\n`;
-  const fields = [SOFTHSM_HANDSHAKE, 'name', '', '77', '/', 'softhsm2.conf', configuration];
-  const handshake = Buffer.from(fields.join('\0'));
-  expect(await remote.code('C_Initialize', [handshake, 0, Buffer.of(0)])).toBe(CKR.GENERAL_ERROR);
-  const refusals = JSON.stringify(await callOperator(fixture.daemon.home, 'Pkcs11Refusals'));
-  expect(refusals).toContain('only local applications can name a token directory');
 });
 
 test('the idle limit spares an application that has a session', async () => {

@@ -103,36 +103,6 @@ static void read_configuration(struct address *address) {
   }
 }
 
-#ifdef AS_SOFTHSM
-static struct address given;
-
-/* The library that `keyspan softhsm install` writes calls this before any other function. */
-__attribute__((visibility("default"))) void keyspan_use_socket(const char *path, uid_t owner) {
-  given = (struct address){.is_owned = true, .owner = owner};
-  append(&given, path, strlen(path));
-}
-
-/*
- * The audit library redirects by the environment with which the process started, and the program
- * may have cleared its variables since.
- */
-static bool read_initial_variable(struct address *address) {
-  static const char PREFIX[] = "KEYSPAN_SOFTHSM_SOCKET=";
-  bool is_privileged = getuid() != geteuid() || getgid() != getegid();
-  FILE *file = is_privileged ? NULL : fopen("/proc/self/environ", "re");
-  if (file == NULL) return false;
-  char *entry = NULL;
-  size_t size = 0;
-  while (address->path[0] == '\0' && getdelim(&entry, &size, '\0', file) > 0) {
-    if (strncmp(entry, PREFIX, sizeof PREFIX - 1) != 0) continue;
-    append(address, entry + sizeof PREFIX - 1, strlen(entry) - (sizeof PREFIX - 1));
-  }
-  free(entry);
-  fclose(file);
-  return address->path[0] != '\0';
-}
-#endif
-
 bool find_address(unsigned turn, struct address *address) {
   memset(address, 0, sizeof *address);
   if (own_home() != NULL) {
@@ -140,16 +110,6 @@ bool find_address(unsigned turn, struct address *address) {
     return turn == 0;
   }
   const char *socket = variable("KEYSPAN_PKCS11_SOCKET");
-#ifdef AS_SOFTHSM
-  if (given.is_owned) {
-    *address = given;
-    return turn == 0;
-  }
-  /* a suite that starts an installation of its own replaces the other variables */
-  const char *own = variable("KEYSPAN_SOFTHSM_SOCKET");
-  if (own != NULL) socket = own;
-  else if (read_initial_variable(address)) return turn == 0;
-#else
   const char *host_port = variable("KEYSPAN_PKCS11_ADDRESS");
   if (host_port != NULL) {
     const char *secret = variable("KEYSPAN_PKCS11_SECRET");
@@ -157,7 +117,6 @@ bool find_address(unsigned turn, struct address *address) {
     snprintf(address->secret, sizeof address->secret, "%s", secret == NULL ? "" : secret);
     return turn == 0;
   }
-#endif
   const char *home = variable("KEYSPAN_HOME");
   if (turn > 1 || (turn == 1 && (socket != NULL || home != NULL))) return false;
   if (turn == 1) {

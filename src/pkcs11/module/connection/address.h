@@ -21,9 +21,7 @@ struct address {
  * Finds the address to try in this `turn`, counting from 0. It comes from the first that is set of
  * KEYSPAN_PKCS11_ADDRESS, KEYSPAN_PKCS11_SOCKET and KEYSPAN_HOME. Without any, ~/.keyspan is tried
  * first, then /etc/keyspan/pkcs11.conf. Returns false after the last one. The path is empty if a
- * location has no daemon. The build that stands in for SoftHSM2 prefers KEYSPAN_SOFTHSM_SOCKET, and
- * never uses TCP, because its daemon must see the application's files.
- * A home's own copy of the module (`home.h`) looks only there.
+ * location has no daemon. A home's own copy of the module (`home.h`) looks only there.
  */
 bool find_address(unsigned turn, struct address *address);
 

@@ -9,7 +9,6 @@
 #include <unistd.h>
 #include "peer.h"
 #include "socket.h"
-#include "softhsm.h"
 #include "tables.h"
 #include "timeout.h"
 
@@ -54,11 +53,6 @@ static struct connection *current;
 static unsigned long connection_count;
 /* the parent process's connections, which a child never uses and frees once that is safe */
 static struct connection *inherited;
-/*
- * With SoftHSM2, a child keeps its parent's sessions and logins. The parent's connection stays open
- * until the daemon has copied them, because the parent may exit first.
- */
-static struct connection *parent;
 
 /* Functions whose names end in `_locked` are called with the lock held. */
 
@@ -114,14 +108,6 @@ void connection_drop(struct connection *connection) {
   if (connection->users == 0) free_connection(connection);
 }
 
-static void leave_parent(void) {
-  if (parent == NULL) return;
-  if (socket_identity(parent->socket) == parent->identity) close(parent->socket);
-  free(parent);
-  parent = NULL;
-  softhsm_inherit(false);
-}
-
 /* Connects to the daemon, while other threads wait for the same connection. */
 static struct connection *connect_to_daemon(void) {
   while (inherited != NULL) {
@@ -137,9 +123,7 @@ static struct connection *connect_to_daemon(void) {
   connection->is_remote = peer_is_remote();
   pthread_mutex_lock(&module_lock);
   connection->users = 1;
-  connection->number = parent == NULL ? ++connection_count : parent->number;
-  if (parent != NULL) connection->code = parent->code;
-  leave_parent();
+  connection->number = ++connection_count;
   current = connection;
   pthread_mutex_unlock(&module_lock);
   return connection;
@@ -210,7 +194,6 @@ void connection_end(void) {
 void connection_forget(void) {
   pthread_mutex_lock(&connecting);
   peer_forget();
-  leave_parent();
   pthread_mutex_unlock(&connecting);
 }
 
@@ -225,12 +208,7 @@ void connection_forked(void) {
   static const pthread_mutex_t FREE = PTHREAD_MUTEX_INITIALIZER;
   /* the mutex may be held by a thread that does not exist in the child */
   connecting = FREE;
-  if (current != NULL && IS_SOFTHSM && !softhsm_resets_on_fork()) {
-    parent = current;
-    softhsm_inherit(true);
-  } else if (current != NULL) {
-    connection_leave(current);
-  }
+  if (current != NULL) connection_leave(current);
   current = NULL;
 }
 

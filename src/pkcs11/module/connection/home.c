@@ -2,7 +2,7 @@
 #include "home.h"
 #include <stddef.h>
 
-#if defined(AS_SOFTHSM) || defined(AS_CLOUDHSM)
+#ifdef AS_CLOUDHSM
 const char *own_home(void) { return NULL; }
 #else
 #include <dlfcn.h>

@@ -12,7 +12,6 @@
 #include "port.h"
 #include "program.h"
 #include "socket.h"
-#include "softhsm.h"
 #include "tables.h"
 #include "timeout.h"
 
@@ -69,8 +68,7 @@ static bool greet(int socket, bool *is_strict, int64_t deadline) {
   put_u32(&hello, CALL_C_Initialize);
   put_array(&hello, signature, strlen(signature));
   put_u8(&hello, 1);
-  if (IS_SOFTHSM) softhsm_put_handshake(&hello);
-  else put_array(&hello, HANDSHAKE, sizeof HANDSHAKE - 1);
+  put_array(&hello, HANDSHAKE, sizeof HANDSHAKE - 1);
   put_u8(&hello, 0);
   put_u8(&hello, 1);
   put_array(&hello, "", 1);
@@ -78,7 +76,7 @@ static bool greet(int socket, bool *is_strict, int64_t deadline) {
   size_t sent = socket_send(socket, "", 0, hello.bytes, hello.length, deadline);
   bool is_heard = sent == hello.length && socket_receive(socket, &version, 1, deadline);
   buffer_end(&hello);
-  *is_strict = IS_SOFTHSM || version == STRICT_DIALECT;
+  *is_strict = version == STRICT_DIALECT;
   if (!is_heard || (version != DIALECT && version != STRICT_DIALECT)) return false;
   if (!socket_receive(socket, reply, sizeof reply, deadline)) return false;
   if (memcmp(reply, REPLY, sizeof reply) == 0) return true;

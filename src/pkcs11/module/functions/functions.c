@@ -8,20 +8,14 @@
 
 static CK_FUNCTION_LIST list_2_40 = {{2, 40}, CK_FUNCTIONS(ENTRY)};
 
-/* SoftHSM2 has no other interface, and exports this function like all the others. */
-#if defined AS_SOFTHSM && defined __ELF__
-#undef EXPORTED
-#define EXPORTED
-#endif
-
 EXPORTED CK_RV C_GetFunctionList(CK_FUNCTION_LIST **list) {
   if (list == NULL) return CKR_ARGUMENTS_BAD;
   *list = &list_2_40;
   return CKR_OK;
 }
 
-/* AWS's library, too, has only version 2.40. */
-#if !defined AS_SOFTHSM && !defined AS_CLOUDHSM
+/* AWS's library has only version 2.40. */
+#ifndef AS_CLOUDHSM
 /* The message-based functions take parameters that cannot be sent to another process. */
 static CK_RV unsupported(void) { return CKR_FUNCTION_NOT_SUPPORTED; }
 

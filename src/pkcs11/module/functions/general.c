@@ -6,7 +6,6 @@
 #include "connection.h"
 #include "peer.h"
 #include "report.h"
-#include "softhsm.h"
 
 static bool is_inherited;
 static bool has_fork_handlers;
@@ -22,11 +21,7 @@ static void in_child(void) {
   finalized = UNUSED;
   connection_forked();
   direct_forked();
-  is_inherited = is_initialized && !IS_SOFTHSM;
-  if (IS_SOFTHSM && softhsm_resets_on_fork()) {
-    is_initialized = false;
-    session_remove_all(0, true);
-  }
+  is_inherited = is_initialized;
   pthread_mutex_unlock(&module_lock);
 }
 
@@ -37,18 +32,17 @@ static void in_child(void) {
 static bool are_valid(const CK_C_INITIALIZE_ARGS *args) {
   int mutexes = (args->CreateMutex != NULL) + (args->DestroyMutex != NULL) +
                 (args->LockMutex != NULL) + (args->UnlockMutex != NULL);
-  if (IS_SOFTHSM && args->pReserved != NULL) return false;
   return mutexes == 4 || (mutexes == 0 && args->pReserved == NULL);
 }
 
-/* AWS's library and SoftHSM2 fail in C_Initialize if they cannot work, and stay uninitialized. */
+/* AWS's library connects in C_Initialize, and stays uninitialized if it cannot. */
 static CK_RV connect_now(void) {
   struct connection *connection = connection_take();
   if (connection != NULL) {
     connection_release(connection);
     return CKR_OK;
   }
-  CK_RV rv = peer_refusal(IS_SOFTHSM ? CKR_GENERAL_ERROR : CKR_DEVICE_ERROR);
+  CK_RV rv = peer_refusal(CKR_DEVICE_ERROR);
   C_Finalize(NULL);
   return rv;
 }
@@ -62,7 +56,6 @@ CK_RV C_Initialize(CK_VOID_PTR args) {
   }
   /* a child process may or may not call C_Initialize again */
   if (is_initialized && !is_inherited) rv = CKR_CRYPTOKI_ALREADY_INITIALIZED;
-  if (IS_SOFTHSM && rv == CKR_OK) softhsm_configure();
   if (IS_BRIDGED && !is_initialized) bridge_configure();
   is_initialized = true;
   is_inherited = false;
@@ -70,7 +63,7 @@ CK_RV C_Initialize(CK_VOID_PTR args) {
   has_fork_handlers = true;
   pthread_mutex_unlock(&module_lock);
   if (is_first) pthread_atfork(before_fork, after_fork, in_child);
-  if ((IS_BRIDGED || IS_SOFTHSM) && rv == CKR_OK) return connect_now();
+  if (IS_BRIDGED && rv == CKR_OK) return connect_now();
   /* the daemon sees a successful call when the module connects */
   return rv == CKR_OK ? rv : report_answer(CALL_C_Initialize, rv);
 }
@@ -103,13 +96,12 @@ CK_RV C_GetInfo(CK_INFO *info) {
   if (!is_ready) return CKR_CRYPTOKI_NOT_INITIALIZED;
   memset(info, 0, sizeof *info);
   /* only the daemon knows SoftHSM2's version */
-  bool is_asked = IS_SOFTHSM || (!IS_BRIDGED && call_is_strict());
+  bool is_asked = !IS_BRIDGED && call_is_strict();
   CK_RV rv = CKR_DEVICE_ERROR;
   if (is_asked) {
     rv = call(CALL_C_GetInfo, &info->cryptokiVersion, info->manufacturerID, &info->flags,
               info->libraryDescription, &info->libraryVersion);
   }
-  if (IS_SOFTHSM) return rv;
   info->cryptokiVersion = (CK_VERSION){2, 40};
   if (rv != CKR_OK) info->libraryVersion = (CK_VERSION){VERSION_MAJOR, VERSION_MINOR};
   set_text(info->manufacturerID, sizeof info->manufacturerID, MANUFACTURER);

@@ -6,7 +6,6 @@
 #include "inits.h"
 #include "connection.h"
 #include "report.h"
-#include "softhsm.h"
 
 /* CK_SESSION_INFO.state */
 enum { RO_PUBLIC, RO_USER, RW_PUBLIC, RW_USER, RW_SO };
@@ -37,14 +36,8 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
   return rv;
 }
 
-/* In a child process, the sessions that SoftHSM2 would have kept exist only once it connects. */
-static void inherit_sessions(void) {
-  if (IS_SOFTHSM) call_is_strict();
-}
-
 /* A session that the daemon no longer knows is only closed locally. */
 CK_RV C_CloseSession(CK_SESSION_HANDLE handle) {
-  inherit_sessions();
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(handle);
   bool is_known = session != NULL && session->connection == connection_current();
@@ -89,7 +82,6 @@ static CK_RV fetch_session_info(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info)
 
 /* Answered locally, except that the daemon must confirm a login. */
 CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
-  inherit_sessions();
   if (info != NULL && faults_are_armed()) return fetch_session_info(handle, info);
   pthread_mutex_lock(&module_lock);
   CK_RV rv = is_initialized ? CKR_SESSION_HANDLE_INVALID : CKR_CRYPTOKI_NOT_INITIALIZED;

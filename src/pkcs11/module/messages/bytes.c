@@ -1,6 +1,10 @@
+#define _GNU_SOURCE
 #include "bytes.h"
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/uio.h>
+#include <unistd.h>
 #include "tables.h"
 
 _Static_assert(sizeof(unsigned long) == 8, "the module needs a platform of 64 bits");
@@ -18,7 +22,7 @@ void buffer_begin(struct buffer *buffer) {
   buffer->bytes = buffer->own;
   buffer->length = 0;
   buffer->capacity = sizeof buffer->own;
-  buffer->is_full = buffer->keeps_mistakes = false;
+  buffer->is_full = buffer->keeps_mistakes = buffer->hides_secrets = buffer->doubts_pointers = false;
 }
 
 void buffer_end(struct buffer *buffer) {
@@ -55,6 +59,25 @@ unsigned char *buffer_extend(struct buffer *buffer, size_t count) {
   unsigned char *at = buffer->bytes + buffer->length;
   buffer->length += count;
   return at;
+}
+
+bool is_readable(const void *bytes, size_t count) {
+  if (count == 0) return true;
+  if (bytes == NULL || count > BODY_MAX) return false;
+#ifdef __linux__
+  uintptr_t first = (uintptr_t)bytes, last = first + count - 1;
+  if (last < first) return false;
+  for (uintptr_t page = first / 4096; page <= last / 4096; page++) {
+    char byte;
+    struct iovec into = {&byte, 1}, from = {(void *)(page * 4096), 1};
+    if (process_vm_readv(getpid(), &into, 1, &from, 1, 0) < 0) return errno != EFAULT;
+  }
+#endif
+  return true;
+}
+
+bool may_read(const struct buffer *to, const void *bytes, size_t count) {
+  return !to->doubts_pointers || is_readable(bytes, count);
 }
 
 void set_u32(unsigned char *at, uint32_t value) {

@@ -15,6 +15,10 @@ struct buffer {
   bool is_full;
   /* whether a value of the wrong size is sent on for SoftHSM2 to judge, instead of refused */
   bool keeps_mistakes;
+  /* whether key values and a parameter's data are left out */
+  bool hides_secrets;
+  /* whether pointers may be invalid, because SoftHSM2 may have answered without following them */
+  bool doubts_pointers;
   unsigned char own[BUFFER_OWN_BYTES];
 };
 
@@ -25,6 +29,11 @@ void buffer_end(struct buffer *buffer);
 void buffer_free(struct buffer *buffer);
 /* Reserves `count` more bytes, which count as written. Returns NULL if they do not fit. */
 unsigned char *buffer_extend(struct buffer *buffer, size_t count);
+
+/* Whether the memory can be read. It says yes if the system does not tell. */
+bool is_readable(const void *bytes, size_t count);
+/* Whether a value may be read in order to write it to this buffer. */
+bool may_read(const struct buffer *to, const void *bytes, size_t count);
 
 void put_u8(struct buffer *to, unsigned value);
 void put_u32(struct buffer *to, uint32_t value);

@@ -15,6 +15,13 @@ struct call_format {
   bool in_session;
 };
 
+/* What the module in SoftHSM2's place knows about a call. */
+struct watched_format {
+  /* one bit for each parameter that is an object's handle */
+  unsigned char objects;
+  bool is_always_sent;
+};
+
 enum attribute_kind {
   ATTRIBUTE_BYTE,
   ATTRIBUTE_ULONG,
@@ -84,6 +91,7 @@ struct mechanism_format {
 };
 
 extern const struct call_format CALL_FORMATS[];
+extern const struct watched_format WATCH_CALLS[];
 extern const struct attribute_format ATTRIBUTE_FORMATS[];
 extern const size_t ATTRIBUTE_FORMATS_COUNT;
 extern const struct layout PARAMETER_LAYOUTS[];

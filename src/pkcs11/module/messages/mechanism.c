@@ -26,9 +26,18 @@ static unsigned char *pointer_at(const unsigned char *base, size_t at) {
 }
 
 static CK_RV put_data(struct buffer *to, const unsigned char *bytes, CK_ULONG count) {
-  if (count > BODY_MAX || (bytes == NULL && count > 0)) return CKR_MECHANISM_PARAM_INVALID;
+  if (count > BODY_MAX || (bytes == NULL && count > 0) || !may_read(to, bytes, count)) {
+    return CKR_MECHANISM_PARAM_INVALID;
+  }
   put_array(to, bytes, count);
   return CKR_OK;
+}
+
+/* Writes data that may be secret, such as the input of a key derivation. */
+static CK_RV put_input(struct buffer *to, const unsigned char *bytes, CK_ULONG count) {
+  CK_RV rv = put_data(to, bytes, count);
+  if (rv == CKR_OK && to->hides_secrets && !to->is_full) wipe(to->bytes + to->length - count, count);
+  return rv;
 }
 
 static CK_PRF_DATA_PARAM item_at(const unsigned char *base, CK_ULONG index) {
@@ -132,6 +141,7 @@ static CK_RV put_field(struct buffer *to, const struct field *field, const unsig
       put_u8(to, base[field->at] != CK_FALSE);
       return CKR_OK;
     case FIELD_BYTES:
+      return put_input(to, pointer_at(base, field->at), ulong_at(base, field->more));
     case FIELD_RETURNED:
       return put_data(to, pointer_at(base, field->at), ulong_at(base, field->more));
     case FIELD_INLINE:
@@ -184,7 +194,11 @@ static CK_RV put_parameter(struct buffer *to, const CK_MECHANISM *mechanism) {
     return mechanism->ulParameterLen == 0 && !is_empty ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
   }
   bool is_ignored = to->keeps_mistakes && find_format(mechanism->mechanism).is_ignored;
-  const struct layout *layout = is_ignored ? NULL : find_layout(mechanism);
+  /* SoftHSM2 also accepts a mechanism that takes no parameter, whatever its pointer is */
+  bool is_plain = find_format(mechanism->mechanism).code == PARAMETER_BYTES;
+  to->doubts_pointers |= to->hides_secrets && is_plain;
+  bool is_usable = !is_ignored && may_read(to, mechanism->pParameter, mechanism->ulParameterLen);
+  const struct layout *layout = is_usable ? find_layout(mechanism) : NULL;
   if (layout == NULL) return CKR_MECHANISM_PARAM_INVALID;
   /* SoftHSM2 knows only the first struct of each parameter */
   bool is_variant = layout != PARAMETER_LAYOUTS && layout[-1].code == layout->code;
@@ -199,11 +213,16 @@ CK_RV put_mechanism(struct buffer *to, const CK_MECHANISM *mechanism) {
     put_u32(to, NO_MECHANISM);
     return CKR_OK;
   }
+  if (!may_read(to, mechanism, sizeof *mechanism)) return CKR_ARGUMENTS_BAD;
   bool is_beyond = mechanism->mechanism >= NO_MECHANISM;
   if (is_beyond && !to->keeps_mistakes) return CKR_MECHANISM_INVALID;
   put_u32(to, is_beyond ? NO_MECHANISM - 1 : (uint32_t)mechanism->mechanism);
   size_t start = to->length;
+  /* the other party's key is public, and its format matters to CloudHSM */
+  bool hides_secrets = to->hides_secrets;
+  to->hides_secrets &= mechanism->mechanism != CKM_ECDH1_DERIVE;
   CK_RV rv = put_parameter(to, mechanism);
+  to->hides_secrets = hides_secrets;
   if (rv == CKR_OK || !to->keeps_mistakes) return rv;
   /* no mechanism accepts one byte or none, so SoftHSM2 answers as it would for the original */
   wipe(to->bytes + start, to->length - start);

@@ -193,14 +193,7 @@ typedef struct CK_FUNCTION_LIST CK_FUNCTION_LIST;
 #define CK_PROTOTYPE(name, parameters) CK_RV name parameters;
 #define CK_MEMBER(name, parameters) CK_RV(*name) parameters;
 
-/* SoftHSM2 exports every function, and some programs link to them. The lists keep our own. */
-#if defined AS_SOFTHSM && defined __ELF__
-#pragma GCC visibility push(protected)
 CK_FUNCTIONS(CK_PROTOTYPE)
-#pragma GCC visibility pop
-#else
-CK_FUNCTIONS(CK_PROTOTYPE)
-#endif
 CK_FUNCTIONS_3_0(CK_PROTOTYPE)
 
 struct CK_FUNCTION_LIST {

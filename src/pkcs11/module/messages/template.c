@@ -65,9 +65,16 @@ static CK_RV put_nested(struct buffer *to, const CK_ATTRIBUTE *attribute, struct
   return rv;
 }
 
+/* The value of a key or object, and the private numbers of RSA. */
+static bool is_secret(CK_ATTRIBUTE_TYPE type) {
+  return type == CKA_VALUE || (type >= CKA_PRIVATE_EXPONENT && type <= CKA_COEFFICIENT);
+}
+
 static CK_RV put_value(struct buffer *to, const CK_ATTRIBUTE *attribute, struct budget *budget) {
   CK_ULONG length = attribute->ulValueLen;
   CK_ULONG number = 0;
+  if (to->hides_secrets && is_secret(attribute->type)) length = 0;
+  if (!may_read(to, attribute->pValue, length)) return CKR_ATTRIBUTE_VALUE_INVALID;
   switch (find_kind(attribute->type)) {
     case ATTRIBUTE_BYTE:
       if (length > 1 && !to->keeps_mistakes) return CKR_ATTRIBUTE_VALUE_INVALID;
@@ -94,6 +101,7 @@ static CK_RV put_value(struct buffer *to, const CK_ATTRIBUTE *attribute, struct 
 static CK_RV put_attributes(struct buffer *to, const CK_ATTRIBUTE *all, CK_ULONG count,
                             struct budget *budget) {
   if (!spend(budget, count)) return CKR_TEMPLATE_INCONSISTENT;
+  if (!may_read(to, all, count * sizeof *all)) return CKR_ARGUMENTS_BAD;
   put_u32(to, (uint32_t)count);
   for (const CK_ATTRIBUTE *one = all; one < all + count; one++) {
     if (one->type > UINT32_MAX) return CKR_ATTRIBUTE_TYPE_INVALID;
@@ -119,6 +127,21 @@ CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG c
   return put_attributes(to, attributes, count, &budget);
 }
 
+bool put_filled(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count) {
+  put_u32(to, (uint32_t)count);
+  for (const CK_ATTRIBUTE *one = attributes; one < attributes + count; one++) {
+    /* the attributes of a nested template may lack buffers */
+    bool has_value = one->pValue != NULL && find_kind(one->type) != ATTRIBUTE_TEMPLATES &&
+                     one->ulValueLen != CK_UNAVAILABLE_INFORMATION;
+    put_u8(to, has_value);
+    if (has_value && put_template(to, one, 1, false) != CKR_OK) return false;
+    if (has_value) continue;
+    put_u32(to, (uint32_t)one->type);
+    put_ulong(to, one->ulValueLen);
+  }
+  return true;
+}
+
 /*
  * The capacity of an attribute's buffer: 0 without a buffer, and never more than a reply can hold.
  */
@@ -130,6 +153,7 @@ static uint32_t get_capacity(const CK_ATTRIBUTE *attribute) {
 static CK_RV put_capacities_within(struct buffer *to, const CK_ATTRIBUTE *all, CK_ULONG count,
                                    struct budget *budget, size_t *capacity) {
   if (!spend(budget, count)) return CKR_TEMPLATE_INCONSISTENT;
+  if (budget->depth > 0 && !may_read(to, all, count * sizeof *all)) return CKR_ARGUMENTS_BAD;
   put_u32(to, (uint32_t)count);
   for (const CK_ATTRIBUTE *one = all; one < all + count; one++) {
     uint32_t own = get_capacity(one);

@@ -21,4 +21,7 @@ CK_RV put_capacities(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG
  */
 CK_RV get_template(struct reader *from, CK_ATTRIBUTE *attributes, CK_ULONG count);
 
+/* Writes what C_GetAttributeValue has returned: values, or only lengths. */
+bool put_filled(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count);
+
 #endif

@@ -1,7 +1,6 @@
 import { P11_HANDSHAKE } from '../../../protocol/p11/calls.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { listOrCount } from '../../../protocol/p11/codec.js';
-import { readSoftHsmHandshake } from '../../../protocol/p11/softhsm-configuration.js';
 import { fail } from '../failure.js';
 import { identifyToken } from '../token-identity.js';
 import type { Handlers } from './handlers.js';
@@ -17,12 +16,10 @@ const DONT_BLOCK = 1;
 /** Calls about the library, its slots and its tokens. */
 export const GENERAL_CALLS: Handlers = {
   C_Initialize: (application, [handshake]) => {
-    const softHsm = readSoftHsmHandshake(handshake);
-    if (!softHsm && Buffer.from(handshake ?? []).toString('latin1') !== P11_HANDSHAKE) {
+    if (Buffer.from(handshake ?? []).toString('latin1') !== P11_HANDSHAKE) {
       throw fail('ARGUMENTS_BAD', "the client does not speak p11-kit's protocol");
     }
     if (application.isInitialized) throw fail('CRYPTOKI_ALREADY_INITIALIZED');
-    if (softHsm) return application.openDirectory(softHsm).then(() => []);
     application.isInitialized = true;
     return [];
   },

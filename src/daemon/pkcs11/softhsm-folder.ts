@@ -1,0 +1,70 @@
+// Where the programs that load SoftHSM2 find a daemon with `--softhsm`.
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
+import { ownUserId, type Home } from '../../core/system/home.js';
+import { findModuleLibrary } from '../../core/system/module-profile.js';
+import {
+  entryPrefix,
+  locateSoftHsm,
+  REGISTRY,
+  softHsmLink,
+  WATCH_FOLDER_SUFFIX,
+} from '../../core/system/softhsm-library.js';
+import type { DaemonContext } from '../context.js';
+
+/**
+ * Creates the socket's folder, at the same path after every restart. If `/tmp` cannot be used, it
+ * is one that only the daemon's user can reach.
+ * @returns the socket's path
+ */
+export function createWatchFolder(home: Home): string {
+  let folder = join('/tmp', `${basename(home.runtime)}${WATCH_FOLDER_SUFFIX}`);
+  try {
+    if (lstatSync(folder, { throwIfNoEntry: false })?.uid === ownUserId()) {
+      rmSync(folder, { recursive: true });
+    }
+    mkdirSync(folder, { mode: 0o700 });
+  } catch {
+    folder = join(home.runtime, `own${WATCH_FOLDER_SUFFIX}`);
+    mkdirSync(folder, { recursive: true });
+  }
+  chmodSync(folder, 0o711);
+  const socket = join(folder, 'sock');
+  symlinkSync(socket, softHsmLink(home));
+  return socket;
+}
+
+/** Shows the socket to the programs that have lost their variables. */
+export function register({ cleanup, log }: DaemonContext, socket: string): void {
+  try {
+    const entry = addEntry(socket);
+    cleanup.defer(() => rmSync(entry, { force: true }));
+  } catch (error) {
+    log.warn({ err: error }, 'only programs with the variables of keyspan env reach this daemon');
+  }
+}
+
+function addEntry(socket: string): string {
+  const folder = `${REGISTRY}${ownUserId()}`;
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const { uid, mode } = lstatSync(folder);
+  if (uid !== ownUserId() || (mode & 0o077) !== 0) {
+    throw new Error(`${folder} belongs to another user, or others can open it`);
+  }
+  const entries = readdirSync(folder).map((name) => join(folder, name));
+  for (const dangling of entries.filter((path) => !existsSync(path))) {
+    rmSync(dangling, { force: true });
+  }
+  const prefix = entryPrefix(locateSoftHsm(findModuleLibrary()));
+  const entry = join(folder, `${prefix}${Date.now()}-${process.pid}`);
+  symlinkSync(socket, entry);
+  return entry;
+}

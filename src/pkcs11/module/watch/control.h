@@ -1,0 +1,31 @@
+/* Finds the daemon, and maps the file in which it says what it wants. */
+#ifndef CONTROL_H
+#define CONTROL_H
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+#include <sys/un.h>
+#include "tables.h"
+
+/* See src/protocol/p11/watch.ts. */
+struct control {
+  atomic_uint flags, epoch;
+  /* the number of records that programs could not send */
+  atomic_uint lost;
+};
+
+/* All zeros until a file is mapped. */
+extern struct control *control;
+
+struct daemon {
+  struct sockaddr_un endpoint;
+  char secret[WATCH_SECRET_CHARS + 1];
+  /* the user who runs it */
+  uid_t owner;
+};
+
+/* Maps the control file of the daemon that should be running. Returns false if there is none. */
+bool control_open(struct daemon *found);
+
+#endif

@@ -1,0 +1,107 @@
+/* The module's PKCS #11 functions. Each makes the same call of SoftHSM2. */
+#include <errno.h>
+#include <stdatomic.h>
+#include "link.h"
+#include "losses.h"
+#include "record.h"
+#include "sessions.h"
+
+static atomic_bool is_initialized;
+
+static void find_slot(struct watched_call *call) {
+  struct session session;
+  if (CALL_FORMATS[call->id].in_session && sessions_find(call->words[0], &session)) {
+    call->slot = session.slot;
+  }
+}
+
+static void perform(struct watched_call *call) {
+  library_enter();
+  call->rv = losses_call(call);
+  int error = errno;
+  if (call->rv == CKR_OK && sessions_note(call->id, call->words)) link_note_sessions();
+  library_leave();
+  if (call->id == CALL_C_Initialize) link_note_directory();
+  if (call->rv != CKR_OK) {
+    find_slot(call);
+    call->blames_login = losses_explain(call);
+    if (call->blames_login) call->rv = CKR_USER_NOT_LOGGED_IN;
+  } else if (call->id == CALL_C_Initialize || call->id == CALL_C_Finalize) {
+    is_initialized = call->id == CALL_C_Initialize;
+  }
+  errno = error;
+}
+
+/* Returns whether the call goes on, or keeps its result. */
+static bool obey(struct watched_call *call, struct answer answer) {
+  losses_apply(call, answer.losses);
+  if (answer.rv == CKR_OK) return true;
+  call->rv = answer.rv;
+  call->is_injected = true;
+  return false;
+}
+
+static void perform_if_allowed(struct watched_call *call) {
+  find_slot(call);
+  if (!obey(call, link_ask_before(call, record_is_length_query(call)))) return;
+  perform(call);
+  obey(call, link_ask_after(call));
+}
+
+static bool may_fail(enum call_id id) {
+  if (id == CALL_C_Finalize || id == CALL_C_WaitForSlotEvent) return false;
+  return is_initialized != (id == CALL_C_Initialize);
+}
+
+static CK_RV forward(struct watched_call *call) {
+  if (call->function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
+  if (call->id == 0) return losses_call(call);
+  int error = errno;
+  unsigned wishes = link_wishes();
+  if (wishes != 0) record_prepare(call);
+  errno = error;
+  if ((wishes & WATCH_ASK) && may_fail(call->id)) perform_if_allowed(call);
+  else perform(call);
+  if (call->question == 0) error = errno;
+  record_finish(call, wishes);
+  if (call->id == CALL_C_Finalize && !is_initialized) link_close();
+  errno = error;
+  return call->rv;
+}
+
+/* The protocol has no number for these legacy functions, and another for this form of the label. */
+#define CALL_C_GetFunctionStatus 0
+#define CALL_C_CancelFunction 0
+#define CALL_C_InitToken CALL_C_InitToken2
+#define CALL_C_GetFunctionList 0
+
+#define WORDS \
+  CK_ULONG a, CK_ULONG b, CK_ULONG c, CK_ULONG d, CK_ULONG e, CK_ULONG f, CK_ULONG g, CK_ULONG h
+#define DECLARE(name, parameters) static CK_RV own_##name(WORDS);
+CK_FUNCTIONS(DECLARE)
+
+#define ENTRY(name, parameters) (CK_RV(*) parameters)(void (*)(void))own_##name,
+static CK_FUNCTION_LIST list = {{2, 40}, CK_FUNCTIONS(ENTRY)};
+
+static CK_RV get_list(CK_FUNCTION_LIST **into) {
+  if (real.C_GetFunctionList == NULL) {
+    library_report();
+    return CKR_GENERAL_ERROR;
+  }
+  if (into == NULL) return CKR_ARGUMENTS_BAD;
+  list.version = real.version;
+  *into = &list;
+  return CKR_OK;
+}
+
+/* Like SoftHSM2, the module exports every function, because some programs link to them. */
+#define FORWARD(name, parameters) \
+  static CK_RV own_##name(WORDS) { \
+    if ((void *)&real.name == (void *)&real.C_GetFunctionList) return get_list((void *)a); \
+    return forward(&(struct watched_call){.id = CALL_##name, \
+                                          .function = (any_function)(void (*)(void))real.name, \
+                                          .words = {a, b, c, d, e, f, g, h}, \
+                                          .slot = NO_SLOT}); \
+  } \
+  EXPORTED CK_RV exported_##name(WORDS) __asm__(#name) __attribute__((alias("own_" #name)));
+CK_FUNCTIONS(FORWARD)

@@ -1,0 +1,289 @@
+#define _GNU_SOURCE
+#include "link.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+#include "control.h"
+#include "directory.h"
+#include "program.h"
+#include "sessions.h"
+#include "socket.h"
+
+#define HEAD_BYTES 12
+#define ANSWER_BYTES 12
+#define RETRY_MS 100
+#define POLL_MS 100
+
+enum state {
+  /* it has not looked for a daemon yet, or must look again */
+  CLOSED,
+  ABSENT,
+  /* a daemon runs, but could not be connected to, so its records are lost */
+  UNREACHABLE,
+  CONNECTED
+};
+
+/* guards the socket; never held across a call of SoftHSM2 */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static _Atomic enum state state;
+static _Atomic int64_t retry_at;
+static int descriptor = -1;
+static ino_t identity;
+static uint32_t connections, questions;
+/* the daemon's count of changes to its HSMs when it last answered */
+static atomic_uint epoch;
+static atomic_uint generation;
+static atomic_bool has_new_sessions, has_new_directory;
+/* whether the daemon has let a deadline pass, and has read nothing since */
+static bool is_stalled;
+
+size_t link_begin_message(struct buffer *to, unsigned kind) {
+  put_u32(to, kind);
+  put_u64(to, 0);
+  return to->length;
+}
+
+void link_end_message(struct buffer *to, size_t begin) {
+  if (!to->is_full) set_u32(to->bytes + begin - 4, (uint32_t)(to->length - begin));
+}
+
+/* Programs close descriptors that they did not open, and reuse their numbers. */
+static bool is_ours(void) { return descriptor >= 0 && socket_identity(descriptor) == identity; }
+
+static void disconnect(enum state next) {
+  if (is_ours()) close(descriptor);
+  descriptor = -1;
+  connections++;
+  retry_at = now_ms() + RETRY_MS;
+  state = next;
+}
+
+static void in_child(void) {
+  pthread_mutex_init(&mutex, NULL);
+  disconnect(CLOSED);
+}
+
+__attribute__((constructor)) static void guard_forks(void) { pthread_atfork(NULL, NULL, in_child); }
+
+__attribute__((destructor)) void link_close(void) {
+  pthread_mutex_lock(&mutex);
+  disconnect(CLOSED);
+  pthread_mutex_unlock(&mutex);
+}
+
+/* Only a check and a question are worth waiting for, and only until the daemon has failed once. */
+static int64_t find_deadline(bool waits) {
+  return waits && !is_stalled ? now_ms() + timeout_scale(WATCH_WAIT_MS) : 0;
+}
+
+static bool greet(const struct daemon *daemon) {
+  char program[PROGRAM_MAX];
+  size_t length = describe_program(program);
+  struct buffer hello;
+  buffer_begin(&hello);
+  put_u32(&hello, MESSAGE_HELLO);
+  put_u32(&hello, (uint32_t)length);
+  put_u32(&hello, 4 + WATCH_SECRET_CHARS);
+  put_bytes(&hello, program, length);
+  put_u32(&hello, WATCH_VERSION);
+  put_bytes(&hello, daemon->secret, WATCH_SECRET_CHARS);
+  bool is_sent = socket_send(descriptor, "", 0, hello.bytes, hello.length, 0) == hello.length;
+  buffer_end(&hello);
+  return is_sent;
+}
+
+static enum state open_socket(const struct daemon *daemon) {
+  descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (descriptor >= 0 && descriptor <= STDERR_FILENO) {
+    /* the program has closed a standard stream, and may still write to it */
+    int low = descriptor;
+    descriptor = fcntl(low, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    close(low);
+  }
+  if (descriptor < 0) return UNREACHABLE;
+  identity = socket_identity(descriptor);
+  int64_t deadline = find_deadline(control->flags & (WATCH_CHECK | WATCH_ASK));
+  while (connect(descriptor, (const struct sockaddr *)&daemon->endpoint, sizeof daemon->endpoint)) {
+    if (errno != EAGAIN) return errno == ECONNREFUSED || errno == ENOENT ? ABSENT : UNREACHABLE;
+    is_stalled |= deadline != 0 && now_ms() >= deadline;
+    if (now_ms() >= deadline) return UNREACHABLE;
+    poll(NULL, 0, 1);
+  }
+  struct ucred peer;
+  socklen_t size = sizeof peer;
+  if (getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return UNREACHABLE;
+  if (peer.uid != daemon->owner) return ABSENT;
+  /* as much as the system allows, so that fewer records of a burst wait or are lost */
+  setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &(int){4 << 20}, sizeof(int));
+  return greet(daemon) ? CONNECTED : UNREACHABLE;
+}
+
+static void reconnect(void) {
+  /* a program that has run out of descriptors or changed its root cannot open the file again */
+  bool had_daemon = state != ABSENT && (control->flags & WATCH_RUNNING) != 0;
+  disconnect(state);
+  struct daemon daemon;
+  enum state next = had_daemon ? UNREACHABLE : ABSENT;
+  if (control_open(&daemon)) next = open_socket(&daemon);
+  if (next != CONNECTED) {
+    disconnect(next);
+    return;
+  }
+  epoch = control->epoch;
+  generation++;
+  has_new_sessions = has_new_directory = true;
+  state = CONNECTED;
+}
+
+static bool is_due(void) {
+  if (state == CONNECTED) return (control->flags & WATCH_RUNNING) == 0;
+  return state == CLOSED || now_ms() >= retry_at;
+}
+
+/* A thread that was cancelled in here would keep the lock. */
+static int lock(void) {
+  int before;
+  pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
+  pthread_mutex_lock(&mutex);
+  return before;
+}
+
+static void unlock(int before) {
+  pthread_mutex_unlock(&mutex);
+  pthread_setcancelstate(before, NULL);
+}
+
+unsigned link_wishes(void) {
+  if (is_due()) {
+    int before = lock();
+    if (is_due()) reconnect();
+    unlock(before);
+  }
+  if (state == ABSENT) return 0;
+  return control->flags | (control->epoch == epoch ? 0 : WATCH_ASK);
+}
+
+unsigned link_generation(void) { return generation; }
+void link_note_sessions(void) { has_new_sessions = true; }
+void link_note_directory(void) { has_new_directory = true; }
+
+static void put_news(struct buffer *to, atomic_bool *is_new, unsigned kind,
+                     void (*put)(struct buffer *)) {
+  if (!*is_new || !atomic_exchange(is_new, false)) return;
+  size_t begin = link_begin_message(to, kind);
+  put(to);
+  link_end_message(to, begin);
+}
+
+/* Needs the lock. */
+static bool try_to_send(const struct buffer *all, bool waits) {
+  if (state == CONNECTED && !is_ours()) reconnect();
+  if (state != CONNECTED) return false;
+  struct buffer news;
+  buffer_begin(&news);
+  bool has_directory = has_new_directory;
+  put_news(&news, &has_new_directory, MESSAGE_DIRECTORY, directory_put);
+  put_news(&news, &has_new_sessions, MESSAGE_TOKENS, sessions_put_tokens);
+  size_t first = news.is_full ? 0 : news.length;
+  size_t sent = socket_send(descriptor, news.bytes, first, all->bytes, all->length,
+                            find_deadline(waits));
+  bool is_sent = sent == first + all->length, is_gone = errno == EPIPE || errno == ECONNRESET;
+  buffer_end(&news);
+  is_stalled = !is_sent && !is_gone && (waits || is_stalled);
+  if (is_sent) return true;
+  has_new_sessions = true;
+  has_new_directory |= has_directory;
+  /* nothing can follow half a message */
+  if (is_gone || sent > 0) disconnect(CLOSED);
+  return false;
+}
+
+/* The daemon may have been restarted. Needs the lock. */
+static bool send_messages(const struct buffer *all, bool waits) {
+  if (try_to_send(all, waits)) return true;
+  if (state != CLOSED) return false;
+  reconnect();
+  return try_to_send(all, waits);
+}
+
+bool link_send(const struct buffer *all) {
+  int before = lock();
+  bool is_sent = !all->is_full && send_messages(all, control->flags & WATCH_CHECK);
+  if (!is_sent && state != ABSENT) control->lost++;
+  unlock(before);
+  return is_sent;
+}
+
+/*
+ * Each thread takes only its own answer from the socket, so that a delay holds up only one call.
+ * It is called with the lock, and releases it while it waits.
+ */
+static bool receive(uint32_t question, struct answer *answer) {
+  uint32_t connection = connections;
+  /* the daemon itself ends a call that takes CALL_TIMEOUT_MS */
+  int64_t deadline = now_ms() + timeout_scale(CALL_TIMEOUT_MS + WATCH_WAIT_MS);
+  while (connection == connections && is_ours()) {
+    unsigned char bytes[ANSWER_BYTES];
+    ssize_t got = recv(descriptor, bytes, sizeof bytes, MSG_PEEK | MSG_DONTWAIT);
+    struct reader from = {bytes, bytes + sizeof bytes, false};
+    if (got == sizeof bytes && get_u32(&from) == question) {
+      answer->rv = get_u32(&from);
+      answer->losses = get_u32(&from);
+      return recv(descriptor, bytes, sizeof bytes, MSG_DONTWAIT) == got;
+    }
+    bool is_gone = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
+    if (is_gone || now_ms() >= deadline) {
+      disconnect(is_gone ? CLOSED : UNREACHABLE);
+      if (!is_gone) retry_at = now_ms() + timeout_scale(CALL_TIMEOUT_MS);
+      break;
+    }
+    struct pollfd readable = {descriptor, POLLIN, 0};
+    pthread_mutex_unlock(&mutex);
+    if (got > 0) nanosleep(&(struct timespec){0, 50000}, NULL);
+    else poll(&readable, 1, POLL_MS);
+    pthread_mutex_lock(&mutex);
+  }
+  return false;
+}
+
+static struct answer ask(struct buffer *message, uint32_t question) {
+  struct answer answer = {CKR_OK, 0};
+  unsigned current = control->epoch;
+  link_end_message(message, HEAD_BYTES);
+  if (send_messages(message, true) && receive(question, &answer)) epoch = current;
+  buffer_end(message);
+  return answer;
+}
+
+struct answer link_ask_before(struct watched_call *call, bool is_length_query) {
+  int before = lock();
+  if (++questions == 0) questions++;
+  call->question = questions;
+  struct buffer message;
+  buffer_begin(&message);
+  link_begin_message(&message, MESSAGE_BEFORE);
+  put_u32(&message, call->question);
+  put_u32(&message, call->id);
+  put_ulong(&message, CALL_FORMATS[call->id].in_session ? call->words[0] : 0);
+  put_u8(&message, is_length_query);
+  struct answer answer = ask(&message, call->question);
+  unlock(before);
+  return answer;
+}
+
+struct answer link_ask_after(const struct watched_call *call) {
+  int before = lock();
+  struct buffer message;
+  buffer_begin(&message);
+  link_begin_message(&message, MESSAGE_AFTER);
+  put_u32(&message, call->question);
+  put_ulong(&message, call->rv);
+  struct answer answer = ask(&message, call->question);
+  unlock(before);
+  return answer;
+}

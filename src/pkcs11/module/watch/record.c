@@ -1,0 +1,279 @@
+/* src/protocol/p11/watch-records.ts reads what this file writes. */
+#include "record.h"
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include "link.h"
+#include "sessions.h"
+#include "template.h"
+#include "values.h"
+
+/* enough for the modulus of the largest RSA key */
+#define ATTRIBUTE_BYTES 2048
+#define DESCRIBED_MAX 1024
+
+/* whether the last call was refused a sensitive value; only the next one tells what that meant */
+static atomic_bool follows_probe;
+/* the objects whose attributes the daemon has, each with the link's generation in its upper half */
+static atomic_ulong described[DESCRIBED_MAX];
+
+/* The position of the output buffer among a function's parameters, or 0. */
+static unsigned find_output(enum call_id id) {
+  unsigned at = 0;
+  for (const char *token = CALL_FORMATS[id].request; *token != '\0'; token++, at++) {
+    if (*token == 'f') return token[1] == 'A' ? 0 : at;
+    if (*token == 'a') token++, at++;
+  }
+  return 0;
+}
+
+/* Where the function writes the length of its output. C_GenerateRandom has no such place. */
+static CK_ULONG *find_length(const struct watched_call *call, unsigned output) {
+  if (call->id == CALL_C_GenerateRandom) return (CK_ULONG *)&call->words[2];
+  return (CK_ULONG *)call->words[call->id == CALL_C_FindObjects ? 3 : output + 1];
+}
+
+void record_prepare(struct watched_call *call) {
+  unsigned output = find_output(call->id);
+  if (output != 0 && call->words[output] != 0) {
+    const CK_ULONG *length =
+        call->id == CALL_C_FindObjects ? &call->words[2] : find_length(call, output);
+    if (length != NULL) call->capacity = *length;
+  }
+  if (call->id != CALL_C_GetAttributeValue || call->words[3] > ATTRIBUTES_MAX) return;
+  const void *template = (const void *)call->words[2];
+  size_t size = call->words[3] * sizeof(CK_ATTRIBUTE);
+  if (is_readable(template, size) && (call->buffers = malloc(size + 1)) != NULL && size > 0) {
+    memcpy(call->buffers, template, size);
+  }
+}
+
+bool record_is_length_query(const struct watched_call *call) {
+  unsigned output = find_output(call->id);
+  return output != 0 && call->words[output] == 0 && CALL_FORMATS[call->id].reply[1] == 'y';
+}
+
+/* Writes a length in place of data, and the position of a PIN's colon. */
+static void put_input(struct buffer *to, const struct watched_call *call, unsigned at) {
+  const char *data = (const char *)call->words[at], *colon = NULL;
+  CK_ULONG length = call->words[at + 1];
+  bool is_pin = call->id == CALL_C_Login && length > 0 && length <= TOKEN_PIN_MAX;
+  if (is_pin && may_read(to, data, length)) colon = memchr(data, ':', length);
+  put_ulong(to, length);
+  put_u8(to, colon == NULL ? 0 : (unsigned)(colon - data + 1));
+}
+
+/* Writes the call as a request with empty data, after the lengths of that data. */
+static bool put_request(struct buffer *to, const struct watched_call *call) {
+  const struct call_format *format = &CALL_FORMATS[call->id];
+  const CK_ULONG *words = call->words;
+  struct values values = {.format = format};
+  struct argument *argument = values.arguments;
+  unsigned at = 0;
+  for (const char *token = format->request; *token != '\0'; token++, argument++, at++) {
+    *argument = (struct argument){words[at], (void *)words[at], NULL};
+    if (*token == 'y') argument->number &= 0xff;
+    if (*token == 's' && !may_read(to, argument->data, format->text_sizes[0])) return false;
+    if (*token != 'a' && *token != 'f') continue;
+    bool is_input = *token++ == 'a';
+    if (*token == 'A') {
+      argument->number = words[at + 1];
+      if (!is_input && (argument->data = call->buffers) == NULL) return false;
+    } else if (is_input) {
+      put_input(to, call, at);
+      argument->number = 0;
+    } else {
+      argument->number = call->capacity;
+      argument->length = find_length(call, at);
+    }
+    at++;
+  }
+  size_t begin = to->length + 4, unused = 0;
+  put_u32(to, 0);
+  put_u32(to, call->id);
+  put_array(to, format->request, strlen(format->request));
+  if (put_arguments(to, &values, &unused) != CKR_OK) return false;
+  link_end_message(to, begin);
+  return true;
+}
+
+static void put_numbers(struct buffer *to, const CK_ULONG *numbers, CK_ULONG count) {
+  put_u32(to, (uint32_t)count);
+  for (CK_ULONG i = 0; i < count; i++) put_ulong(to, numbers[i]);
+}
+
+/* The position of the first of the handles that a call returns, which are its last parameters. */
+static unsigned find_handles(enum call_id id) {
+  if (id == CALL_C_OpenSession) return 4;
+  /* a token has as many letters as it has parameters */
+  return (unsigned)strlen(CALL_FORMATS[id].request);
+}
+
+static void put_results(struct buffer *to, const struct watched_call *call) {
+  const CK_ULONG *words = call->words;
+  const char *reply = CALL_FORMATS[call->id].reply;
+  unsigned output = find_output(call->id);
+  if (call->id == CALL_C_GetAttributeValue) {
+    if (!put_filled(to, (const CK_ATTRIBUTE *)words[2], words[3])) to->is_full = true;
+  } else if (call->id == CALL_C_GetTokenInfo) {
+    put_array(to, ((const CK_TOKEN_INFO *)words[1])->label, 32);
+  } else if (output != 0) {
+    const CK_ULONG *length = find_length(call, output);
+    bool is_filled = call->rv == CKR_OK && words[output] != 0;
+    put_u8(to, is_filled);
+    if (is_filled && reply[1] == 'u') put_numbers(to, (const CK_ULONG *)words[output], *length);
+    else put_ulong(to, length == NULL ? 0 : *length);
+  } else if (call->id == CALL_C_GetSessionInfo || call->id == CALL_C_GetMechanismInfo) {
+    put_numbers(to, (const CK_ULONG *)words[find_handles(call->id)], strlen(reply));
+  } else {
+    CK_ULONG results[2], count = 0;
+    const CK_ULONG *pointers = words + find_handles(call->id);
+    for (; count < 2 && reply[count] == 'u'; count++) results[count] = *(CK_ULONG *)pointers[count];
+    put_numbers(to, results, count);
+  }
+}
+
+static bool has_results(const struct watched_call *call) {
+  if (call->is_injected) return false;
+  if (call->rv == CKR_OK || call->rv == CKR_BUFFER_TOO_SMALL) return true;
+  return call->id == CALL_C_GetAttributeValue &&
+         (call->rv == CKR_ATTRIBUTE_SENSITIVE || call->rv == CKR_ATTRIBUTE_TYPE_INVALID);
+}
+
+/* This does not disturb the session's operation. An invalid handle has no attributes. */
+static void put_object(struct buffer *to, CK_SESSION_HANDLE session, CK_OBJECT_HANDLE object) {
+  static const CK_ATTRIBUTE_TYPE TYPES[] = {WATCHED_ATTRIBUTES};
+  enum { COUNT = sizeof TYPES / sizeof *TYPES };
+  CK_ATTRIBUTE all[COUNT];
+  unsigned char *values = malloc(COUNT * ATTRIBUTE_BYTES);
+  if (values == NULL) {
+    to->is_full = true;
+    return;
+  }
+  for (size_t i = 0; i < COUNT; i++) {
+    all[i] = (CK_ATTRIBUTE){TYPES[i], values + i * ATTRIBUTE_BYTES, ATTRIBUTE_BYTES};
+  }
+  library_enter();
+  CK_RV rv = real.C_GetAttributeValue(session, object, all, COUNT);
+  library_leave();
+  bool is_read = rv == CKR_OK || rv == CKR_ATTRIBUTE_TYPE_INVALID || rv == CKR_BUFFER_TOO_SMALL;
+  CK_ULONG count = 0;
+  for (size_t i = 0; is_read && i < COUNT; i++) {
+    if (all[i].ulValueLen != CK_UNAVAILABLE_INFORMATION) all[count++] = all[i];
+  }
+  size_t begin = link_begin_message(to, MESSAGE_OBJECT);
+  put_ulong(to, object);
+  if (put_template(to, all, count, false) != CKR_OK) to->is_full = true;
+  link_end_message(to, begin);
+  free(values);
+}
+
+/* Whether a refusal's reason may need the attributes of the call's objects. */
+static bool needs_objects(const struct watched_call *call) {
+  return call->rv != CKR_OK && !has_results(call) && !call->is_injected && call->slot != NO_SLOT &&
+         call->rv != CKR_OBJECT_HANDLE_INVALID && call->rv != CKR_SIGNATURE_INVALID;
+}
+
+static CK_ULONG mark(CK_OBJECT_HANDLE object) { return (CK_ULONG)link_generation() << 32 ^ object; }
+
+static CK_ULONG read_mechanism_flags(const struct watched_call *call) {
+  const CK_MECHANISM *mechanism = (const CK_MECHANISM *)call->words[1];
+  const char *request = CALL_FORMATS[call->id].request;
+  bool is_known = call->rv == CKR_MECHANISM_INVALID && strncmp(request, "uM", 2) == 0 &&
+                  call->slot != NO_SLOT && is_readable(mechanism, sizeof *mechanism);
+  if (!is_known) return CK_UNAVAILABLE_INFORMATION;
+  CK_MECHANISM_INFO info = {0};
+  library_enter();
+  CK_RV rv = real.C_GetMechanismInfo(call->slot, mechanism->mechanism, &info);
+  library_leave();
+  return rv == CKR_OK ? info.flags : 0;
+}
+
+static void put_record(struct buffer *to, const struct watched_call *call,
+                       const struct session *session) {
+  size_t begin = link_begin_message(to, MESSAGE_RECORD);
+  put_u32(to, call->id);
+  put_ulong(to, call->rv);
+  put_u32(to, call->question);
+  put_ulong(to, call->slot);
+  put_u8(to, call->rv != CKR_OK);
+  if (call->rv != CKR_OK) {
+    put_u8(to, call->blames_login);
+    put_ulong(to, read_mechanism_flags(call));
+    put_u32(to, session->init);
+    put_ulong(to, session->mechanism);
+    put_ulong(to, session->key);
+  }
+  size_t start = to->length;
+  put_u8(to, has_results(call) ? RECORD_WITH_RESULTS : RECORD_WITH_ARGUMENTS);
+  /* the parameter of C_Initialize is not a request's */
+  if (call->id != CALL_C_Initialize && !put_request(to, call)) {
+    /* a check needs the arguments of every call that succeeds */
+    to->is_full |= call->rv == CKR_OK;
+    wipe(to->bytes + start, to->length - start);
+    to->length = start;
+    put_u8(to, RECORD_BARE);
+  } else if (has_results(call)) {
+    put_results(to, call);
+  }
+  link_end_message(to, begin);
+}
+
+/* The check parses the keys and certificates that a program imports, except for secret keys. */
+static bool is_parsed(const struct watched_call *call) {
+  if (call->id != CALL_C_CreateObject || call->rv != CKR_OK) return false;
+  const CK_ATTRIBUTE *all = (const CK_ATTRIBUTE *)call->words[1];
+  CK_ULONG class = CKO_DATA;
+  for (const CK_ATTRIBUTE *one = all; one < all + call->words[2]; one++) {
+    bool is_class = one->type == CKA_CLASS && one->ulValueLen == sizeof class;
+    if (is_class) memcpy(&class, one->pValue, sizeof class);
+  }
+  return class != CKO_DATA && class != CKO_SECRET_KEY;
+}
+
+static void send_record(const struct watched_call *call, bool is_checked) {
+  const struct watched_format *format = &WATCH_CALLS[call->id];
+  struct session session = {0};
+  bool explains = needs_objects(call);
+  if (explains) sessions_find(call->words[0], &session);
+  struct buffer to;
+  buffer_begin(&to);
+  CK_OBJECT_HANDLE objects[WORDS_MAX];
+  size_t count = 0;
+  for (unsigned i = 0; i < WORDS_MAX && (explains || (is_checked && has_results(call))); i++) {
+    if (!(format->objects >> i & 1) || (call->id == CALL_C_DestroyObject && !explains)) continue;
+    CK_OBJECT_HANDLE object = call->words[i];
+    bool is_known = described[object % DESCRIBED_MAX] == mark(object);
+    if (explains || !is_known || call->id == CALL_C_SetAttributeValue) objects[count++] = object;
+  }
+  if (count == 0 && session.init != 0) objects[count++] = session.key;
+  for (size_t i = 0; i < count; i++) put_object(&to, call->words[0], objects[i]);
+
+  to.keeps_mistakes = true;
+  to.hides_secrets = !(is_checked && is_parsed(call));
+  /* SoftHSM2 has followed the pointers of an Init that it accepts, and Inits are frequent */
+  to.doubts_pointers = call->rv != CKR_OK || strcmp(CALL_FORMATS[call->id].request, "uMu") != 0;
+  put_record(&to, call, &session);
+  bool is_sent = link_send(&to);
+  for (size_t i = 0; i < count; i++) {
+    described[objects[i] % DESCRIBED_MAX] = is_sent && !explains ? mark(objects[i]) : 0;
+  }
+  buffer_end(&to);
+}
+
+void record_finish(struct watched_call *call, unsigned wishes) {
+  bool is_reading = call->id == CALL_C_GetAttributeValue && !call->is_injected;
+  bool is_probe = is_reading && call->rv == CKR_ATTRIBUTE_SENSITIVE;
+  bool is_next = (follows_probe || is_probe) && atomic_exchange(&follows_probe, is_probe);
+  /* tools that list objects ask for every attribute that they know */
+  bool has_failed = call->rv != CKR_OK && !(is_reading && call->rv == CKR_ATTRIBUTE_TYPE_INVALID);
+  bool is_wanted = has_failed || is_next || call->question != 0 ||
+                   WATCH_CALLS[call->id].is_always_sent || (wishes & WATCH_EVERY_CALL);
+  if (wishes != 0 && is_wanted) {
+    struct session session;
+    bool needs_slot = call->slot == NO_SLOT && CALL_FORMATS[call->id].in_session;
+    if (needs_slot && sessions_find(call->words[0], &session)) call->slot = session.slot;
+    send_record(call, wishes & WATCH_CHECK);
+  }
+  free(call->buffers);
+}

@@ -1,0 +1,15 @@
+/* Describes a call to the daemon, without its data, outputs and PINs. */
+#ifndef RECORD_H
+#define RECORD_H
+#include "watched-call.h"
+
+/* Saves the sizes of the call's buffers, which SoftHSM2 overwrites. */
+void record_prepare(struct watched_call *call);
+
+/* Whether the call only asks for the length of its output. */
+bool record_is_length_query(const struct watched_call *call);
+
+/* Sends the call's record if the daemon wants it, and frees what `record_prepare` has saved. */
+void record_finish(struct watched_call *call, unsigned wishes);
+
+#endif

@@ -1,0 +1,29 @@
+/* One of the program's calls, on its way through the module. */
+#ifndef WATCHED_CALL_H
+#define WATCHED_CALL_H
+#include "library.h"
+
+struct watched_call {
+  enum call_id id;
+  any_function function;
+  /* the parameters of the C function */
+  CK_ULONG words[WORDS_MAX];
+  /* the size of its output buffer before the call */
+  CK_ULONG capacity;
+  /* for C_GetAttributeValue: its template before the call, or NULL */
+  CK_ATTRIBUTE *buffers;
+  /* what the program gets */
+  CK_RV rv;
+  /* the slot of its session, or NO_SLOT */
+  CK_SLOT_ID slot;
+  /* the number of the question that preceded it, or 0 */
+  uint32_t question;
+  /* whether Keyspan chose that, in which case its results mean nothing */
+  bool is_injected;
+  /* whether its error was replaced, because it came from an injected loss of the login */
+  bool blames_login;
+};
+
+#define NO_SLOT CK_UNAVAILABLE_INFORMATION
+
+#endif

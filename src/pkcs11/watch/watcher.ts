@@ -1,0 +1,142 @@
+import { timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync, writeFileSync } from 'node:fs';
+import { createConnection, createServer, type Socket } from 'node:net';
+import { dirname, join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
+import { P11FrameReader, readProgram, type P11Frame } from '../../protocol/p11/frames.js';
+import { MESSAGE, WATCH, WATCH_SECRET_FILE, WATCH_VERSION } from '../../protocol/p11/watch.js';
+import { P11WireError } from '../../protocol/p11/wire.js';
+import type { RecordSource } from '../trace/tracer.js';
+import { ControlFile } from './control-file.js';
+import { WatchedProgram, type ProgramOptions } from './watched-program.js';
+
+export interface WatcherOptions extends ProgramOptions {
+  /** in a new folder that everyone may enter, and nobody else may list */
+  readonly socket: string;
+  readonly secret: string;
+  readonly hasHsmFaults: () => boolean;
+  readonly log: Logger;
+}
+
+/** The endpoint of the programs under `--softhsm`. It takes only records and questions. */
+export class Watcher implements RecordSource, Disposable {
+  readonly #options: WatcherOptions;
+  readonly #control: ControlFile;
+  readonly #hello: Buffer;
+  readonly #server = createServer((socket) => this.#accept(socket));
+  /** the connections that have not shown the secret yet, oldest first */
+  readonly #strangers = new Set<Socket>();
+  readonly #programs = new Map<Socket, WatchedProgram>();
+  /** nothing announces that a trace or a fault has ended */
+  readonly #timer = setInterval(() => this.refresh(), LIMITS.watch_refresh_ms).unref();
+  #isClosed = false;
+
+  constructor(options: WatcherOptions) {
+    const { socket, secret } = options;
+    this.#options = options;
+    this.#hello = Buffer.concat([Buffer.alloc(4), Buffer.from(secret)]);
+    this.#hello.writeUInt32BE(WATCH_VERSION);
+    this.#control = new ControlFile(join(dirname(socket), secret));
+    writeFileSync(join(dirname(socket), WATCH_SECRET_FILE), secret, { mode: 0o600 });
+  }
+
+  async listen(): Promise<void> {
+    this.refresh();
+    const { socket: path } = this.#options;
+    await once(this.#server.listen({ path, backlog: LIMITS.watch_programs_max }), 'listening');
+    chmodSync(path, 0o666);
+  }
+
+  listApplications(): ConnectedApplication[] {
+    return [...this.#programs.values()].map((program) => program.describe());
+  }
+
+  refresh(): void {
+    if (this.#isClosed) return;
+    const { tracer, faults, members, hasHsmFaults } = this.#options;
+    const hsms = members();
+    const isAway = hsms.length > 0 && hsms.every(({ channel }) => !channel);
+    const mustAsk = hasHsmFaults() || faults?.needsEveryCall === true || isAway;
+    this.#control.setFlags(
+      WATCH.RUNNING |
+        (tracer.needsEveryCall ? WATCH.EVERY_CALL : 0) |
+        (tracer.hasListener ? WATCH.CHECK : 0) |
+        (mustAsk ? WATCH.ASK : 0),
+    );
+  }
+
+  /** Makes each program find out at its next call whether that HSM was its own. */
+  noteLostHsm(): void {
+    if (!this.#isClosed) this.#control.advanceEpoch();
+  }
+
+  /**
+   * Connections are accepted in order, so all earlier ones are being read once this one has been
+   * closed. One turn of the event loop reads more than a socket can hold.
+   */
+  async settle(): Promise<void> {
+    const last = createConnection(this.#options.socket).on('error', () => undefined);
+    await new Promise((resolve) => last.end().resume().once('close', resolve));
+    for (let turn = 0; turn < LIMITS.watch_settle_turns; turn += 1) await nextTurn();
+    if (!this.#isClosed) this.#options.tracer.noteUnseen(this.#control.takeLost());
+  }
+
+  [Symbol.dispose](): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    this.#control[Symbol.dispose]();
+    this.#server.close();
+    for (const socket of [...this.#strangers, ...this.#programs.keys()]) socket.destroy();
+  }
+
+  #accept(socket: Socket): void {
+    const reader = new P11FrameReader();
+    if (this.#strangers.add(socket).size > LIMITS.watch_programs_max) {
+      const [oldest] = this.#strangers;
+      this.#strangers.delete(oldest as Socket);
+      oldest?.destroy();
+    }
+    socket.on('error', () => socket.destroy());
+    socket.on('data', (chunk: Buffer) => {
+      try {
+        for (const frame of reader.push(chunk)) this.#take(socket, frame);
+        const isLong =
+          this.#strangers.has(socket) && socket.bytesRead > LIMITS.p11_options_max_bytes;
+        if (isLong || socket.writableNeedDrain) throw new P11WireError('a limit was exceeded');
+      } catch (error) {
+        if (this.#programs.has(socket)) {
+          this.#options.log.warn({ err: error }, 'a record of a PKCS #11 call could not be read');
+          this.#options.tracer.noteUnseen(1);
+        }
+        socket.destroy();
+      }
+    });
+    socket.once('close', () => {
+      const program = this.#programs.get(socket);
+      if (program && reader.partial) this.#options.tracer.noteUnseen(1);
+      program?.[Symbol.dispose]();
+      this.#programs.delete(socket);
+      this.#strangers.delete(socket);
+    });
+  }
+
+  /** @throws P11WireError */
+  #take(socket: Socket, frame: P11Frame): void {
+    const known = this.#programs.get(socket);
+    if (known) return known.take(frame);
+    const { code, body } = frame;
+    const isHello = code === MESSAGE.HELLO && body.length === this.#hello.length;
+    if (!isHello || !timingSafeEqual(body, this.#hello)) throw new P11WireError('a wrong secret');
+    if (this.#programs.size >= LIMITS.watch_programs_max) {
+      this.#options.tracer.noteUnseen(1);
+      throw new P11WireError('too many programs');
+    }
+    this.#strangers.delete(socket);
+    const send = (answer: Buffer): void => void socket.write(answer);
+    this.#programs.set(socket, new WatchedProgram(readProgram(frame), this.#options, send));
+  }
+}
