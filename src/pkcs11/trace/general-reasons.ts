@@ -7,14 +7,14 @@ import type { CallResult } from '../server/application.js';
 import { P11Failure } from '../server/failure.js';
 
 const NO_OBJECT =
-  'it was destroyed, is private and nobody is logged in, or was lost with its session or HSM';
+  'it never existed, was destroyed, needs a login, or was lost with its session or HSM';
 
 /** The general meaning of each return value. For many of them, no more specific reason exists. */
 const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   HOST_MEMORY: 'the token ran out of memory',
   SLOT_ID_INVALID: 'no slot has this id; C_GetSlotList returns the current ones',
-  GENERAL_ERROR: 'the cryptographic library rejected the key, the parameter or the data',
-  FUNCTION_FAILED: 'the token could not complete the call with this key and data',
+  GENERAL_ERROR: 'the token does not say why',
+  FUNCTION_FAILED: 'the token does not say why',
   ARGUMENTS_BAD: 'an argument is NULL, empty or out of range',
   NO_EVENT: 'no slot has changed',
   ATTRIBUTE_READ_ONLY: 'the template sets an attribute that this call cannot set',
@@ -50,7 +50,7 @@ const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   PIN_LOCKED: 'the user is locked after too many wrong passwords',
   SESSION_CLOSED: 'the session was closed during the call',
   SESSION_COUNT: 'the application has too many open sessions',
-  SESSION_HANDLE_INVALID: 'the session was closed, or its token was reinitialized or deleted',
+  SESSION_HANDLE_INVALID: 'no open session has this handle',
   SESSION_PARALLEL_NOT_SUPPORTED: 'the flags must include CKF_SERIAL_SESSION',
   SESSION_READ_ONLY: 'changing the token needs a session opened with CKF_RW_SESSION',
   SESSION_EXISTS: 'a token cannot be initialized while it has open sessions',

@@ -27,8 +27,6 @@ function explainRefusal(rv: number, mechanism: number): string {
       return 'an attribute in the template has the wrong length for its type, or is NULL';
     case CKR.DATA_LEN_RANGE:
       return `one call carries at most ${LIMITS.p11_body_max_bytes >> 20} MiB each way`;
-    case CKR.SESSION_HANDLE_INVALID:
-      return 'no open session has this handle';
     default:
       return explainReturnValue(rv);
   }

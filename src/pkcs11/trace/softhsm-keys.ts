@@ -11,6 +11,9 @@ export interface ObjectSummary {
   readonly keyType: number | undefined;
   readonly modulusBytes: number | undefined;
   readonly allowedMechanisms: readonly number[];
+  readonly isSensitive: boolean;
+  readonly isExtractable: boolean;
+  readonly isTrusted: boolean;
   readonly needsTrustedWrapper: boolean;
   readonly needsContextLogin: boolean;
 }
@@ -31,6 +34,9 @@ export function summarize(attributes: readonly P11Attribute[]): ObjectSummary {
     keyType,
     modulusBytes: (values.get(CKA.MODULUS) as Uint8Array | undefined)?.length,
     allowedMechanisms: (values.get(CKA.ALLOWED_MECHANISMS) as number[] | undefined) ?? [],
+    isSensitive: values.get(CKA.SENSITIVE) === true,
+    isExtractable: values.get(CKA.EXTRACTABLE) === true,
+    isTrusted: values.get(CKA.TRUSTED) === true,
     needsTrustedWrapper: values.get(CKA.WRAP_WITH_TRUSTED) === true,
     needsContextLogin: values.get(CKA.ALWAYS_AUTHENTICATE) === true,
   };

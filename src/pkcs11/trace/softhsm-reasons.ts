@@ -1,12 +1,17 @@
 // SoftHSM2 returns only an error code, so this file infers the reason from the call, without side
-// effects.
+// effects. One code has many causes, so a reason is given only if the call shows that it is true.
 import { LIMITS } from '../../core/limits.js';
+import { HASHES, hashNamed, hashOfMgf } from '../../core/cryptography/hashes.js';
 import { CKK, CKM, CKO, CKR, CKU } from '../../core/pkcs11.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { callNamed, type P11Arg, type P11CallName } from '../../protocol/p11/calls.js';
 import { CKF_MECHANISM } from '../../protocol/p11/mechanism-table.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
-import { MECHANISM_PARAMETERS, type P11Mechanism } from '../../protocol/p11/mechanism.js';
+import {
+  MECHANISM_PARAMETERS,
+  type P11Mechanism,
+  type P11Parameter,
+} from '../../protocol/p11/mechanism.js';
 import { nameKdf, nameMechanism, nameMgf } from '../../protocol/p11/names.js';
 import type { ObjectSummary } from './softhsm-keys.js';
 import { explainTemplate } from './softhsm-templates.js';
@@ -38,6 +43,8 @@ export function explainSoftHsmRefusal(refusal: SoftHsmRefusal): string | undefin
     explainObject(refusal) ??
     explainParameter(refusal) ??
     explainMechanism(refusal) ??
+    explainKeyType(refusal) ??
+    explainInit(refusal) ??
     explainTemplates(refusal) ??
     explainData(refusal)
   );
@@ -53,12 +60,13 @@ function explainLogin({ call, args, rv, objects: [key] }: SoftHsmRefusal): strin
   }
   if (rv !== CKR.USER_NOT_LOGGED_IN) return undefined;
   if (call === 'C_InitPIN') return 'only the security officer can set the user PIN';
-  if (!key?.needsContextLogin) return undefined;
+  if (!key?.needsContextLogin || !/^C_(?:Sign|Decrypt)/.test(call)) return undefined;
   return `${key.name} has CKA_ALWAYS_AUTHENTICATE, so each use needs a CKU_CONTEXT_SPECIFIC login`;
 }
 
 function explainObject({ call, rv, mechanism, objects }: SoftHsmRefusal): string | undefined {
-  const [{ name = 'the key' } = {}, payload] = objects;
+  const [key, payload] = objects;
+  const name = key?.name ?? 'the key';
   switch (rv) {
     case CKR.ACTION_PROHIBITED:
       return PERMISSIONS[call] && `${PERMISSIONS[call]} is false on ${name}`;
@@ -74,21 +82,56 @@ function explainObject({ call, rv, mechanism, objects }: SoftHsmRefusal): string
     case CKR.KEY_UNEXTRACTABLE:
       return payload && `CKA_EXTRACTABLE is not true on ${payload.name}`;
     case CKR.KEY_NOT_WRAPPABLE:
-      return payload && explainUnwrappable(payload, name);
+      return key && payload && explainUnwrappable(payload, key);
     default:
       return undefined;
   }
 }
 
-function explainUnwrappable(key: ObjectSummary, wrapper: string): string {
+function explainUnwrappable(key: ObjectSummary, wrapper: ObjectSummary): string {
   if (key.keyType === CKK.EC_EDWARDS || key.objectClass === CKO.PUBLIC_KEY) {
     return `SoftHSM2 cannot wrap ${key.name} with any mechanism`;
   }
-  if (key.needsTrustedWrapper) {
-    return `${key.name} has CKA_WRAP_WITH_TRUSTED, so ${wrapper} needs CKA_TRUSTED`;
+  if (key.needsTrustedWrapper && !wrapper.isTrusted) {
+    return `${key.name} has CKA_WRAP_WITH_TRUSTED, so ${wrapper.name} needs CKA_TRUSTED`;
   }
-  const rules = 'RSA wraps only secret keys, and a CKA_WRAP_TEMPLATE must match';
-  return `${wrapper} cannot wrap ${key.name}: ${rules}`;
+  if (wrapper.keyType === CKK.RSA && key.objectClass !== CKO.SECRET_KEY) {
+    return `RSA wraps only secret keys, not ${key.name}`;
+  }
+  return `${wrapper.name} cannot wrap ${key.name}; if it has a CKA_WRAP_TEMPLATE, that must match`;
+}
+
+/** The keys that mechanisms take. The first pattern that matches a mechanism's name applies. */
+const KEY_TYPES: readonly (readonly [RegExp, string, ...number[]])[] = [
+  [/RSA/, 'an RSA', CKK.RSA],
+  [/ECDSA/, 'an EC', CKK.EC],
+  [/ECDH/, 'an EC', CKK.EC, CKK.EC_EDWARDS, CKK.EC_MONTGOMERY],
+  [/EDDSA/, 'an Edwards', CKK.EC_EDWARDS],
+  [/^CKM_DSA/, 'a DSA', CKK.DSA],
+  [/^CKM_DH_/, 'a DH', CKK.DH],
+  [/^CKM_AES/, 'an AES', CKK.AES],
+  [/^CKM_DES3/, 'a triple DES', CKK.DES2, CKK.DES3],
+];
+
+/** SoftHSM2 seldom checks a key's type, and returns one of these when the operation then fails. */
+const LATE_ERRORS: ReadonlySet<number> = new Set([
+  CKR.GENERAL_ERROR,
+  CKR.FUNCTION_FAILED,
+  CKR.MECHANISM_INVALID,
+  CKR.DATA_LEN_RANGE,
+  CKR.ENCRYPTED_DATA_INVALID,
+  CKR.ENCRYPTED_DATA_LEN_RANGE,
+  CKR.SIGNATURE_LEN_RANGE,
+]);
+
+function explainKeyType({ rv, mechanism, objects: [key] }: SoftHsmRefusal): string | undefined {
+  if (!mechanism || key?.keyType === undefined || !LATE_ERRORS.has(rv)) return undefined;
+  const name = nameMechanism(mechanism.type);
+  const found = KEY_TYPES.find(([pattern]) => pattern.test(name));
+  if (!found) return undefined;
+  const [, needed, ...types] = found;
+  if (types.includes(key.keyType)) return undefined;
+  return `${name} needs ${needed} key, not ${key.name}`;
 }
 
 const PARAMETER_ERRORS: ReadonlySet<number> = new Set([
@@ -103,37 +146,60 @@ function explainParameter({ call, rv, mechanism }: SoftHsmRefusal): string | und
   const { type, parameter } = mechanism;
   const name = nameMechanism(type);
   if (parameter?.kind === 'iv' && (PARAMETER_ERRORS.has(rv) || rv === CKR.MECHANISM_INVALID)) {
-    const block = name.startsWith('CKM_DES') ? 8 : 16;
+    const block = getBlockBytes(name);
     const { length } = parameter.iv;
     if (length !== block) return `the IV has ${length} bytes; ${name} takes ${block}`;
   }
   if (!PARAMETER_ERRORS.has(rv)) return undefined;
   if (!parameter) return MECHANISM_PARAMETERS.has(type) ? `${name} needs a parameter` : undefined;
+  const fault = findParameterFault(name, parameter);
+  if (fault || rv === CKR.ARGUMENTS_BAD) return fault || undefined;
+  return `${name} does not take this parameter, or its size is wrong`;
+}
+
+function findParameterFault(name: string, parameter: P11Parameter): string | false {
   switch (parameter.kind) {
     case 'oaep':
-      return parameter.hash === CKM.SHA_1 && parameter.mgf === CKG_MGF1_SHA1
-        ? "SoftHSM2's OAEP needs the source CKZ_DATA_SPECIFIED, and takes no label"
-        : `SoftHSM2's OAEP takes only CKM_SHA_1 with CKG_MGF1_SHA1, not ${nameHashes(parameter)}`;
-    case 'pss':
-      return `${name} needs a matching hash and MGF, not ${nameHashes(parameter)}`;
-    case 'gcm':
-      return parameter.tagBits > 128 || parameter.tagBits % 8 !== 0
-        ? `the tag has ${parameter.tagBits} bits; GCM takes a multiple of 8 up to 128`
-        : 'the IV or the additional data of GCM is missing or has an invalid length';
-    case 'ctr':
-      return `the counter has ${parameter.bits} bits; CTR takes 1 to 128`;
+      if (parameter.hash !== CKM.SHA_1 || parameter.mgf !== CKG_MGF1_SHA1) {
+        const given = nameHashes(parameter);
+        return `SoftHSM2's OAEP takes only CKM_SHA_1 with CKG_MGF1_SHA1, not ${given}`;
+      }
+      if (parameter.label?.length) return "SoftHSM2's OAEP takes no label";
+      return parameter.source !== 1 && "SoftHSM2's OAEP needs the source CKZ_DATA_SPECIFIED";
+    case 'pss': {
+      const hash = hashNamed(parameter.hash);
+      const own = /^CKM_(SHA\d+)_/.exec(name)?.[1]?.toLowerCase() ?? hash;
+      const isMatching = hash !== undefined && hash === hashOfMgf(parameter.mgf) && hash === own;
+      return !isMatching && `${name} needs a matching hash and MGF, not ${nameHashes(parameter)}`;
+    }
+    case 'gcm': {
+      const { tagBits, iv } = parameter;
+      if (tagBits <= 128 && tagBits % 8 === 0) return iv.length === 0 && 'the IV of GCM is empty';
+      return `the tag has ${tagBits} bits; GCM takes a multiple of 8 up to 128`;
+    }
+    case 'ctr': {
+      const { bits } = parameter;
+      return (bits < 1 || bits > 128) && `the counter has ${bits} bits; CTR takes 1 to 128`;
+    }
     case 'ecdh':
-      return parameter.kdf === CKD_NULL
-        ? "ECDH needs the other party's public key, and takes no shared data"
-        : `SoftHSM2's ECDH takes only CKD_NULL, not ${nameKdf(parameter.kdf)}`;
+      if (parameter.kdf !== CKD_NULL) {
+        return `SoftHSM2's ECDH takes only CKD_NULL, not ${nameKdf(parameter.kdf)}`;
+      }
+      if (parameter.sharedData?.length) return 'ECDH with CKD_NULL takes no shared data';
+      return !parameter.publicData?.length && "ECDH needs the other party's public key";
     case 'data':
     case 'des-cbc-data':
-    case 'aes-cbc-data':
-      return `the data has ${parameter.data?.length ?? 0} bytes; ${name} takes whole blocks`;
+    case 'aes-cbc-data': {
+      const length = parameter.data?.length ?? 0;
+      const isWhole = length > 0 && length % getBlockBytes(name) === 0;
+      return !isWhole && `the data has ${length} bytes; ${name} takes whole blocks`;
+    }
     default:
-      return `${name} does not take this parameter, or its size is wrong`;
+      return false;
   }
 }
+
+const getBlockBytes = (name: string): number => (name.startsWith('CKM_DES') ? 8 : 16);
 
 const nameHashes = ({ hash, mgf }: { readonly hash: number; readonly mgf: number }): string =>
   `${nameMechanism(hash)} with ${nameMgf(mgf)}`;
@@ -150,12 +216,20 @@ function explainMechanism(refusal: SoftHsmRefusal): string | undefined {
     return `${name} does not have the flag CKF_${use}`;
   }
   const [key] = objects;
-  if (!key) return `SoftHSM2 does not implement ${name} for this call`;
-  const { allowedMechanisms: allowed } = key;
-  if (allowed.length > 0 && !allowed.includes(type)) {
-    return `${name} is not in CKA_ALLOWED_MECHANISMS of ${key.name}`;
+  if (!key?.allowedMechanisms.length || key.allowedMechanisms.includes(type)) return undefined;
+  return `${name} is not in CKA_ALLOWED_MECHANISMS of ${key.name}`;
+}
+
+/** SoftHSM2 blames the mechanism whenever an operation cannot start. */
+function explainInit({ rv, mechanism, objects: [key] }: SoftHsmRefusal): string | undefined {
+  if (rv !== CKR.MECHANISM_INVALID || !mechanism || !key) return undefined;
+  const { type, parameter } = mechanism;
+  const hash = parameter?.kind === 'pss' && hashNamed(parameter.hash);
+  const max = hash && key.modulusBytes && key.modulusBytes - HASHES[hash].bytes - 2;
+  if (parameter?.kind === 'pss' && max && parameter.saltLength > max) {
+    return `the salt has ${parameter.saltLength} bytes; this key and hash take at most ${max}`;
   }
-  return `SoftHSM2 cannot use ${name} for this call with ${key.name}`;
+  return `SoftHSM2 cannot use ${nameMechanism(type)} for this call with ${key.name}`;
 }
 
 function explainTemplates(refusal: SoftHsmRefusal): string | undefined {
@@ -170,7 +244,7 @@ function explainTemplates(refusal: SoftHsmRefusal): string | undefined {
     ? [CKO.PUBLIC_KEY, CKO.PRIVATE_KEY]
     : [generatesSecret ? CKO.SECRET_KEY : existing?.objectClass];
   for (const [i, template] of templates.entries()) {
-    const kind = { objectClass: classes[i], keyType: existing?.keyType };
+    const kind = { objectClass: classes[i], existing };
     const reason = explainTemplate({ call, rv, template, mechanism: mechanism?.type, ...kind });
     if (reason) return isPair ? `${reason} (${i === 0 ? 'public' : 'private'} key)` : reason;
   }
@@ -188,7 +262,7 @@ function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): st
   const hint = modulus
     ? `; the key's modulus has ${modulus} bytes`
     : /_(?:ECB|CBC)/.test(name)
-      ? `; it works on blocks of ${name.startsWith('CKM_DES') ? 8 : 16} bytes`
+      ? `; it works on blocks of ${getBlockBytes(name)} bytes`
       : '';
   switch (rv) {
     case CKR.DATA_LEN_RANGE:
@@ -197,6 +271,8 @@ function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): st
       return `${name} cannot process input of ${size}${hint}`;
     case CKR.OPERATION_NOT_INITIALIZED:
       if (!call.endsWith('Update') || !SINGLE_PART.test(name)) return undefined;
+      // the last Init may have been for another kind of operation
+      if (!name.includes('RSA') && !/^C_(?:Sign|Verify)/.test(call)) return undefined;
       return `the session's last Init was for ${name}, which is single-part only`;
     case CKR.SIGNATURE_LEN_RANGE:
       if (name === 'CKM_ECDSA')
@@ -206,25 +282,44 @@ function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): st
       return args.includes(null) || input?.length === 0 ? 'the input is NULL or empty' : undefined;
     case CKR.GENERAL_ERROR:
     case CKR.ENCRYPTED_DATA_INVALID:
-      return explainFailedOperation(
-        call,
-        mechanism.type,
-        `${name} failed on input of ${size}${hint}`,
-      );
+      return explainFailedOperation(call, mechanism.type, { bytes: input?.length, modulus });
     default:
       return undefined;
   }
 }
 
-function explainFailedOperation(call: P11CallName, type: number, otherwise: string): string {
+/** The bytes that RSA's paddings add. SoftHSM2's OAEP has only SHA-1. */
+const PADDING_BYTES: ReadonlyMap<number, number> = new Map([
+  [CKM.RSA_X_509, 0],
+  [CKM.RSA_PKCS, 11],
+  [CKM.RSA_PKCS_OAEP, 42],
+]);
+
+function explainFailedOperation(
+  call: P11CallName,
+  type: number,
+  { bytes, modulus }: { readonly bytes: number | undefined; readonly modulus: number | undefined },
+): string | undefined {
+  const name = nameMechanism(type);
   if (call === 'C_UnwrapKey')
     return 'the wrapped key does not match the key, mechanism or template';
-  if (call.startsWith('C_DeriveKey'))
-    return "the parameter does not fit the base key's type or curve";
-  if (call.startsWith('C_Generate'))
-    return `${nameMechanism(type)} rejected the size or parameters`;
-  if (!call.startsWith('C_Decrypt')) return otherwise;
-  return type === CKM.AES_GCM
-    ? 'the GCM tag does not match: the key, IV, additional data or ciphertext is wrong'
-    : 'the padding is invalid: the key, IV or ciphertext is wrong';
+  if (call.startsWith('C_DeriveKey') && type === CKM.ECDH1_DERIVE) {
+    return "the other party's public key is not a point on the base key's curve";
+  }
+  const padding = PADDING_BYTES.get(type);
+  if (padding !== undefined && bytes !== undefined && modulus !== undefined) {
+    const max = modulus - padding;
+    if (call === 'C_Decrypt' && bytes !== modulus) {
+      return `the ciphertext has ${bytes} bytes, but the key's modulus has ${modulus}`;
+    }
+    if ((call === 'C_Sign' || call === 'C_Encrypt') && bytes > max) {
+      return `the input has ${bytes} bytes; ${name} with this key takes at most ${max}`;
+    }
+  }
+  if (call !== 'C_Decrypt' && call !== 'C_DecryptFinal') return undefined;
+  if (type === CKM.AES_GCM) {
+    return 'the GCM tag does not match: the key, IV, additional data or ciphertext is wrong';
+  }
+  const isPadded = padding || name.endsWith('_PAD');
+  return isPadded ? 'the padding is invalid: the key, IV or ciphertext is wrong' : undefined;
 }

@@ -4,15 +4,17 @@ import { CKA, CKK, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import * as names from '../../protocol/p11/names.js';
+import type { ObjectSummary } from './softhsm-keys.js';
 
 export interface RefusedTemplate {
   readonly call: P11CallName;
   readonly rv: number;
   readonly template: readonly P11Attribute[];
   readonly mechanism: number | undefined;
-  /** the object's class and key type, if the call or the existing object determines them */
+  /** the object's class, if the call or the existing object determines it */
   readonly objectClass: number | undefined;
-  readonly keyType: number | undefined;
+  /** the object that the call changes or copies */
+  readonly existing: ObjectSummary | undefined;
 }
 
 const parse = (text: string): number[] =>
@@ -82,7 +84,7 @@ export function explainTemplate(refused: RefusedTemplate): string | undefined {
     case CKR.ATTRIBUTE_TYPE_INVALID:
       return template.findForeign();
     case CKR.ATTRIBUTE_READ_ONLY:
-      return template.findReadOnly();
+      return template.findReadOnly() ?? template.findTrusted();
     case CKR.USER_NOT_LOGGED_IN:
       return template.findPrivate();
     case CKR.TEMPLATE_INCONSISTENT:
@@ -104,12 +106,12 @@ class InspectedTemplate {
   readonly #generator: readonly number[] | undefined;
 
   constructor(refused: RefusedTemplate) {
-    const { call, template, mechanism = -1, objectClass, keyType } = refused;
+    const { call, template, mechanism = -1, objectClass, existing } = refused;
     this.#refused = refused;
     this.#values = new Map(template.map(({ type, value }) => [type, value]));
     this.#generator = call.startsWith('C_Generate') ? GENERATORS.get(mechanism) : undefined;
     this.#class = objectClass ?? this.#number(CKA.CLASS);
-    this.#keyType = keyType ?? this.#generator?.[0] ?? this.#number(CKA.KEY_TYPE);
+    this.#keyType = existing?.keyType ?? this.#generator?.[0] ?? this.#number(CKA.KEY_TYPE);
   }
 
   findMissing(): string | undefined {
@@ -129,12 +131,9 @@ class InspectedTemplate {
   }
 
   findReadOnly(): string | undefined {
-    const { call } = this.#refused;
+    const { call, existing } = this.#refused;
     const computed = this.#findAny(COMPUTED);
     if (computed) return `${computed} is set only by the token`;
-    if (this.#values.get(CKA.TRUSTED) === true) {
-      return 'only the security officer can set CKA_TRUSTED';
-    }
     if (call === 'C_CreateObject') {
       const length = this.#findAny(LENGTHS);
       return length && `${length} follows from the key's value, and must be left out`;
@@ -146,9 +145,23 @@ class InspectedTemplate {
     const unlessCopied = call === 'C_CopyObject' ? [] : FIXED_UNLESS_COPIED;
     const fixed = this.#findAny([...FIXED, ...unlessCopied, ...this.#parts()]);
     if (fixed) return `${fixed} cannot be changed once the object exists`;
-    if (this.#values.has(CKA.SENSITIVE)) return 'CKA_SENSITIVE cannot be set once it is true';
-    if (this.#values.has(CKA.EXTRACTABLE)) return 'CKA_EXTRACTABLE cannot be set once it is false';
-    return undefined;
+    return existing && this.#findOneWayFlag(existing);
+  }
+
+  /** A failed call may have set the flags before the one at fault, so only a reversal is proof. */
+  #findOneWayFlag({ isSensitive, isExtractable }: ObjectSummary): string | undefined {
+    const flags = [
+      { type: CKA.SENSITIVE, final: true, now: isSensitive },
+      { type: CKA.EXTRACTABLE, final: false, now: isExtractable },
+    ].filter(({ type, final, now }) => now === final && this.#values.has(type));
+    const reversed = flags.find(({ type, final }) => this.#values.get(type) !== final);
+    const flag = reversed ?? (flags.length === 1 ? flags[0] : undefined);
+    return flag && `${names.nameAttribute(flag.type)} cannot be set once it is ${flag.final}`;
+  }
+
+  findTrusted(): string | undefined {
+    if (this.#values.get(CKA.TRUSTED) !== true) return undefined;
+    return 'only the security officer can set CKA_TRUSTED';
   }
 
   findPrivate(): string | undefined {
@@ -173,7 +186,9 @@ class InspectedTemplate {
     }
     const odd = template.find(({ value, length }) => value === undefined || length !== undefined);
     if (odd) return `the value of ${names.nameAttribute(odd.type)} has the wrong length`;
-    if (!this.#values.has(CKA.CHECK_VALUE)) return undefined;
+    const check = this.#values.get(CKA.CHECK_VALUE);
+    const isGiven = check instanceof Uint8Array && check.length > 0;
+    if (!isGiven || this.#refused.rv !== CKR.ATTRIBUTE_VALUE_INVALID) return undefined;
     return 'CKA_CHECK_VALUE must be empty, or match the key';
   }
 
@@ -189,6 +204,8 @@ class InspectedTemplate {
       return `CKA_VALUE_LEN is ${length}; AES takes 16, 24 or 32`;
     }
     if (length === 0) return 'CKA_VALUE_LEN is 0; a key needs at least 1 byte';
+    // SoftHSM2 does not examine the keys that it imports
+    if (!this.#generator) return undefined;
     const bits = this.#number(CKA.MODULUS_BITS);
     if (bits !== undefined && (bits < 512 || bits > 16_384)) {
       return `CKA_MODULUS_BITS is ${bits}; RSA takes 512 to 16384`;
@@ -198,7 +215,9 @@ class InspectedTemplate {
       return 'CKA_PUBLIC_EXPONENT must be odd';
     }
     const curve = this.#values.get(CKA.EC_PARAMS);
-    if (!(curve instanceof Uint8Array) || !this.#generator) return undefined;
+    // only OpenSSL refuses a curve, and SoftHSM2 has no better code for that
+    const isFromOpenSsl = this.#refused.rv === CKR.GENERAL_ERROR;
+    if (!(curve instanceof Uint8Array) || !isFromOpenSsl) return undefined;
     const mechanism = names.nameMechanism(this.#refused.mechanism ?? 0);
     return `CKA_EC_PARAMS is ${names.nameCurve(curve)}, which ${mechanism} does not accept`;
   }
@@ -206,7 +225,8 @@ class InspectedTemplate {
   #required(): readonly number[] {
     if (this.#generator) return this.#class === CKO.PRIVATE_KEY ? [] : this.#generator.slice(1);
     const { call } = this.#refused;
-    if (call.startsWith('C_DeriveKey')) return [CKA.CLASS, CKA.KEY_TYPE, CKA.VALUE_LEN];
+    const hasKind = this.#class !== undefined && this.#keyType !== undefined;
+    if (call.startsWith('C_DeriveKey') && hasKind) return [CKA.VALUE_LEN];
     if (call !== 'C_CreateObject') return [CKA.CLASS, CKA.KEY_TYPE];
     if (this.#class === undefined) return [CKA.CLASS];
     if (this.#class === CKO.CERTIFICATE) return [CKA.CERTIFICATE_TYPE, CKA.SUBJECT, CKA.VALUE];
