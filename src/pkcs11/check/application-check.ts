@@ -18,7 +18,7 @@ import { checkMechanism } from './mechanism-rules.js';
 import { checkReading } from './object-rules.js';
 import { OperationCheck } from './operation-check.js';
 import { checkCreation } from './template-rules.js';
-import { checkFunction, LOGIN_DETECTORS } from './token-rules.js';
+import { checkFunction, LOGIN_DETECTORS, LoginHistory } from './token-rules.js';
 
 /** A promise stands for breaches that depend on an object which is still being read. */
 type Results = readonly (readonly Breach[] | Promise<readonly Breach[]>)[];
@@ -46,6 +46,7 @@ export class ApplicationCheck {
   readonly #isJce: boolean;
   readonly #objects: KnownObjects;
   readonly #operations: OperationCheck;
+  readonly #logins = new LoginHistory();
   /** by session, whether it is read-only */
   readonly #isReadOnly = new BoundedMap<boolean>(LIMITS.p11_sessions_max);
 
@@ -72,6 +73,7 @@ export class ApplicationCheck {
     }
     const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
     if (unsupported) return [[unsupported]];
+    if (this.#logins.isRepeatedLogout(finished)) return [[{ rule: 'logout-without-login' }]];
     if (CALLS_WITHOUT_SESSION.has(call)) return [];
     const session = findSession(application, args[0] as number);
     if (call === 'C_Login') {

@@ -27,10 +27,14 @@ export function findKind(of: ObjectClass, attributes: Template): ObjectKind {
   return { class: of, kind: findKeyKind(of, type === CKK.ML_DSA ? 'ml-dsa' : KEY_TYPES[type]) };
 }
 
+/** In FIPS mode, the HSMs take no such key, however it is created. */
+export const DES3_KEY: Breach = { rule: 'fips-des3', subject: 'a triple DES key' };
+
 /** The subjects are those of creating the object, so that a baseline has only one for both. */
 export function checkObject({ class: of, kind }: ObjectKind, attributes: Template): Breach[] {
   if (of === 'certificate') return [{ rule: 'certificate-storage' }];
   if (!isKeyClass(of)) return [{ rule: 'object-class', subject: `a ${of} object` }];
+  if (kind === 'des3') return [DES3_KEY];
   const curve = kind?.startsWith('ec') && attributes.bytes(CKA.EC_PARAMS);
   const parsed = curve && attempt(() => parseCurve(curve));
   if (parsed instanceof P11Failure) return [toBreach(parsed)];

@@ -26,6 +26,7 @@ import {
   type Consumed,
 } from '../server/template.js';
 import { attempt, explainFailure, toBreach } from './attempt.js';
+import { DES3_KEY } from './object-rules.js';
 
 export interface Creation {
   readonly call: P11CallName;
@@ -63,6 +64,7 @@ export function checkCreation(creation: Creation): CheckedCreation {
   const found = objects.map((one) => apply(() => rules.find(TEMPLATE_DETECTORS, one)) ?? []);
   breaches.push(...found.flat());
   if (objects[0]?.class === 'certificate') breaches.push({ rule: 'certificate-storage' });
+  if (objects[0]?.kind === 'des3' && call !== 'C_GenerateKey') breaches.push(DES3_KEY);
   const isKnown = objects.every(
     (one) => one.class === 'certificate' || findColumn(one.call, one.kind),
   );

@@ -152,6 +152,16 @@ export const CALL_RULES = {
     outcome: 'different',
     reason: 'on CloudHSM, even public keys are found only after the login',
   },
+  'logout-without-login': {
+    ...CALL,
+    clients: LIBRARY,
+    title: 'C_Logout without a login',
+    outcome: 'tolerated',
+    rv: 'USER_NOT_LOGGED_IN',
+    reason: 'only SoftHSM2 lets it succeed',
+    advice: 'Log out once, or ignore the error.',
+    source: 'inferred from PKCS #11',
+  },
   'token-init': {
     ...TOKEN,
     title: 'initializing a token or its PIN',
@@ -208,9 +218,9 @@ export const FIPS_RULES = {
   },
   'fips-des3': {
     ...FIPS,
-    title: 'generating a triple DES key, or encrypting with one',
+    title: 'triple DES',
     advice: 'Use AES.',
-    source: 'guide and probe',
+    source: 'guide and probe. CloudHSM can still decrypt with such a key, but Keyspan cannot',
   },
   'fips-ed25519': {
     ...FIPS,

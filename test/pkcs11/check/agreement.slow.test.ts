@@ -1,0 +1,156 @@
+// Runs random programs on SoftHSM2 under the check and on AWS's client layout, step by step.
+import { fork, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import * as fc from 'fast-check';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { readVariables } from '../../../src/cli/client-variables.js';
+import { writeClient } from '../../../src/cli/cloudhsm-client/install.js';
+import { CA_FILE, Layout } from '../../../src/cli/cloudhsm-client/layout.js';
+import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
+import { callOperator } from '../../../src/cli/operator-client.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import type { CheckTarget, Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
+import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { KeyStoreScene, KMS_PASSWORD } from '../../support/kms/key-store-scene.js';
+import { installClient } from '../../support/pkcs11/client-layout.js';
+import {
+  RANDOM_PROGRAMS,
+  type RandomProgram,
+  type Step,
+} from '../../support/pkcs11/random-programs.js';
+import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const SEED = Number(process.env['FUZZ_SEED'] ?? 59);
+const PROGRAMS = Number(process.env['FUZZ_PROGRAMS'] ?? 100);
+const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
+
+class Runner implements Disposable {
+  readonly #child: ChildProcess;
+
+  constructor(module: string, pin: string, env: object = {}) {
+    const options = {
+      env: { ...process.env, ...env },
+      serialization: 'advanced' as const,
+      execArgv: [],
+    };
+    this.#child = fork(packageFile('test/support/pkcs11/step-runner.cjs'), [module, pin], options);
+  }
+
+  /** @returns the error, if the step has failed */
+  async perform(step: Step): Promise<string | undefined> {
+    this.#child.send(step);
+    const [{ error }] = (await once(this.#child, 'message')) as [{ error?: string }];
+    return error;
+  }
+
+  async prepare(steps: readonly Step[]): Promise<void> {
+    for (const name of ['start', 'clear']) expect(await this.perform({ do: name })).toBeUndefined();
+    for (const step of steps) await this.perform(step);
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill('SIGKILL');
+  }
+}
+
+let watching: DaemonFixture;
+let plain: DaemonFixture;
+let scene: KeyStoreScene;
+beforeAll(async () => {
+  watching = await DaemonFixture.start({ hsms: 1, softhsm: true });
+  plain = await DaemonFixture.start({ hsms: 1 });
+  scene = await KeyStoreScene.open();
+});
+afterAll(() => Promise.all([watching, plain, scene].map((one) => one[Symbol.asyncDispose]())));
+
+async function openCloudHsm(target: CheckTarget): Promise<Runner> {
+  if (target === 'cloudhsm') {
+    const { layout, pin, configure } = await installClient(plain);
+    await configure('pkcs11', '--disable-key-availability-check');
+    return new Runner(layout.path(LIBRARY), pin);
+  }
+  // the scene's cluster is in FIPS mode
+  const { daemon } = scene.account;
+  const layout = new Layout(join(daemon.home.root, 'fips'));
+  await writeClient(layout, { prefix: layout.prefix, home: daemon.home.root });
+  writeFileSync(layout.path(CA_FILE), scene.trustAnchor);
+  const words = ['--cluster-id', scene.cluster, '--disable-key-availability-check'];
+  expect(await runTool(layout.prefix, 'configure-pkcs11', words)).toBe(0);
+  return new Runner(layout.path(LIBRARY), `kmsuser:${KMS_PASSWORD}`);
+}
+
+async function listFindings(): Promise<Finding[]> {
+  const { findings, notes } = await callOperator(watching.home, 'Pkcs11CheckReport');
+  return [...findings, ...notes].filter(
+    ({ kind, outcome }) => kind !== 'token' && outcome !== 'uncertain',
+  );
+}
+
+interface Comparison {
+  readonly target: CheckTarget;
+  readonly softHsm: Runner;
+  readonly cloudHsm: Runner;
+}
+
+/** @returns the rules that explain the first refusal; none if the program passed on both */
+async function compare(
+  { preparation, steps }: RandomProgram,
+  sides: Comparison,
+): Promise<string[]> {
+  const { target, softHsm, cloudHsm } = sides;
+  await Promise.all([softHsm, cloudHsm].map((runner) => runner.prepare(preparation)));
+  await callOperator(watching.home, 'Pkcs11CheckStart', { target });
+  let before: Finding[] = [];
+  for (const step of [{ do: 'start' }, ...steps]) {
+    // a program that SoftHSM2 refuses proves nothing from there on
+    if (await softHsm.perform(step)) break;
+    const [refusal, all] = await Promise.all([cloudHsm.perform(step), listFindings()]);
+    const added = all.filter(
+      (one) => one.count !== before.find(({ subject }) => subject === one.subject)?.count,
+    );
+    before = all;
+    const place = inspect({ seed: SEED, refusal, step, preparation, steps }, { depth: 4 });
+    if (refusal !== undefined) {
+      // a default that differs never explains a refusal by itself
+      const reasons = added.filter(
+        ({ rule }) => !/^default-(?:extractable|no-use)$|^gcm-zero/.test(rule),
+      );
+      expect.soft(reasons, `no finding at ${place}`).not.toEqual([]);
+      return reasons.map(({ rule }) => rule);
+    }
+    const refused = added.filter(({ outcome }) => outcome !== 'different');
+    expect
+      .soft(
+        refused.map(({ subject }) => subject),
+        `a false finding at ${place}`,
+      )
+      .toEqual([]);
+  }
+  return [];
+}
+
+test.for(['cloudhsm', 'cloudhsm-fips'] as const)(
+  'the check for %s finds exactly the steps that the client layout refuses',
+  { timeout: 600_000 },
+  async (target) => {
+    const { variables } = await readVariables(watching.home);
+    const env = { ...variables, ...prepareToken(temporaryDirectory()) };
+    using softHsm = new Runner(findModuleLibrary(), '1234', env);
+    using cloudHsm = await openCloudHsm(target);
+    const outcomes: string[][] = [];
+    for (const program of fc.sample(RANDOM_PROGRAMS, {
+      seed: SEED,
+      numRuns: PROGRAMS,
+      unbiased: true,
+    })) {
+      outcomes.push(await compare(program, { target, softHsm, cloudHsm }));
+    }
+    expect(new Set(outcomes.flat()).size).toBeGreaterThan(10);
+    expect(outcomes.filter(({ length }) => length === 0).length).toBeGreaterThan(PROGRAMS / 10);
+  },
+);
