@@ -8,7 +8,7 @@ import type { Infer } from '../../protocol/schema.js';
 
 /**
  * Traces and checks PKCS #11 calls for as long as a page keeps asking. It has its own checks, so
- * that a page cannot change the verdict of `keyspan run --check`.
+ * that a page cannot change the verdict of `keyspan check`.
  */
 export class TraceWatch {
   readonly #tracer: Tracer;

@@ -1,5 +1,5 @@
 import { execFile, execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -32,6 +32,8 @@ async function drill(
   const words = [...options.split(' '), '--drill-report', file, '--', ...command];
   const outcome = await directory.run(words, env);
   expect(outcome.stderr).toBe('');
+  const kept = /The whole output is in (.*)\/.*/.exec(outcome.stdout)?.[1];
+  if (kept?.startsWith(directory.path)) rmSync(kept, { recursive: true });
   await directory.isEmpty();
   const report = JSON.parse(readFileSync(file, 'utf8')) as DrillReport;
   const results = report.rows.map(({ failure, injected, result }) =>

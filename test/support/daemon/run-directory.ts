@@ -19,15 +19,20 @@ export interface RunOutcome {
 export class RunDirectory implements Disposable {
   // a short path, because it also holds sockets
   readonly path = mkdtempSync(join(tmpdir(), 'r-'));
+  readonly #command: string;
+
+  constructor(command: 'run' | 'check' | 'drill' = 'run') {
+    this.#command = command;
+  }
 
   get environment(): NodeJS.ProcessEnv {
     const { XDG_RUNTIME_DIR: _, ...env } = process.env;
     return { ...env, TMPDIR: this.path };
   }
 
-  /** Starts `keyspan run` in a process group of its own. */
+  /** Starts the command in a process group of its own. */
   start(words: readonly string[], env: NodeJS.ProcessEnv = {}): RunningCommand {
-    const args = [packageFile('dist/cli/keyspan.cjs'), 'run', ...words];
+    const args = [packageFile('dist/cli/keyspan.cjs'), this.#command, ...words];
     const options = { env: { ...this.environment, ...env }, detached: true } as const;
     return new RunningCommand(spawn(process.execPath, args, options));
   }

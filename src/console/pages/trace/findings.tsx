@@ -10,7 +10,7 @@ import { plural } from '../state/format.js';
 import { params, setParams } from '../state/route.js';
 import { nameApplication } from '../tokens/application-name.js';
 
-/** What CloudHSM would refuse or do differently, divided as `keyspan run --check` divides it. */
+/** What CloudHSM would refuse or do differently, divided as `keyspan check` divides it. */
 export function Findings({ report }: { report: CheckReport }) {
   const { target, calls, omitted } = report;
   const findings = report.findings.filter(({ kind }) => kind !== 'token');
@@ -20,7 +20,7 @@ export function Findings({ report }: { report: CheckReport }) {
       <div class="check-head row">
         <p class="muted">
           What AWS CloudHSM would refuse or do differently. In CI, use{' '}
-          <code>keyspan run --check {target}</code>.
+          <code>keyspan check{target === 'cloudhsm-fips' && ' --fips'}</code>.
         </p>
         <Checkbox
           label="With the rules of FIPS mode"
