@@ -31,6 +31,7 @@ const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
 
 class Runner implements Disposable {
   readonly #child: ChildProcess;
+  readonly #exit = new AbortController();
 
   constructor(module: string, pin: string, env: object = {}) {
     const options = {
@@ -39,12 +40,16 @@ class Runner implements Disposable {
       execArgv: [],
     };
     this.#child = fork(packageFile('test/support/pkcs11/step-runner.cjs'), [module, pin], options);
+    this.#child.once('exit', (code, signal) => this.#exit.abort(signal ?? code));
   }
 
   /** @returns the error, if the step has failed */
   async perform(step: Step): Promise<string | undefined> {
     this.#child.send(step);
-    const [{ error }] = (await once(this.#child, 'message')) as [{ error?: string }];
+    const { signal } = this.#exit;
+    const [{ error }] = (await once(this.#child, 'message', { signal }).catch(() => {
+      throw new Error(`the program ended with ${String(signal.reason)} at ${inspect(step)}`);
+    })) as [{ error?: string }];
     return error;
   }
 

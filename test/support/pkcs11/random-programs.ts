@@ -85,9 +85,18 @@ const PSS = {
 };
 
 const length = mostly(any(16, 32, 48, 64), 1, 20, 16_224, 16_240, 16_272, 16_288, 16_304, 70_000);
+/** SoftHSM2 exits the process if raw RSA gets more input than the modulus has. */
+const endsSoftHsm = ({ mechanism, length: bytes }: Step): boolean =>
+  (mechanism as { mechanism: number }).mechanism === CKM.RSA_X_509 && (bytes as number) > 128;
 const isMultiPart = mostly(any(false), true);
 const operation = (name: string, key: string, other: unknown, mechanism: fc.Arbitrary<unknown>) =>
-  step(name, { key: any(key), other: any(other, undefined), mechanism, length, isMultiPart });
+  step(name, {
+    key: any(key),
+    other: any(other, undefined),
+    mechanism,
+    length,
+    isMultiPart,
+  }).filter((one) => !endsSoftHsm(one));
 
 /** A kind of object: the steps that create it under the label `key`, and those that use it. */
 interface Family {
