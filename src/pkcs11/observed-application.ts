@@ -30,6 +30,8 @@ export interface ObservedApplication {
   /** identifies it in the trace */
   readonly id: number;
   readonly program: Program | undefined;
+  /** its PYTEST_CURRENT_TEST during the call that is being observed; only under `--softhsm` */
+  readonly pytestVariable?: string | undefined;
   readonly options: {
     readonly profile: Profile;
     readonly cloudHsm?: CloudHsmSettings | undefined;

@@ -77,6 +77,7 @@ export const PKCS11_LIMITS = {
   p11_check_keys_max: 10_000,
   /** programs and mechanisms that its report names */
   p11_check_names_max: 200,
+  p11_check_test_name_max_chars: 512,
   /** the size of its printed summary */
   p11_check_summary_lines: 40,
   p11_check_summary_columns: 120,

@@ -8,6 +8,7 @@ import { describeCall, type FinishedCall } from '../trace/tracer.js';
 import { ApplicationCheck } from './application-check.js';
 import { findAnsweringProfile } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
+import { TestNames, type KitTests } from './test-names.js';
 
 /** The name under which a program counts if it is unknown, or if the list is full. */
 const OTHERS = 'others';
@@ -30,11 +31,13 @@ export class CloudHsmCheck {
   readonly #mechanisms = new Map<string, number>();
   readonly #pending = new Set<Promise<unknown>>();
   readonly #target: CheckTarget;
+  readonly #testNames: TestNames;
   #calls = 0;
   #failedCalls = 0;
   #omitted = 0;
 
-  constructor(target: CheckTarget) {
+  constructor(target: CheckTarget, tests?: KitTests) {
+    this.#testNames = new TestNames(tests);
     this.#target = target;
   }
 
@@ -69,10 +72,11 @@ export class CloudHsmCheck {
     }
     const check = this.#applications.get(application) ?? this.#startChecking(application);
     const subjects = new Set<string>();
+    const test = this.#testNames.find(application);
     const add = (breaches: readonly Breach[]): void => {
       for (const breach of breaches) {
         const { rule, subject } = describeBreach(breach);
-        if (check.rules.has(rule) && !subjects.has(subject)) this.#add(breach, finished);
+        if (check.rules.has(rule) && !subjects.has(subject)) this.#add(breach, finished, test);
         subjects.add(subject);
       }
     };
@@ -115,13 +119,13 @@ export class CloudHsmCheck {
     return check;
   }
 
-  #add(breach: Breach, finished: FinishedCall): void {
+  #add(breach: Breach, finished: FinishedCall, test: string | undefined): void {
     const { rule, kind, subject, outcome = 'refused', reason, advice } = describeBreach(breach);
     const list = isNote({ outcome }) ? this.#notes : this.#findings;
     const known = list.get(subject);
     if (known) list.set(subject, { ...known, count: known.count + 1 });
     else if (list.size < LIMITS.p11_check_findings_max) {
-      const firstCall = describeCall(finished);
+      const firstCall = { ...describeCall(finished), ...(test !== undefined && { test }) };
       list.set(subject, { rule, kind, subject, outcome, reason, advice, count: 1, firstCall });
     } else if (list === this.#findings) this.#omitted += 1;
   }

@@ -58,6 +58,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
   readonly options = { profile: 'softhsm' } as const;
   readonly softHsm = this;
   readonly program: Program | undefined;
+  pytestVariable: string | undefined;
   readonly #parts: ProgramOptions;
   readonly #send: (answer: Buffer) => void;
   readonly #connectedMs = Date.now();
@@ -89,6 +90,8 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
         this.#objects.delete(handle);
         return void this.#objects.set(handle, readAttributes(reader));
       }
+      case MESSAGE.TEST:
+        return void (this.pytestVariable = readText(reader));
       case MESSAGE.TOKENS:
         return void (this.#tokens = readTokens(reader));
       case MESSAGE.DIRECTORY:
@@ -178,6 +181,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     this.#parts.tracer.observe(this, observed, result);
     if (MANAGEMENT.has(call as P11CallName)) this.#audit(record);
     this.#record = undefined;
+    this.pytestVariable = undefined;
   }
 
   #explain({ request: { call, refusal }, rv, failure }: CallRecord): unknown {

@@ -28,6 +28,8 @@ export const MESSAGE = {
   RECORD: 5,
   BEFORE: 6,
   AFTER: 7,
+  /** the test that the next record belongs to */
+  TEST: 8,
 } as const;
 
 /** How much of a call its record has. */

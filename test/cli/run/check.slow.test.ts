@@ -63,6 +63,18 @@ test('many findings fit on one screen, with the names of their curves', async ()
   expect(lines.at(-1)).toContain(json);
 });
 
+test("a finding names pytest's test, with either module", async () => {
+  const own = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --pin "$KEYSPAN_P11_PIN"';
+  const { stderr, report } = await check(
+    '--all',
+    `PYTEST_CURRENT_TEST='a.py::test_hash (call)' ${TOOL} --hash -m MD5 -i hash
+    PYTEST_CURRENT_TEST='a.py::test_data (setup)' ${own} --write-object hash --type data`,
+  );
+  expect(stderr).toContain('In the test: a.py::test_hash\n');
+  const data = report.findings.find(({ rule }) => rule === 'object-class');
+  expect(data?.firstCall.test).toBe('a.py::test_data (setup)');
+});
+
 test('an uncertain rule is mentioned, and fails nothing', async () => {
   const search = `pkcs11-tool --module ${findModuleLibrary()} --list-objects --type privkey
     pkcs11-tool --module ${findModuleLibrary()} --read-object --type privkey --id 01 || true`;

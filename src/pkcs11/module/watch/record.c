@@ -11,6 +11,7 @@
 /* enough for the modulus of the largest RSA key */
 #define ATTRIBUTE_BYTES 2048
 #define DESCRIBED_MAX 1024
+#define TEST_NAME_BYTES 512
 
 /* whether the last call was refused a sensitive value; only the next one tells what that meant */
 static atomic_bool follows_probe;
@@ -231,6 +232,19 @@ static bool is_parsed(const struct watched_call *call) {
   return class != CKO_DATA && class != CKO_SECRET_KEY;
 }
 
+/* pytest names its test in a variable of its own process, which the daemon cannot read. */
+static void put_test(struct buffer *to, const struct watched_call *call) {
+  static atomic_bool is_under_pytest;
+  /* getenv can race with another thread's setenv, so other programs seldom call it */
+  if (!is_under_pytest && !WATCH_CALLS[call->id].is_always_sent) return;
+  const char *name = getenv("PYTEST_CURRENT_TEST");
+  if (name == NULL) return;
+  is_under_pytest = true;
+  size_t length = strlen(name), begin = link_begin_message(to, MESSAGE_TEST);
+  put_array(to, name, length < TEST_NAME_BYTES ? length : TEST_NAME_BYTES);
+  link_end_message(to, begin);
+}
+
 static void send_record(const struct watched_call *call, bool is_checked) {
   const struct watched_format *format = &WATCH_CALLS[call->id];
   struct session session = {0};
@@ -248,6 +262,7 @@ static void send_record(const struct watched_call *call, bool is_checked) {
   }
   if (count == 0 && session.init != 0) objects[count++] = session.key;
   for (size_t i = 0; i < count; i++) put_object(&to, call->words[0], objects[i]);
+  if (is_checked) put_test(&to, call);
 
   to.keeps_mistakes = true;
   to.hides_secrets = !(is_checked && is_parsed(call));
