@@ -110,7 +110,9 @@ static void choose(void) {
     return;
   }
   void (*use_socket)(const char *, uid_t, const char *) = dlsym(library, USE_SOCKET);
-  if (is_running && use_socket != NULL) use_socket(found.endpoint.sun_path, found.owner, REAL_LIBRARY);
+  if (is_running && use_socket != NULL) {
+    use_socket(found.endpoint.sun_path, found.owner, REAL_LIBRARY);
+  }
   without_function = CKR_FUNCTION_NOT_SUPPORTED;
 #define LOOK_UP(name, parameters) chosen_##name = dlsym(library, #name);
   FUNCTIONS(LOOK_UP)

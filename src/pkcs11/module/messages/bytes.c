@@ -22,7 +22,8 @@ void buffer_begin(struct buffer *buffer) {
   buffer->bytes = buffer->own;
   buffer->length = 0;
   buffer->capacity = sizeof buffer->own;
-  buffer->is_full = buffer->keeps_mistakes = buffer->hides_secrets = buffer->doubts_pointers = false;
+  buffer->is_full = buffer->keeps_mistakes = false;
+  buffer->hides_secrets = buffer->doubts_pointers = false;
 }
 
 void buffer_end(struct buffer *buffer) {

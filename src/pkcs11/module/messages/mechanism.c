@@ -36,7 +36,8 @@ static CK_RV put_data(struct buffer *to, const unsigned char *bytes, CK_ULONG co
 /* Writes data that may be secret, such as the input of a key derivation. */
 static CK_RV put_input(struct buffer *to, const unsigned char *bytes, CK_ULONG count) {
   CK_RV rv = put_data(to, bytes, count);
-  if (rv == CKR_OK && to->hides_secrets && !to->is_full) wipe(to->bytes + to->length - count, count);
+  bool is_hidden = rv == CKR_OK && to->hides_secrets && !to->is_full;
+  if (is_hidden) wipe(to->bytes + to->length - count, count);
   return rv;
 }
 

@@ -70,7 +70,7 @@ EXPORTED void keyspan_use_socket(const char *socket, uid_t owner, const char *li
   snprintf(given.endpoint.sun_path, sizeof given.endpoint.sun_path, "%s", socket);
 }
 
-/* Opens a file beside the socket. Anyone can create a folder in /tmp, so its owner must be right. */
+/* Opens a file beside the socket. Anyone can create a folder in /tmp, so it checks the owner. */
 static int open_own(const struct daemon *daemon, const char *name, int mode, struct stat *status) {
   const char *socket = daemon->endpoint.sun_path, *slash = strrchr(socket, '/');
   char path[sizeof daemon->endpoint.sun_path + sizeof daemon->secret];
@@ -101,5 +101,7 @@ bool control_open(struct daemon *found) {
                    mmap(control, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED,
                         file, 0) != MAP_FAILED;
   close(file);
+  /* a worker that has given up its rights cannot read the secret again */
+  if (is_mapped) given = *found;
   return is_mapped;
 }

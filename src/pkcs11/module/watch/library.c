@@ -17,8 +17,10 @@ static atomic_ulong inside;
 static atomic_bool is_locked;
 
 void library_load(const char *path) {
-  if (library != NULL) return;
+  void *before = library;
   library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
+  if (before != NULL) dlclose(before);
+  real = (CK_FUNCTION_LIST){0};
   if (library == NULL) {
     snprintf(failure, sizeof failure, "%s", dlerror());
     return;

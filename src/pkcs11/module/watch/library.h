@@ -13,6 +13,7 @@ typedef CK_RV (*any_function)(CK_ULONG, CK_ULONG, CK_ULONG, CK_ULONG, CK_ULONG, 
 /* SoftHSM2's functions. They are NULL if it could not be loaded. */
 extern CK_FUNCTION_LIST real;
 
+/* The switch's library replaces the audit library's, which may be another build. */
 void library_load(const char *path);
 
 /* Prints why SoftHSM2 could not be loaded. */

@@ -70,7 +70,14 @@ static void in_child(void) {
 
 __attribute__((constructor)) static void guard_forks(void) { pthread_atfork(NULL, NULL, in_child); }
 
-__attribute__((destructor)) void link_close(void) {
+/* A signal handler may call exit while its thread has the lock. */
+__attribute__((destructor)) static void unload(void) {
+  if (pthread_mutex_trylock(&mutex) != 0) return;
+  disconnect(CLOSED);
+  pthread_mutex_unlock(&mutex);
+}
+
+void link_close(void) {
   pthread_mutex_lock(&mutex);
   disconnect(CLOSED);
   pthread_mutex_unlock(&mutex);

@@ -9,7 +9,7 @@ void losses_apply(const struct watched_call *call, unsigned losses);
 /* Makes the call, as if the lost objects that could not be destroyed were gone too. */
 CK_RV losses_call(const struct watched_call *call);
 
-/* Whether an error results from an injected loss of the login, which ends handles and operations. */
+/* Whether an error comes from an injected loss of the login, which also ends handles. */
 bool losses_explain(const struct watched_call *call);
 
 #endif

@@ -24,13 +24,18 @@ static void unlock(void) { pthread_mutex_unlock(&mutex); }
 
 __attribute__((constructor)) static void guard_forks(void) { pthread_atfork(lock, unlock, unlock); }
 
-__attribute__((destructor)) static void forget_all(void) {
-  lock();
+static void forget_all(void) {
   free(sessions);
   free(tokens);
   sessions = NULL;
   tokens = NULL;
   session_count = token_count = 0;
+}
+
+/* A signal handler may call exit while its thread has the lock. */
+__attribute__((destructor)) static void unload(void) {
+  if (pthread_mutex_trylock(&mutex) != 0) return;
+  forget_all();
   unlock();
 }
 
@@ -128,7 +133,9 @@ bool sessions_note(enum call_id id, const CK_ULONG *words) {
   switch (id) {
     case CALL_C_Initialize:
     case CALL_C_Finalize:
+      lock();
       forget_all();
+      unlock();
       return true;
     case CALL_C_OpenSession:
       add_session(words[0], *(const CK_SESSION_HANDLE *)words[4]);
