@@ -93,6 +93,12 @@ const HARMLESS_VALUES: Readonly<Record<string, readonly string[]>> = {
   'x-amz-object-annotation-directive': ['copy', 'exclude'],
 };
 
+/** The SDK for Java states the checksum of the body even in requests that have none. */
+const EMPTY_BODY_CHECKSUM: Readonly<Record<string, string>> = {
+  'x-amz-checksum-crc32': 'AAAAAA==',
+  'x-amz-sdk-checksum-algorithm': 'CRC32',
+};
+
 /**
  * Refuses whatever the operation would otherwise ignore.
  * @throws NotImplemented, InvalidArgument, UnexpectedContent
@@ -112,7 +118,7 @@ export function requireUnderstood({ query, headers, body }: S3Request, route: Ro
       throw unsupported(`${name}: ${value.slice(0, 64)}`);
     }
     const kind = name.startsWith(USER_METADATA) ? USER_METADATA : name;
-    if (accepted.has(kind)) continue;
+    if (accepted.has(kind) || EMPTY_BODY_CHECKSUM[name] === value) continue;
     if (!name.startsWith(SSE)) throw unsupported(`the header ${name} in ${operation}`);
     throw invalidArgument(name, `${name} header is not supported for this operation.`);
   }

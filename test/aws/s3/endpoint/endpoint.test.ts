@@ -153,6 +153,15 @@ test('with s3RequireTls, SSE-KMS and SSE-C need HTTPS', async () => {
   }
 });
 
+test.each(['GET /letters/a', 'HEAD /letters/a', 'GET /letters'])(
+  '%s may state the checksum of its empty body, as the SDK for Java does',
+  async (line) => {
+    const send = (crc: string) => scene.raw(line, { headers: { 'x-amz-checksum-crc32': crc } });
+    expect(await send('AAAAAA==')).toMatchObject({ status: 200 });
+    expect(await send('NSRBwg==')).toMatchObject({ status: 501 });
+  },
+);
+
 describe('a bad upload changes nothing', () => {
   const expectUnchanged = async (upload: () => Promise<unknown>): Promise<void> => {
     const before = scene.files();
