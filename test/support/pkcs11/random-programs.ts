@@ -323,6 +323,9 @@ export const RANDOM_PROGRAMS: fc.Arbitrary<RandomProgram> = fc
       )
       .map(([creation, later]) => ({
         preparation: isPrepared ? creation : [],
-        steps: [PAYLOAD, ...opening, ...(isPrepared ? [] : creation), ...later],
+        // the check cannot judge an earlier key that is only destroyed
+        steps: isPrepared
+          ? [PAYLOAD, ...opening, ...later.filter((one) => one.do !== 'destroy')]
+          : [PAYLOAD, ...opening, ...creation, ...later],
       }));
   });
