@@ -2,16 +2,16 @@ import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { callOperator, callLongRunning } from '../cli/operator-client.js';
-import type { JceClient } from '../cli/cloudhsm-client/jce-client.js';
-import { orderEndpoints } from '../cli/cluster-client.js';
-import { credentialVariables, readVariables } from '../cli/client-variables.js';
-import { homeModuleVariables } from '../cli/pkcs11/home-module.js';
-import { buildFault, type FaultSettings } from '../cli/simulation/fault.js';
-import { KeyspanClient, type Credentials } from '../client/client.js';
-import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
-import type { Home } from '../core/system/home.js';
-import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
+import type { JceClient } from '../cloudhsm-client/jce-client.js';
+import { orderEndpoints } from '../cluster-client.js';
+import { credentialVariables, readVariables } from '../client-variables.js';
+import { homeModuleVariables } from '../pkcs11/home-module.js';
+import { buildFault, type FaultSettings } from '../simulation/fault.js';
+import { KeyspanClient, type Credentials } from '../../client/client.js';
+import { newAccessKeyId, newSecretAccessKey } from '../../core/ids.js';
+import type { Home } from '../../core/system/home.js';
+import type { InstallationStatus, OperatorResults } from '../../protocol/keyspan/operator.js';
 import { SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { TestHsm } from './test-hsm.js';
@@ -141,7 +141,7 @@ export class Keyspan implements AsyncDisposable {
    * @throws KeyspanError KeyspanUsage if there is no default cluster
    */
   async jceProperties(): Promise<Readonly<Record<string, string>>> {
-    const { openJceClient } = await import('../cli/cloudhsm-client/jce-client.js');
+    const { openJceClient } = await import('../cloudhsm-client/jce-client.js');
     return (await (this.#jce ??= openJceClient(this.#home))).properties;
   }
 

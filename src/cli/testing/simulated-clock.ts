@@ -1,7 +1,7 @@
-import { callOperator, callLongRunning } from '../cli/operator-client.js';
-import { durationMs } from '../cli/simulation/clock.js';
-import type { Home } from '../core/system/home.js';
-import type { ClockStatus } from '../protocol/keyspan/operator.js';
+import { callOperator, callLongRunning } from '../operator-client.js';
+import { durationMs } from '../simulation/clock.js';
+import type { Home } from '../../core/system/home.js';
+import type { ClockStatus } from '../../protocol/keyspan/operator.js';
 
 /**
  * The installation's simulated clock, which governs key deletion, rotation and dates in policies.

@@ -1,5 +1,5 @@
-import { callOperator } from '../cli/operator-client.js';
-import type { Home } from '../core/system/home.js';
+import { callOperator } from '../operator-client.js';
+import type { Home } from '../../core/system/home.js';
 
 /**
  * The state that users had created at some point in time. `keyspan.restore` brings it back, any

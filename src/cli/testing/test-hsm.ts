@@ -1,9 +1,9 @@
-import { callOperator } from '../cli/operator-client.js';
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
-import { KeyspanError } from '../core/errors.js';
-import type { Home } from '../core/system/home.js';
-import { LIMITS } from '../core/limits.js';
-import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
+import { callOperator } from '../operator-client.js';
+import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { Home } from '../../core/system/home.js';
+import { LIMITS } from '../../core/limits.js';
+import type { HsmState, HsmStatus } from '../../protocol/keyspan/operator.js';
 
 const POLL_MS = 20;
 
