@@ -11,6 +11,8 @@ const TESTED_IN = [
   [/^scripts\/benchmarks\//, 'scripts/bench.'],
   [/^container\/|^\.dockerignore$/, 'scripts/container.'],
   [/^\.github\/workflows\//, 'scripts/release.'],
+  [/^(?:kits|scripts\/kits|src\/cli\/kit|src\/daemon\/testing)\//, 'kits/'],
+  [/^src\/cli\/testing\//, 'testing/'],
   [/^java\//, 'java/'],
   [/^native-config\/openssl\//, 'clients/openssl/'],
   [/^native-config\/redirect\//, 'cli/softhsm/redirect.'],
@@ -32,7 +34,7 @@ const TESTED_IN = [
 ];
 
 export const isSource = (path) =>
-  /^(?:src|java|native-config|softhsm)\//.test(path) && !path.endsWith('.md');
+  /^(?:src|java|kits|native-config|softhsm)\//.test(path) && !path.endsWith('.md');
 
 /** Of several tests that are not a file's own, the slow ones run only if there is no other. */
 function preferQuick(tests) {

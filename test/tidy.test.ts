@@ -32,6 +32,7 @@ const everything = readFiles(root, [
   'scripts',
   'docs',
   'java',
+  'kits',
   'native-config',
   'softhsm',
 ]);

@@ -90,6 +90,31 @@ jobs:
           path: ${{ runner.temp }}/release/*.tar.gz
           if-no-files-found: error
 
+  kits:
+    needs: archive
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 22 }
+      - uses: actions/setup-java@v4
+        with: { distribution: temurin, java-version: 17 }
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: release-archive-*
+          merge-multiple: true
+          path: ${{ runner.temp }}/release
+      - run: scripts/release kits "$RUNNER_TEMP/release"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-kits
+          path: |
+            ${{ runner.temp }}/release/*.whl
+            ${{ runner.temp }}/release/maven-*
+            ${{ runner.temp }}/release/go-*
+          if-no-files-found: error
+
   try:
     needs: pack
     strategy:
@@ -114,7 +139,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [test, archive, try]
+    needs: [test, archive, kits, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -150,6 +150,7 @@ export class Events {
   readonly #eventIdPrefix = randomUUID().slice(0, 24);
   readonly #records = new CallRecords();
   #watcher: ((request: CompletedRequest) => void) | undefined;
+  #failureWatcher: ((record: string) => void) | undefined;
   #calls = 0;
   #timeMs = Number.NaN;
   #time = '';
@@ -181,7 +182,9 @@ export class Events {
     this.#calls += 1;
     const time = this.#now();
     const eventId = this.getEventId(this.#calls);
-    this.#log.writeLine(this.#records.format(event, { time: toSecond(time), eventId }), time);
+    const record = this.#records.format(event, { time: toSecond(time), eventId });
+    this.#log.writeLine(record, time);
+    if (event.code !== undefined) this.#failureWatcher?.(`${record}}`);
     return this.#calls;
   }
 
@@ -220,6 +223,7 @@ export class Events {
     const time = this.#now();
     const record = refusalRecord({ ...call, door, peer, code }, toSecond(time));
     this.#log.writeLine(record, time);
+    this.#failureWatcher?.(`${record}}`);
   }
 
   serviceEvent(event: ServiceEvent): void {
@@ -248,6 +252,7 @@ export class Events {
 
   keyStoreFailureEvent(event: KeyStoreFailureEvent): void {
     this.#write('key-store.failed', event);
+    this.#failureWatcher?.(JSON.stringify({ time: this.#now(), event: 'key-store.failed', ...event }));
   }
 
   faultEvent(event: FaultEvent): void {
@@ -262,6 +267,11 @@ export class Events {
   /** Sets or removes the one function that sees every request. It must be quick and not throw. */
   watchRequests(watcher: ((request: CompletedRequest) => void) | undefined): void {
     this.#watcher = watcher;
+  }
+
+  /** Sets the one function that gets the record of each failed AWS request, as JSON. */
+  watchFailures(watcher: (record: string) => void): void {
+    this.#failureWatcher = watcher;
   }
 
   daemonEvent(event: DaemonEvent): void {

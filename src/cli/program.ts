@@ -115,6 +115,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
     ['snapshot', () => import('./simulation/snapshot.js')],
     ['clock', () => import('./simulation/clock.js')],
     ['fault', () => import('./simulation/fault.js')],
+    ['kit', () => import('./kit/kit.js')],
     ['load', () => import('./simulation/load.js')],
   ],
   'Several machines:': [

@@ -82,6 +82,30 @@ export function findOwnEndpoints(environment: NodeJS.ProcessEnv): string[] {
   return [GLOBAL, ...listVariables()].filter((name) => environment[name] === url);
 }
 
+/** The system properties in which AWS's SDK for Java looks before it reads the environment. */
+export function toJavaProperties(variables: Variables): Variables {
+  const properties = Object.entries(JAVA_PROPERTIES).flatMap(([variable, property]) => {
+    const value = variables[variable];
+    return value === undefined ? [] : [[`aws.${property}`, value] as const];
+  });
+  return Object.fromEntries(properties);
+}
+
+const JAVA_PROPERTIES: Variables = {
+  AWS_REGION: 'region',
+  AWS_ACCESS_KEY_ID: 'accessKeyId',
+  AWS_SECRET_ACCESS_KEY: 'secretAccessKey',
+  [GLOBAL]: 'endpointUrl',
+  AWS_ENDPOINT_URL_KMS: 'endpointUrlKms',
+  AWS_ENDPOINT_URL_CLOUDHSM_V2: 'endpointUrlCloudHsmV2',
+  AWS_ENDPOINT_URL_IAM: 'endpointUrlIam',
+  AWS_ENDPOINT_URL_STS: 'endpointUrlSts',
+  AWS_ENDPOINT_URL_EC2: 'endpointUrlEc2',
+  AWS_ENDPOINT_URL_S3: 'endpointUrlS3',
+  AWS_ENDPOINT_URL_CLOUDWATCH_LOGS: 'endpointUrlCloudWatchLogs',
+  AWS_ENDPOINT_URL_CLOUDTRAIL: 'endpointUrlCloudTrail',
+};
+
 const listVariables = (): string[] => Object.values(SERVICES).map(({ variable }) => variable);
 
 /** The endpoint accepts HTTP and HTTPS on one port. */

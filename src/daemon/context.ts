@@ -12,6 +12,7 @@ import type { Cleanup } from './cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { CallFaults } from './faults/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
+import type { RunningTests } from './testing/running-tests.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
 export interface Endpoint {
@@ -53,6 +54,7 @@ export interface DaemonContext {
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;
   readonly events: Events;
+  readonly tests: RunningTests;
   /** present with `--faults` */
   readonly faults?: CallFaults | undefined;
   readonly state: () => DaemonState;

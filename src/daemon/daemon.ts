@@ -12,6 +12,7 @@ import { CallFaults } from './faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
+import { RunningTests } from './testing/running-tests.js';
 import { warnOfSeed } from './seed/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
 
@@ -45,6 +46,8 @@ export async function startDaemon(
     const clock = cleanup.use(await OperatorClock.open(store));
     const audit = cleanup.use(await openAudit({ home: config.home, store: local, sealer, log }));
     const events = new Events(audit, clock);
+    const tests = new RunningTests();
+    events.watchFailures((record) => tests.noteRefusal(record));
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
@@ -56,6 +59,7 @@ export async function startDaemon(
       clock,
       simulated: () => clock.simulated(),
       events,
+      tests,
       faults: config.faults ? new CallFaults({ events, isFollower: store.isShared }) : undefined,
       state: () => state,
       ending,

@@ -68,6 +68,7 @@ export async function openOperatorSocket(
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
     ...tracing.handlers,
+    ...context.tests.handlers(),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...daemonHandlers(context, status),
     ...SINGLE_MACHINE_HANDLERS,

@@ -10,6 +10,7 @@ export type {
 } from '../cli/testing/simulated-clock.js';
 export type { InstallationSnapshot } from '../cli/testing/installation-snapshot.js';
 export type { TestHsm } from '../cli/testing/test-hsm.js';
+export type { TestToken } from '../cli/testing/test-token.js';
 export { startKeyspan, type KeyspanOptions };
 
 /**

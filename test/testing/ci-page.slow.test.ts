@@ -146,13 +146,6 @@ describe('a program', () => {
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
     expect(await outputIn(project, ['node', program])).toMatch(/Tests: +2 passed/);
   });
-
-  test('using pytest takes an HSM down', async () => {
-    const project = installed.project('examples/pytest');
-    writeFileSync(join(project, 'test_page.py'), blockIn('Python', 'python'));
-    const words = ['/usr/bin/python3', '-m', 'pytest', '-p', 'no:cacheprovider', 'test_page.py'];
-    expect(await outputIn(project, words, installed.withoutNpm)).toMatch(/1 passed/);
-  });
 });
 
 test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {

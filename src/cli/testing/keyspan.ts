@@ -3,18 +3,21 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { callOperator, callLongRunning } from '../operator-client.js';
-import type { JceClient } from '../cloudhsm-client/jce-client.js';
 import { orderEndpoints } from '../cluster-client.js';
 import { credentialVariables, readVariables } from '../client-variables.js';
+import type { JceClient } from '../cloudhsm-client/jce-client.js';
 import { homeModuleVariables } from '../pkcs11/home-module.js';
 import { buildFault, type FaultSettings } from '../simulation/fault.js';
 import { KeyspanClient, type Credentials } from '../../client/client.js';
+import { KeyspanError } from '../../core/errors.js';
 import { newAccessKeyId, newSecretAccessKey } from '../../core/ids.js';
 import type { Home } from '../../core/system/home.js';
 import type { InstallationStatus, OperatorResults } from '../../protocol/keyspan/operator.js';
-import { SimulatedClock } from './simulated-clock.js';
+import { rememberClock, SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
-import { TestHsm } from './test-hsm.js';
+import { rememberHsms, TestHsm } from './test-hsm.js';
+import { FAULTS, HSMS, TestScope, type Runner } from './test-scope.js';
+import { createToken, type TestToken } from './test-token.js';
 
 /** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
 export interface AwsAccess {
@@ -35,7 +38,12 @@ export interface TestAccount {
 /** A fault needs one of `call`, `action` and `hsm`, which is `a` for the HSM in zone a. */
 export interface TestFault extends Partial<FaultSettings> {}
 
-/** A running installation, as `startKeyspan` and `connectKeyspan` return it. */
+interface Found {
+  readonly status: InstallationStatus;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** A running installation, as `startKeyspan`, `connectKeyspan` and `beginTest` return it. */
 export class Keyspan implements AsyncDisposable {
   /** the installation's directory, for `keyspan --home` */
   readonly home: string;
@@ -50,7 +58,11 @@ export class Keyspan implements AsyncDisposable {
    * `KEYSPAN_PKCS11_MODULE` is a module that finds this installation without any variable
    */
   readonly env: Readonly<Record<string, string>>;
+  /** the installation's PKCS #11 module, and its first token */
+  readonly pkcs11: TestToken;
   readonly clock: SimulatedClock;
+  readonly #found: Found;
+  readonly #test: TestScope | undefined;
   readonly #home: Home;
   readonly #end: () => Promise<void>;
   readonly #clients: KeyspanClient[] = [];
@@ -58,8 +70,9 @@ export class Keyspan implements AsyncDisposable {
 
   private constructor(
     home: Home,
-    found: { readonly status: InstallationStatus; readonly env: Readonly<Record<string, string>> },
+    found: Found,
     end: () => Promise<void>,
+    test?: TestScope,
   ) {
     const { status, env } = found;
     const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } =
@@ -73,7 +86,15 @@ export class Keyspan implements AsyncDisposable {
       region: status.region,
       credentials: { accessKeyId, secretAccessKey },
     };
-    this.clock = new SimulatedClock(home);
+    this.pkcs11 = {
+      module: env['KEYSPAN_PKCS11_MODULE'] ?? '',
+      label: env['KEYSPAN_P11_TOKEN'] ?? '',
+      slot: Number(env['KEYSPAN_P11_SLOT'] ?? 0),
+      pin: env['KEYSPAN_P11_PIN'] ?? '',
+    };
+    this.clock = new SimulatedClock(home, () => this.#beforeClockMoves());
+    this.#found = found;
+    this.#test = test;
     this.#home = home;
     this.#end = end;
   }
@@ -96,11 +117,46 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
+   * Returns the installation as one test sees it. Its `stop` ends the test: it clears the test's
+   * faults, brings back its HSMs, resets its clock, and deletes its tokens and snapshots. A test
+   * that disturbs the installation first waits for the tests of other processes to end.
+   */
+  async beginTest(name: string): Promise<Keyspan> {
+    return await this.beginTestOf({ pid: process.pid }, name);
+  }
+
+  /** @internal */
+  async beginTestOf(runner: Runner, name: string): Promise<Keyspan> {
+    const test = await TestScope.begin(this.#home, name, runner);
+    return new Keyspan(this.#home, this.#found, () => test.end(), test);
+  }
+
+  /** Says what was refused since `beginTest`, and why. It is empty if nothing was. */
+  async refusals(): Promise<string> {
+    return await this.#requireTest().describeRefusals();
+  }
+
+  /** Takes a snapshot, which is restored when the test of `beginTest` ends. */
+  async restoreAfterTest(): Promise<void> {
+    const test = this.#requireTest();
+    const snapshot = await this.snapshot();
+    test.defer(() => callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id }));
+  }
+
+  /** Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. */
+  async token(): Promise<TestToken> {
+    this.#test?.requireRunning();
+    const { token, remove } = await createToken(this.#home, this.pkcs11);
+    this.#test?.defer(remove);
+    return token;
+  }
+
+  /**
    * Selects an HSM, to take it down and bring it back.
    * @param name `a` for the HSM in zone a, or an id
    */
   hsm(name: string): TestHsm {
-    return new TestHsm(this.#home, name);
+    return new TestHsm(this.#home, name, () => this.#beforeHsmsChange());
   }
 
   /**
@@ -112,7 +168,14 @@ export class Keyspan implements AsyncDisposable {
   async fault(fault: TestFault): Promise<void> {
     const findId = async (name: string): Promise<string> => (await this.hsm(name).status()).id;
     const params = await buildFault({ when: 'before', nth: 1, times: 1, ...fault }, findId);
-    await callOperator(this.#home, 'FaultAdd', params);
+    await this.#test?.claim();
+    if (fault.hsm !== undefined) await this.#beforeHsmsChange();
+    await callOperator(this.#home, 'FaultAdd', params).catch((error: Error) => {
+      if (!error.message.includes('up --faults')) throw error;
+      const message = 'Faults need --faults on the command that started this installation.';
+      throw Object.assign(error, { message });
+    });
+    await this.#test?.deferOnce(FAULTS, () => () => callOperator(this.#home, 'FaultClear'));
   }
 
   /** Lists the faults. Those of `call` and `action` stay listed, and say how often they `fired`. */
@@ -122,6 +185,7 @@ export class Keyspan implements AsyncDisposable {
 
   /** Removes all faults. */
   async clearFaults(): Promise<void> {
+    await this.#test?.claim();
     await callOperator(this.#home, 'FaultClear');
   }
 
@@ -151,6 +215,7 @@ export class Keyspan implements AsyncDisposable {
     const credentials = { accessKeyId: newAccessKeyId(), secretAccessKey: newSecretAccessKey() };
     const accessKey = { id: credentials.accessKeyId, secret: credentials.secretAccessKey };
     await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
+    await this.#test?.addAccount(id);
     const env = { ...this.env, ...credentialVariables(credentials) };
     return { id, aws: { ...this.aws, credentials }, env };
   }
@@ -180,16 +245,24 @@ export class Keyspan implements AsyncDisposable {
    * @throws KeyspanError KeyspanRefused if there are too many snapshots
    */
   async snapshot(): Promise<InstallationSnapshot> {
+    // a restore would undo what other processes' tests do from now on
+    await this.#test?.claim();
     const { id } = await callLongRunning(this.#home, 'SnapshotTake', {});
+    this.#test?.defer(async () => {
+      const { snapshots } = await callOperator(this.#home, 'SnapshotList');
+      if (snapshots.some((one) => one.id === id))
+        await callOperator(this.#home, 'SnapshotDelete', { id });
+    });
     return new InstallationSnapshot(this.#home, id);
   }
 
   /** Undoes everything since a snapshot. Keys that were destroyed in the meantime work again. */
   async restore(snapshot: Pick<InstallationSnapshot, 'id'>): Promise<void> {
+    await this.#test?.claim();
     await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
   }
 
-  /** Closes the clients, and stops the installation if this process started it. */
+  /** Closes the clients. Then it ends the test, or stops an installation that it started. */
   async stop(): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();
@@ -198,5 +271,25 @@ export class Keyspan implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
+  }
+
+  async #beforeHsmsChange(): Promise<void> {
+    await this.#test?.claim();
+    await this.#test?.deferOnce(HSMS, () => rememberHsms(this.#home));
+  }
+
+  async #beforeClockMoves(): Promise<void> {
+    if (!this.#test) return;
+    const { othersWait } = await this.#test.claim();
+    await this.#test.deferOnce('clock', async () => {
+      // the keys of the waiting tests may rotate or be deleted in the meantime
+      if (othersWait) await this.restoreAfterTest();
+      return await rememberClock(this.#home);
+    });
+  }
+
+  #requireTest(): TestScope {
+    if (this.#test) return this.#test;
+    throw new KeyspanError('KeyspanUsage', 'This works only within a test.');
   }
 }

@@ -9,8 +9,10 @@ import type { ClockStatus } from '../../protocol/keyspan/operator.js';
  */
 export class SimulatedClock {
   readonly #home: Home;
+  readonly #beforeChange: () => Promise<void>;
 
-  constructor(home: Home) {
+  constructor(home: Home, beforeChange = async (): Promise<void> => undefined) {
+    this.#beforeChange = beforeChange;
     this.#home = home;
   }
 
@@ -21,20 +23,24 @@ export class SimulatedClock {
 
   /**
    * Advances the clock, and returns when everything that became due has been processed.
-   * @param by a duration such as `30d`, `12h` or `1w2d`; `-1d` moves the clock back
+   * @param by a duration such as `30d`, `12h` or `1w2d`, or milliseconds; `-1d` moves it back
    * @throws KeyspanError KeyspanUsage for an invalid duration
    */
-  async advance(by: string): Promise<Date> {
-    return await this.#move(durationMs(by));
+  async advance(by: string | number): Promise<Date> {
+    const ms = typeof by === 'number' ? by : durationMs(by);
+    await this.#beforeChange();
+    return await this.#move(ms);
   }
 
   /** Like `advance`, but moves the clock to a given date. */
   async set(date: Date): Promise<Date> {
+    await this.#beforeChange();
     return await this.#move(date.getTime() - (await this.now()).getTime());
   }
 
   /** Resets the clock to the machine's time. */
   async reset(): Promise<Date> {
+    await this.#beforeChange();
     return toDate(await callLongRunning(this.#home, 'ClockReset', { force: true }));
   }
 
@@ -45,3 +51,12 @@ export class SimulatedClock {
 }
 
 const toDate = ({ civil }: ClockStatus): Date => new Date(civil);
+
+/** @returns a function that gives the clock the offset that it has now */
+export async function rememberClock(home: Home): Promise<() => Promise<void>> {
+  const { offsetMs } = await callOperator(home, 'ClockShow');
+  return async () => {
+    const byMs = offsetMs - (await callOperator(home, 'ClockShow')).offsetMs;
+    if (byMs !== 0) await callLongRunning(home, 'ClockAdvance', { byMs, force: true });
+  };
+}

@@ -11,8 +11,10 @@ const POLL_MS = 20;
 export class TestHsm {
   readonly #home: Home;
   readonly #name: string;
+  readonly #beforeChange: () => Promise<void>;
 
-  constructor(home: Home, name: string) {
+  constructor(home: Home, name: string, beforeChange = async (): Promise<void> => undefined) {
+    this.#beforeChange = beforeChange;
     this.#home = home;
     this.#name = name;
   }
@@ -47,7 +49,9 @@ export class TestHsm {
 
   /** Kills its process, which then restarts automatically. */
   async crash(): Promise<void> {
-    await callOperator(this.#home, 'HsmCrash', { id: (await this.status()).id });
+    const { id } = await this.status();
+    await this.#beforeChange();
+    await callOperator(this.#home, 'HsmCrash', { id });
   }
 
   /** Starts or resumes it, and returns when it is back in service. */
@@ -60,6 +64,7 @@ export class TestHsm {
     wanted: HsmState,
   ): Promise<void> {
     const { id } = await this.status();
+    await this.#beforeChange();
     await callOperator(this.#home, action, { id });
     const deadline = deadlineIn(LIMITS.work_timeout_ms);
     for (let state: HsmState | undefined; state !== wanted;) {
@@ -71,3 +76,16 @@ export class TestHsm {
     }
   }
 }
+
+/** @returns a function that brings back the HSMs that are in service now */
+export async function rememberHsms(home: Home): Promise<() => Promise<void>> {
+  const list = async (): Promise<readonly HsmStatus[]> =>
+    (await callOperator(home, 'Status')).cluster?.hsms ?? [];
+  const active = new Set((await list()).filter(isActive).map(({ id }) => id));
+  return async () => {
+    const down = (await list()).filter((hsm) => active.has(hsm.id) && !isActive(hsm));
+    await Promise.all(down.map(({ id }) => new TestHsm(home, id).start()));
+  };
+}
+
+const isActive = ({ state }: HsmStatus): boolean => state === 'ACTIVE';

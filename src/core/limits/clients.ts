@@ -58,4 +58,12 @@ export const CLIENT_LIMITS = {
   cli_data_file_max_bytes: 16_384,
   /** after this long, a daemon whose home is about to be deleted is killed */
   ephemeral_stop_timeout_ms: 30_000,
+  // test kits
+  tests_running_max: 4_096,
+  /** longer names are cut */
+  test_name_max_chars: 512,
+  /** the failed requests in a test's report */
+  test_refusals_max: 20,
+  /** the refusals of a test's further accounts are also reported to parallel tests */
+  test_accounts_max: 100,
 } as const;

@@ -22,6 +22,7 @@ import {
   type TracePage,
 } from './pkcs11-trace.js';
 import { DRILL_ACTIONS, type DrillResults } from './drill.js';
+import { TEST_ACTIONS, type TestResults } from './test-actions.js';
 import { MACHINE_ACTIONS, type MachineResults, type MachineStatus } from './machines.js';
 
 /**
@@ -271,6 +272,7 @@ export const OPERATOR_ACTIONS = {
   FaultList: empty,
   FaultClear: empty,
   ...DRILL_ACTIONS,
+  ...TEST_ACTIONS,
   ...MACHINE_ACTIONS,
   StoreAdopt: object({ cluster }),
   ClusterEndpoints: object({ cluster }),
@@ -322,6 +324,7 @@ export interface OperatorResults
     CredentialResults,
     XksResults,
     DrillResults,
+    TestResults,
     MachineResults,
     ConsoleActionResults,
     HsmSessionResults,

@@ -1,6 +1,7 @@
 import type { Connection, ConnectionSecrets } from '../../../protocol/keyspan/application-views.js';
 import { sh } from '../state/shell-words.js';
 import { pkcs11Tool } from '../tokens/pkcs11-tool.js';
+import { KITS } from './kit-snippets.js';
 
 /** A connection, with what the live frames say about the installation. */
 export interface Target extends Connection {
@@ -158,6 +159,7 @@ export const CLIENTS: readonly [Client, ...Client[]] = [
       "Lists a token's objects, or the slots if there is no token. The tool is part of OpenSC.",
     write: pkcs11,
   },
+  ...KITS.map(({ file, command, ...client }) => ({ ...client, write: () => ({ file, command }) })),
 ];
 
 /** The variables that the snippets read, for a place where `keyspan env` cannot run. */

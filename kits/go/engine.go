@@ -1,0 +1,126 @@
+package keyspan
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+const howToInstall = "Unpack Keyspan's archive, keyspan-VERSION-PLATFORM.tar.gz, and put its bin " +
+	"folder on the PATH, or set KEYSPAN_COMMAND to its bin/keyspan. In a checkout of Keyspan, " +
+	"`./scripts/package out` builds the archive"
+
+// An engine is a connection to `keyspan kit`, which has all the logic. Its process ends when this
+// one does.
+type engine struct {
+	mutex   sync.Mutex
+	input   io.WriteCloser
+	output  *bufio.Reader
+	id      int
+	err     error
+	started struct {
+		Home    string
+		PKCS11  Token
+		Account describedAccount
+	}
+}
+
+type params map[string]any
+
+var (
+	enginesMutex sync.Mutex
+	engines      = map[string]*engine{}
+	// what Setenv changes later must not look like a surrounding `keyspan run`
+	environment = os.Environ()
+)
+
+// findEngine starts an engine for each list of options, once.
+func findEngine(options []string) (*engine, error) {
+	// `go test` reuses a result unless a variable that the test has read has changed
+	os.Getenv("KEYSPAN_HOME")
+	enginesMutex.Lock()
+	defer enginesMutex.Unlock()
+	key := strings.Join(options, "\x00")
+	if engines[key] == nil {
+		e := &engine{}
+		e.err = e.start(options)
+		engines[key] = e
+	}
+	return engines[key], engines[key].err
+}
+
+func (e *engine) start(options []string) error {
+	name := os.Getenv("KEYSPAN_COMMAND")
+	if name == "" {
+		name = "keyspan"
+	}
+	// the packages of one `go test` have the same parent
+	run := strconv.Itoa(os.Getppid())
+	command := exec.Command(name, append([]string{"kit", "--protocol", "1", "--share", run}, options...)...)
+	command.Env = environment
+	// it must outlive a killed process group, to clean up
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	output, err := command.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	command.Stderr = command.Stdout
+	if e.input, err = command.StdinPipe(); err != nil {
+		return err
+	}
+	if err := command.Start(); err != nil {
+		return fmt.Errorf("%w. %s", err, howToInstall)
+	}
+	e.output = bufio.NewReader(output)
+	return e.receive(&e.started)
+}
+
+func (e *engine) call(method string, given params, result any) error {
+	e.mutex.Lock()
+	defer e.mutex.Unlock()
+	e.id++
+	request, err := json.Marshal(params{"id": e.id, "method": method, "params": given})
+	if err != nil {
+		return err
+	}
+	// if the process has gone, its last words say why
+	_, _ = e.input.Write(append(request, '\n'))
+	return e.receive(result)
+}
+
+func (e *engine) receive(result any) error {
+	notes := ""
+	for {
+		line, err := e.output.ReadString('\n')
+		if err != nil {
+			if notes = strings.TrimSpace(notes + line); notes == "" {
+				notes = "Keyspan's process has ended"
+			}
+			return errors.New(notes)
+		}
+		if !strings.HasPrefix(line, `{"id"`) {
+			notes += line
+			continue
+		}
+		fmt.Fprint(os.Stderr, notes)
+		reply := struct {
+			Result any
+			Error  *struct{ Code, Message string }
+		}{Result: result}
+		if err := json.Unmarshal([]byte(line), &reply); err != nil {
+			return err
+		}
+		if reply.Error != nil {
+			return fmt.Errorf("%s: %s", reply.Error.Code, reply.Error.Message)
+		}
+		return nil
+	}
+}

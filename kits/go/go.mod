@@ -1,0 +1,3 @@
+module keyspan.test/keyspan
+
+go 1.19

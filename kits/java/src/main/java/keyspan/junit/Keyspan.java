@@ -1,0 +1,264 @@
+package keyspan.junit;
+
+import java.net.URI;
+import java.nio.file.Path;
+import java.security.Provider;
+import java.security.Security;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * A running installation, as a whole or as one test sees it. Its methods throw {@link
+ * KeyspanException} if Keyspan refuses them.
+ */
+public final class Keyspan implements AutoCloseable {
+  private static final String JCE_PROVIDER =
+      "/com/amazonaws/cloudhsm/jce/provider/CloudHsmProvider.class";
+
+  private final Engine engine;
+  private final Object test;
+
+  /** The settings for a client of the AWS SDK. */
+  public record Aws(URI endpoint, String region, String accessKeyId, String secretAccessKey) {}
+
+  /** An AWS account. {@code env} has the variables for programs that use it. */
+  public record Account(String id, Aws aws, Map<String, String> env) {
+    /** Makes the SDK's default credentials those of this account, until the test ends. */
+    public void setSystemProperties() {
+      System.setProperty("aws.accessKeyId", aws.accessKeyId());
+      System.setProperty("aws.secretAccessKey", aws.secretAccessKey());
+    }
+  }
+
+  /** What a PKCS #11 application needs. The module's path alone leads to the installation. */
+  public record Token(Path module, String label, String pin, long slot) {
+    /** Returns a SunPKCS11 provider for this token. Load its key store with the PIN to log in. */
+    public Provider sunPkcs11() {
+      String config = "--name=Keyspan\nlibrary=\"" + module + "\"\nslot=" + slot;
+      return Security.getProvider("SunPKCS11").configure(config);
+    }
+  }
+
+  private Keyspan(Engine engine, Object test) {
+    this.engine = engine;
+    this.test = test;
+  }
+
+  /** Starts an installation with the options of {@code keyspan run}, or joins a surrounding one. */
+  public static Keyspan start(String... options) {
+    return new Keyspan(new Engine(List.of(options)), null);
+  }
+
+  /** Returns the installation for one test. Closing that undoes its kills and faults. */
+  public Keyspan beginTest(String name) {
+    return new Keyspan(engine, engine.call("begin", Map.of("name", name)).get("test"));
+  }
+
+  /** Returns the settings for the installation's own account, which has a seed's keys. */
+  public Aws aws() {
+    return root().aws();
+  }
+
+  public String accountId() {
+    return root().id();
+  }
+
+  /** Returns the variables for programs that use the installation. */
+  public Map<String, String> env() {
+    return root().env();
+  }
+
+  /** Returns the directory for {@code keyspan --home}. */
+  public Path home() {
+    return Path.of((String) engine.started.get("home"));
+  }
+
+  /** Returns the installation's first token. */
+  public Token pkcs11() {
+    return toToken((Map<?, ?>) engine.started.get("pkcs11"));
+  }
+
+  /** Returns the system properties that point AWS's SDK and JCE provider at the installation. */
+  public Map<String, String> systemProperties() {
+    boolean hasProvider = Keyspan.class.getResource(JCE_PROVIDER) != null;
+    return toStrings(call("java", Map.of("jce", hasProvider)).get("properties"));
+  }
+
+  /** Creates an empty account. No other account can see its keys. */
+  public Account newAccount() {
+    return toAccount(call("account", Map.of()));
+  }
+
+  /** Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. */
+  public Token newToken() {
+    return toToken(call("token", Map.of()));
+  }
+
+  /** Adds what is missing of a seed file. */
+  public void seed(Path file) {
+    call("seed", Map.of("seed", file.toAbsolutePath()));
+  }
+
+  /** Adds what is missing of a seed, given as maps and lists. */
+  public void seed(Map<String, ?> content) {
+    call("seed", Map.of("seed", content));
+  }
+
+  /** Saves keys, policies, users, tokens and the clock for {@link #restore}. */
+  public String snapshot() {
+    return (String) call("snapshot", Map.of()).get("snapshot");
+  }
+
+  public void restore(String snapshot) {
+    call("restore", Map.of("snapshot", snapshot));
+  }
+
+  /** When the test ends, undoes all that it does from now on. */
+  public void restoreAfterTest() {
+    call("restoreAfterTest", Map.of());
+  }
+
+  /** Selects an HSM by its zone, such as {@code a}, or by its id. */
+  public Hsm hsm(String name) {
+    return new Hsm(name);
+  }
+
+  public Clock clock() {
+    return new Clock();
+  }
+
+  /** Injects a fault until the test ends. */
+  public void fault(Fault fault) {
+    call("fault", fault.params);
+  }
+
+  public List<Fault.Status> faults() {
+    return ((List<?>) call("faults", Map.of()).get("faults"))
+        .stream().map(fault -> toStatus((Map<?, ?>) fault)).toList();
+  }
+
+  public void clearFaults() {
+    call("clearFaults", Map.of());
+  }
+
+  /** Says what Keyspan has refused during the test, and why. It is empty if nothing was. */
+  public String refusals() {
+    return (String) call("refusals", Map.of()).get("text");
+  }
+
+  /** Ends the test, or else leaves the installation, which stops if nothing else uses it. */
+  @Override
+  public void close() {
+    if (test == null) {
+      engine.close();
+    } else {
+      call("end", Map.of());
+    }
+  }
+
+  /** One HSM of the cluster. It is back in service when the test has ended. */
+  public final class Hsm {
+    private final String name;
+
+    private Hsm(String name) {
+      this.name = name;
+    }
+
+    /** Returns ACTIVE, KILLED, PAUSED or another state of {@code keyspan hsm list}. */
+    public String state() {
+      return (String) call("hsm", Map.of("name", name)).get("state");
+    }
+
+    /** Kills its process. It stays down until {@link #start}. */
+    public void kill() {
+      call("hsm", Map.of("name", name, "action", "kill"));
+    }
+
+    /** Stops it cleanly. */
+    public void stop() {
+      call("hsm", Map.of("name", name, "action", "stop"));
+    }
+
+    /** Suspends it, like a machine that hangs. */
+    public void pause() {
+      call("hsm", Map.of("name", name, "action", "pause"));
+    }
+
+    /** Kills its process, which then restarts by itself. */
+    public void crash() {
+      call("hsm", Map.of("name", name, "action", "crash"));
+    }
+
+    /** Starts or resumes it, and returns when it is in service. */
+    public void start() {
+      call("hsm", Map.of("name", name, "action", "start"));
+    }
+  }
+
+  /** The simulated clock, which governs deletion, rotation and dates in policies. */
+  public final class Clock {
+    private Clock() {}
+
+    public Instant now() {
+      return time("now", Map.of());
+    }
+
+    /** Moves it, and returns when all that has become due is processed. */
+    public Instant advance(Duration by) {
+      return time("advance", Map.of("by", by.toMillis()));
+    }
+
+    public Instant set(Instant to) {
+      return time("setClock", Map.of("time", to.toEpochMilli()));
+    }
+
+    public Instant reset() {
+      return time("resetClock", Map.of());
+    }
+
+    private Instant time(String method, Map<String, ?> params) {
+      return Instant.ofEpochMilli((Long) call(method, params).get("time"));
+    }
+  }
+
+  private Map<?, ?> call(String method, Map<String, ?> given) {
+    Map<String, Object> params = new HashMap<>(given);
+    if (test != null) {
+      params.put("test", test);
+    }
+    return engine.call(method, params);
+  }
+
+  private Account root() {
+    return toAccount((Map<?, ?>) engine.started.get("account"));
+  }
+
+  private static Account toAccount(Map<?, ?> account) {
+    Map<String, String> aws = toStrings(account.get("aws"));
+    URI endpoint = URI.create(aws.get("endpoint"));
+    return new Account(
+        (String) account.get("id"),
+        new Aws(endpoint, aws.get("region"), aws.get("accessKeyId"), aws.get("secretAccessKey")),
+        toStrings(account.get("env")));
+  }
+
+  private static Token toToken(Map<?, ?> token) {
+    Map<String, String> text = toStrings(token);
+    Path module = Path.of(text.get("module"));
+    return new Token(module, text.get("label"), text.get("pin"), (Long) token.get("slot"));
+  }
+
+  private static Fault.Status toStatus(Map<?, ?> fault) {
+    String operation = (String) fault.get("operation");
+    return new Fault.Status(operation, (Long) fault.get("seen"), (Long) fault.get("fired"));
+  }
+
+  private static Map<String, String> toStrings(Object map) {
+    Map<String, String> strings = new HashMap<>();
+    ((Map<?, ?>) map).forEach((name, value) -> strings.put((String) name, value.toString()));
+    return Map.copyOf(strings);
+  }
+}

@@ -1,0 +1,101 @@
+"""The connection to `keyspan kit`, which has all the logic."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+
+class KeyspanError(Exception):
+    """Keyspan could not start, or refused a request. `code` is one of its error codes."""
+
+    def __init__(self, message: str, code: str = "KeyspanConnection") -> None:
+        super().__init__(message)
+        self.code = code
+
+
+def find_command() -> str:
+    bundled = Path(__file__).parent / "archive" / "bin" / "keyspan"
+    return os.environ.get("KEYSPAN_COMMAND") or (str(bundled) if bundled.exists() else "keyspan")
+
+
+class Engine:
+    """One process, which ends when this one does."""
+
+    def __init__(self, options: Sequence[str]) -> None:
+        command = [find_command(), "kit", "--protocol", "1", *options]
+        try:
+            self._process = subprocess.Popen(
+                command,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                encoding="utf-8",
+                errors="replace",
+                # it must outlive a killed process group, to clean up
+                start_new_session=True,
+            )
+        except OSError as error:
+            message = f"Cannot run {command[0]}: {error.strerror}."
+            raise KeyspanError(message, "KeyspanConfig") from None
+        assert self._process.stdin and self._process.stdout
+        self._input, self._output = self._process.stdin, self._process.stdout
+        self._lock = threading.Lock()
+        self._id = 0
+        try:
+            self.started = self._receive()
+        except BaseException:
+            self._disconnect()
+            raise
+
+    def call(self, method: str, **params: object) -> Any:
+        __tracebackhide__ = True
+        given = {name: value for name, value in params.items() if value is not None}
+        with self._lock:
+            if self._input.closed:
+                raise KeyspanError("Keyspan has been closed.", "KeyspanNotRunning")
+            self._id += 1
+            # if the process has gone, its last words say why
+            with contextlib.suppress(BrokenPipeError):
+                request = json.dumps({"id": self._id, "method": method, "params": given})
+                print(request, file=self._input, flush=True)
+            return self._receive()
+
+    def close(self) -> None:
+        if self._input.closed:
+            return
+        try:
+            self.call("close")
+        finally:
+            self._disconnect()
+
+    def _receive(self) -> Any:
+        __tracebackhide__ = True
+        notes = ""
+        for line in self._output:
+            if not line.startswith('{"id"'):
+                notes += line
+                continue
+            reply = json.loads(line)
+            # the reply to an interrupted call comes late
+            if reply["id"] != self._id:
+                continue
+            sys.stderr.write(notes)
+            if "error" in reply:
+                raise KeyspanError(reply["error"]["message"], reply["error"]["code"])
+            return reply["result"]
+        raise KeyspanError(notes.strip() or "Keyspan's process has ended.")
+
+    def _disconnect(self) -> None:
+        with contextlib.suppress(BrokenPipeError):
+            self._input.close()
+        self._output.close()
+        # it stays for as long as other workers use its installation
+        threading.Thread(target=self._process.wait, daemon=True).start()

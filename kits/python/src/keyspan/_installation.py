@@ -1,0 +1,241 @@
+"""What a test can do with an installation."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+from typing import Any, Literal
+
+from keyspan._engine import Engine
+
+
+@dataclass(frozen=True)
+class Token:
+    """What a PKCS #11 application needs. The module's path alone leads to the installation."""
+
+    module: str
+    label: str
+    slot: int
+    pin: str = field(repr=False)
+
+
+@dataclass(frozen=True)
+class Fault:
+    """An injected fault: how many calls it has seen, and how often it has fired."""
+
+    operation: str
+    seen: int
+    fired: int
+
+
+@functools.cache
+def _boto3_session() -> Any:
+    """One session for all clients, because each session parses the services' models again."""
+    import boto3
+
+    return boto3.Session()
+
+
+class Account:
+    """An AWS account, with the access key of its root."""
+
+    def __init__(self, described: Mapping[str, Any]) -> None:
+        aws = described["aws"]
+        self.id: str = described["id"]
+        #: the arguments for `boto3.client("kms", **aws)`
+        self.aws: dict[str, str] = {
+            "endpoint_url": aws["endpoint"],
+            "region_name": aws["region"],
+            "aws_access_key_id": aws["accessKeyId"],
+            "aws_secret_access_key": aws["secretAccessKey"],
+        }
+        #: the variables for programs that use this account
+        self.env: dict[str, str] = described["env"]
+        self._unset: list[str] = described["unset"]
+
+    def client(self, service: str, **options: Any) -> Any:
+        """Returns a boto3 client. `options` go to `boto3.client`."""
+        return _boto3_session().client(service, **{**self.aws, **options})
+
+    @contextlib.contextmanager
+    def environment(self) -> Iterator[None]:
+        """Sets `os.environ`, so that the clients which your code creates use this account."""
+        before = {name: os.environ.get(name) for name in [*self._unset, *self.env]}
+        _set_variables({**dict.fromkeys(self._unset), **self.env})
+        try:
+            yield
+        finally:
+            _set_variables(before)
+
+
+def _set_variables(variables: Mapping[str, str | None]) -> None:
+    for name, value in variables.items():
+        if value is None:
+            os.environ.pop(name, None)
+        else:
+            os.environ[name] = value
+    # boto3's default session keeps the first credentials that it has found
+    if boto3 := sys.modules.get("boto3"):
+        vars(boto3)["DEFAULT_SESSION"] = None
+
+
+class Hsm:
+    """One HSM of the cluster. It is back in service when the test has ended."""
+
+    def __init__(self, call: Callable[..., Any], name: str) -> None:
+        self._call = functools.partial(call, "hsm", name=name)
+
+    def state(self) -> str:
+        """Returns ACTIVE, KILLED, PAUSED or another state of `keyspan hsm list`."""
+        return str(self._call()["state"])
+
+    def kill(self) -> None:
+        """Kills its process. It stays down until `start`."""
+        self._call(action="kill")
+
+    def stop(self) -> None:
+        """Stops it cleanly."""
+        self._call(action="stop")
+
+    def pause(self) -> None:
+        """Suspends it, like a machine that hangs."""
+        self._call(action="pause")
+
+    def crash(self) -> None:
+        """Kills its process, which then restarts by itself."""
+        self._call(action="crash")
+
+    def start(self) -> None:
+        """Starts or resumes it, and returns when it is in service."""
+        self._call(action="start")
+
+
+class Clock:
+    """The simulated clock, which governs deletion, rotation and dates in policies."""
+
+    def __init__(self, call: Callable[..., Any]) -> None:
+        self._call = call
+
+    def now(self) -> datetime:
+        return self._time("now")
+
+    def advance(self, by: str | timedelta) -> datetime:
+        """Moves it by a duration such as "30d", and processes all that has become due."""
+        if isinstance(by, timedelta):
+            return self._time("advance", by=by // timedelta(milliseconds=1))
+        return self._time("advance", by=by)
+
+    def set(self, time: datetime) -> datetime:
+        return self._time("setClock", time=round(time.timestamp() * 1000))
+
+    def reset(self) -> datetime:
+        return self._time("resetClock")
+
+    def _time(self, method: str, **params: object) -> datetime:
+        return datetime.fromtimestamp(self._call(method, **params)["time"] / 1000, timezone.utc)
+
+
+class Keyspan:
+    """A running installation, as a whole or as one test sees it."""
+
+    def __init__(self, engine: Engine, test: int | None = None) -> None:
+        self._engine = engine
+        self._test = test
+        self._call = functools.partial(engine.call, test=test)
+        #: the installation's own account, which has the keys of a seed
+        self.root = Account(engine.started["account"])
+        self.account_id, self.aws, self.env = self.root.id, self.root.aws, self.root.env
+        #: the directory for `keyspan --home`
+        self.home = Path(engine.started["home"])
+        self.pkcs11 = Token(**engine.started["pkcs11"])
+        self.clock = Clock(self._call)
+
+    def client(self, service: str, **options: Any) -> Any:
+        """Returns a boto3 client for the root of the installation's account."""
+        return self.root.client(service, **options)
+
+    def account(self) -> Account:
+        """Creates an empty account. No other account can see its keys."""
+        return Account(self._call("account"))
+
+    def token(self) -> Token:
+        """Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys."""
+        return Token(**self._call("token"))
+
+    def seed(self, seed: str | os.PathLike[str] | Mapping[str, Any]) -> None:
+        """Adds what is missing of a seed, given as a path or as its content."""
+        self._call("seed", seed=dict(seed) if isinstance(seed, Mapping) else os.path.abspath(seed))
+
+    def snapshot(self) -> str:
+        """Saves keys, policies, users, tokens and the clock for `restore`."""
+        return str(self._call("snapshot")["snapshot"])
+
+    def restore(self, snapshot: str) -> None:
+        self._call("restore", snapshot=snapshot)
+
+    def restore_after_test(self) -> None:
+        """When the test ends, undoes all that it does from now on."""
+        self._call("restoreAfterTest")
+
+    def hsm(self, name: str) -> Hsm:
+        """Selects an HSM by its zone, such as "a", or by its id."""
+        return Hsm(self._call, name)
+
+    def fault(
+        self,
+        *,
+        call: str | None = None,
+        action: str | None = None,
+        hsm: str | None = None,
+        operation: str | None = None,
+        when: Literal["before", "after"] = "before",
+        nth: int = 1,
+        times: int = 1,
+        error: str | None = None,
+        delay: int | None = None,
+        drop: bool = False,
+        crash: bool = False,
+    ) -> None:
+        """Injects a fault, with the options of `keyspan fault add`. `delay` is in milliseconds."""
+        place = {"call": call, "action": action, "hsm": hsm, "operation": operation}
+        effect = {"error": error, "delay": delay, "drop": drop, "crash": crash}
+        self._call("fault", when=when, nth=nth, times=times, **place, **effect)
+
+    def faults(self) -> list[Fault]:
+        return [Fault(**fault) for fault in self._call("faults")["faults"]]
+
+    def clear_faults(self) -> None:
+        self._call("clearFaults")
+
+    def refusals(self) -> str:
+        """Says what Keyspan has refused during the test, and why. It is empty if nothing was."""
+        return str(self._call("refusals")["text"])
+
+    def begin_test(self, name: str) -> Keyspan:
+        """Returns the installation for one test. Closing that undoes its kills and faults."""
+        return Keyspan(self._engine, self._engine.call("begin", name=name)["test"])
+
+    def close(self) -> None:
+        """Ends the test, or else leaves the installation, which stops if nothing else uses it."""
+        if self._test is None:
+            self._engine.close()
+        else:
+            self._call("end")
+
+    def __enter__(self) -> Keyspan:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+def start(*options: str) -> Keyspan:
+    """Starts an installation with the options of `keyspan run`, or joins a surrounding one."""
+    __tracebackhide__ = True
+    return Keyspan(Engine(options))

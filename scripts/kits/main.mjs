@@ -1,0 +1,54 @@
+// Usage: node scripts/kits/main.mjs FOLDER ARCHIVE…
+// Builds the kits for Python, Java and Go around the archives, and prints their paths.
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join, resolve } from 'node:path';
+import { packageFile, readVersion } from '../../dist/core/package-file.js';
+import { run } from '../archive/system-files.mjs';
+import { buildRepository, compileExtension } from './maven.mjs';
+import { buildWheel } from './wheel.mjs';
+
+const VERSION = readVersion();
+
+function packFolder(scratch, name, file) {
+  // otherwise macOS adds a file of attributes for each file
+  const env = { ...process.env, COPYFILE_DISABLE: '1' };
+  run('tar', ['-czf', file, '-C', scratch, name], { env });
+  return file;
+}
+
+function packGo(scratch, out) {
+  const filter = (path) => !path.endsWith('_test.go');
+  cpSync(packageFile('kits/go'), join(scratch, 'keyspan-go'), { recursive: true, filter });
+  cpSync(packageFile('LICENSE'), join(scratch, 'keyspan-go/LICENSE'));
+  return packFolder(scratch, 'keyspan-go', join(out, `go-keyspan-${VERSION}.tar.gz`));
+}
+
+/** The archive may be that of another platform. */
+function packAround(file, { scratch, extension, out }) {
+  const platform = basename(file, '.tar.gz').replace(`keyspan-${VERSION}-`, '');
+  const work = join(scratch, platform);
+  const root = join(work, 'archive');
+  mkdirSync(root, { recursive: true });
+  // -m: a zip file cannot hold every date
+  run('tar', ['-xzmf', file, '-C', root, '--strip-components', '1']);
+  const start = readFileSync(join(root, 'runtime/start-node'), 'utf8');
+  const archive = { file, root, platform, oldest: /keyspan_oldest=(\S*)/.exec(start)[1] };
+  buildRepository(archive, extension, join(work, 'keyspan-maven'));
+  const maven = join(out, `maven-keyspan-${VERSION}-${platform}.tar.gz`);
+  return [packFolder(work, 'keyspan-maven', maven), buildWheel(archive, join(work, 'wheel'), out)];
+}
+
+const scratch = mkdtempSync(join(tmpdir(), 'keyspan-kits-'));
+try {
+  const [out, ...archives] = process.argv.slice(2).map((path) => resolve(path));
+  mkdirSync(out, { recursive: true });
+  const extension = compileExtension(join(scratch, 'junit'));
+  const files = archives.flatMap((file) => packAround(file, { scratch, extension, out }));
+  process.stdout.write(`${[...files, packGo(scratch, out)].join('\n')}\n`);
+} catch (error) {
+  process.stderr.write(`keyspan: cannot pack the kits: ${error.message}\n`);
+  process.exitCode = 1;
+} finally {
+  rmSync(scratch, { recursive: true, force: true });
+}

@@ -1,0 +1,70 @@
+// The first tests of docs/kits.md, which says how to install each kit.
+
+const ABOUT = 'The test starts a temporary installation, and leaves this one alone.';
+
+const PYTHON = `def test_decrypts_while_an_hsm_is_down(keyspan):
+    kms = keyspan.client("kms")
+    key = kms.create_key()["KeyMetadata"]["KeyId"]
+    blob = kms.encrypt(KeyId=key, Plaintext=b"hello")["CiphertextBlob"]
+    keyspan.hsm("a").kill()
+    assert kms.decrypt(CiphertextBlob=blob)["Plaintext"] == b"hello"`;
+
+const JAVA = `import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
+import java.security.SecureRandom;
+import keyspan.junit.Keyspan;
+import keyspan.junit.KeyspanTest;
+import org.junit.jupiter.api.Test;
+
+@KeyspanTest
+class FailoverTest {
+  @Test
+  void worksWhileAnHsmIsDown(Keyspan keyspan) throws Exception {
+    SecureRandom random = SecureRandom.getInstance("AES-CTR-DRBG", new CloudHsmProvider());
+    keyspan.hsm("a").kill();
+    random.nextBytes(new byte[16]);
+  }
+}`;
+
+const GO = `package app
+
+import (
+\t"testing"
+
+\t"keyspan.test/keyspan"
+)
+
+func TestWorksWhileAnHSMIsDown(t *testing.T) {
+\tks := keyspan.Start(t)
+\tks.Setenv() // now config.LoadDefaultConfig finds Keyspan
+\tks.HSM("a").Kill()
+\t// call your code here
+}`;
+
+export const KITS = [
+  {
+    id: 'pytest',
+    title: 'pytest',
+    summary: `${ABOUT} It needs the wheel of a release, or of ./scripts/package.`,
+    file: { name: 'test_failover.py', text: PYTHON },
+    command: 'pip install ./keyspan-*.whl pytest boto3\nKEYSPAN_HOME= pytest',
+  },
+  {
+    id: 'junit',
+    title: 'JUnit',
+    summary: `${ABOUT} It needs the lines of docs/kits.md in your pom.xml.`,
+    file: { name: 'src/test/java/FailoverTest.java', text: JAVA },
+    command: 'tar -xzf maven-keyspan-*.tar.gz\nKEYSPAN_HOME= mvn test',
+  },
+  {
+    id: 'go',
+    title: 'go test',
+    summary: `${ABOUT} It needs the Go kit of a release, and keyspan on the PATH.`,
+    file: { name: 'failover_test.go', text: GO },
+    command: [
+      'tar -xzf go-keyspan-*.tar.gz',
+      'go mod edit -replace keyspan.test/keyspan=./keyspan-go',
+      'go mod tidy',
+      'KEYSPAN_HOME= go test ./...',
+    ].join('\n'),
+  },
+] as const;

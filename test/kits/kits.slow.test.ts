@@ -1,0 +1,191 @@
+// Installs each built kit outside the checkout, as docs/kits.md says, and runs the scenarios.
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { KITS } from '../../src/console/pages/connect/kit-snippets.js';
+import { currentPlatform } from '../../src/core/native/platform.js';
+import { packageFile } from '../../src/core/package-file.js';
+import { goProgram } from '../support/programs/go.js';
+import { condaPackages, installOnce } from '../support/programs/installed-programs.js';
+import { outputIn } from '../support/programs/installed-project.js';
+import { provideKits, type Kits } from '../support/programs/kits.js';
+import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
+import { MANY_STEPS } from '../support/step.js';
+import { SCENARIOS, type Runner } from './scenarios.js';
+
+const PUPPETS = packageFile('test/kits/puppets');
+const PAGE = readFileSync(packageFile('docs/kits.md'), 'utf8');
+const readExample = (language: string): string =>
+  new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'ms').exec(PAGE)?.[1] ?? '';
+
+let kits: Kits;
+let top: string;
+/** has a `node` that fails */
+let PATH: string;
+const keyspan = (): string => join(top, 'archive/bin/keyspan');
+
+function write(path: string, text: string, mode = 0o644): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text, { mode });
+}
+
+function createProject(language: string): string {
+  const folder = join(top, language);
+  cpSync(join(PUPPETS, language), folder, { recursive: true });
+  return folder;
+}
+
+beforeAll(async () => {
+  kits = await provideKits();
+  top = mkdtempSync(join(tmpdir(), 'keyspan-kits-'));
+  write(join(top, 'bin/node'), '#!/bin/sh\nexit 127\n', 0o755);
+  PATH = [join(top, 'bin'), process.env['PATH']].join(delimiter);
+  mkdirSync(join(top, 'archive'));
+  execFileSync('tar', ['-xzf', kits.archive, '-C', join(top, 'archive'), '--strip-components=1']);
+}, PACK_TIMEOUT_MS);
+afterAll(() => rmSync(top, { recursive: true, force: true }));
+
+function runScenarios(runner: Runner): void {
+  for (const [title, scenario] of Object.entries(SCENARIOS))
+    test(title, MANY_STEPS, () => scenario(runner, keyspan()));
+}
+
+test("the README and the console show the manual's tests", () => {
+  const examples = ['python', 'java', 'go'].map(readExample);
+  expect(KITS.map(({ file }) => `${file.text}\n`)).toEqual(examples);
+  expect(readFileSync(packageFile('README.md'), 'utf8')).toContain(examples[0]);
+});
+
+describe('keyspan/testing', () => {
+  const puppet = [join(PUPPETS, 'javascript/puppet.mjs'), packageFile('dist/library/testing.mjs')];
+  runScenarios((options, workers) => ({
+    command: [process.execPath, ...puppet, ...(options === '' ? [] : [`${workers}`])],
+    folder: top,
+    env: { ...process.env, PUPPET_OPTIONS: options },
+  }));
+});
+
+describe('the Python kit', () => {
+  let folder: string;
+  let tools: string;
+  const bin = (name: string): string => join(folder, 'venv/bin', name);
+  beforeAll(async () => {
+    folder = createProject('python');
+    tools = condaPackages('python=3.12', 'pip', 'pytest', 'pytest-xdist', 'boto3', 'mypy', 'ruff');
+    const venv = ['-m', 'venv', '--system-site-packages', '--without-pip', 'venv'];
+    await outputIn(folder, [join(tools, 'bin/python'), ...venv]);
+    await outputIn(folder, [bin('python'), '-m', 'pip', 'install', '--no-index', kits.wheel]);
+  }, PACK_TIMEOUT_MS);
+
+  runScenarios((options, workers) => ({
+    command: [bin('python'), '-m', 'pytest', 'test_puppet.py', `--keyspan-options=${options}`]
+      .concat(workers > 1 ? ['-n', `${workers}`, '--dist=each'] : []),
+    folder,
+    env: { ...process.env, PATH },
+  }));
+
+  test("passes the manual's test, and has the command", MANY_STEPS, async () => {
+    write(join(folder, 'test_manual.py'), readExample('python'));
+    const pytest = [bin('python'), '-m', 'pytest', '-W', 'error', 'test_manual.py'];
+    expect(await outputIn(folder, pytest, { PATH })).toContain('1 passed');
+    expect(await outputIn(folder, [bin('keyspan'), 'version'], { PATH })).toContain('archive');
+  });
+
+  test('satisfies ruff and mypy', MANY_STEPS, async () => {
+    const source = packageFile('kits/python');
+    const run = (tool: string, ...words: string[]): Promise<string> =>
+      outputIn(source, [join(tools, 'bin/python'), '-m', tool, ...words]);
+    const files = ['--no-cache', '--config=pyproject.toml', '.', join(PUPPETS, 'python')];
+    const ruff = join(tools, 'bin/ruff');
+    expect(await outputIn(source, [ruff, 'check', ...files])).toContain('All checks passed');
+    await outputIn(source, [ruff, 'format', '--diff', ...files]);
+    const cache = `--cache-dir=${packageFile('node_modules/.cache/keyspan/mypy')}`;
+    expect(await run('mypy', cache, 'src')).toContain('Success');
+  });
+});
+
+describe('the Go kit', () => {
+  let folder: string;
+  let go: string;
+  const env = (): NodeJS.ProcessEnv => ({
+    PATH: [dirname(keyspan()), PATH].join(delimiter),
+    GOPROXY: 'off',
+    GOTOOLCHAIN: 'local',
+  });
+  beforeAll(() => {
+    [folder, go] = [createProject('go'), goProgram()];
+    execFileSync('tar', ['-xzf', kits.go], { cwd: folder });
+    cpSync(join(folder, 'first'), join(folder, 'second'), { recursive: true });
+    write(join(folder, 'app_test.go'), readExample('go'));
+  }, PACK_TIMEOUT_MS);
+
+  runScenarios((options, workers) => ({
+    command: [go, 'test', '-count=1', '-p=2', ...['./first', './second'].slice(0, workers)],
+    folder,
+    env: { ...process.env, ...env(), PUPPET_OPTIONS: options },
+  }));
+
+  test("passes the manual's test, or says how to get the command", MANY_STEPS, async () => {
+    const command = [go, 'test', '-count=1', '.'];
+    expect(await outputIn(folder, command, env())).toMatch(/^ok/);
+    const missing = outputIn(folder, command, { ...env(), KEYSPAN_COMMAND: 'no-keyspan' });
+    await expect(missing).rejects.toThrow("Unpack Keyspan's archive");
+  });
+
+  test('satisfies go vet and gofmt', MANY_STEPS, async () => {
+    expect(await outputIn(folder, [go, 'vet', './...', 'keyspan.test/keyspan'], env())).toBe('');
+    const gofmt = join((await outputIn(folder, [go, 'env', 'GOROOT'])).trim(), 'bin/gofmt');
+    expect(await outputIn(folder, [gofmt, '-d', '.'])).toBe('');
+  });
+});
+
+// packing compiles the kit with all of javac's warnings as errors
+describe('the Java kit', () => {
+  let folder: string;
+  let mvn: string[];
+  const CLASSES = {
+    Token: '--hsms 2 --token app:1234',
+    First: '--hsms 2',
+    Second: '--hsms 2',
+    Joining: '',
+    Failing: '--hsms 1 --token app:1',
+  };
+  const MAVEN_OPTS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
+  beforeAll(async () => {
+    folder = createProject('java');
+    execFileSync('tar', ['-xzf', kits.maven], { cwd: folder });
+    const head = '<modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId>';
+    const lint = '<compilerArgs><arg>-Xlint:all</arg><arg>-Werror</arg></compilerArgs>';
+    const lines = readExample('xml')
+      .replace('linux-x64-glibc', currentPlatform())
+      .replace(/(?<=compiler-plugin.*<\/version>)/, `<configuration>${lint}</configuration>`);
+    write(join(folder, 'pom.xml'), `<project>${head}<version>1</version>${lines}</project>`);
+    write(join(folder, 'src/test/java/FailoverTest.java'), readExample('java'));
+    for (const [name, options] of Object.entries(CLASSES)) {
+      const words = JSON.stringify(options.split(' ').filter(Boolean)).slice(1, -1);
+      const source = `@keyspan.junit.KeyspanTest({${words}}) class ${name} extends Puppet {}`;
+      write(join(folder, `src/test/java/${name}.java`), source);
+    }
+    // Maven would prefer its copy of an earlier build with the same version
+    const repository = installOnce('maven-for-kits', () => undefined);
+    rmSync(join(repository, 'keyspan'), { recursive: true, force: true });
+    mvn = ['mvn', '--batch-mode', `-Dmaven.repo.local=${repository}`, `-DargLine=${MAVEN_OPTS}`];
+    await outputIn(folder, [...mvn, 'test-compile'], { MAVEN_OPTS });
+  }, PACK_TIMEOUT_MS);
+
+  runScenarios((options, workers) => {
+    const names = Object.entries(CLASSES).flatMap(([name, own]) => (own === options ? name : []));
+    return {
+      command: [...mvn, 'surefire:test', `-Dtest=${names.join()}`, `-DforkCount=${workers}`],
+      folder,
+      env: { ...process.env, PATH, MAVEN_OPTS },
+    };
+  });
+
+  test("passes the manual's test, with the JCE provider", MANY_STEPS, async () => {
+    const output = await outputIn(folder, [...mvn, 'surefire:test'], { PATH, MAVEN_OPTS });
+    expect(output).toContain('Tests run: 1, Failures: 0, Errors: 0');
+  });
+});

@@ -1,0 +1,192 @@
+// What every kit must do. Effects are checked from here, with real clients and the kit's settings.
+import * as kms from '@aws-sdk/client-kms';
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { step } from '../support/step.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { PuppetRun, type Launch, type Puppet } from './puppet.js';
+
+/** Says how to run a language's puppets: with these options, in this many parallel workers. */
+export type Runner = (options: string, workers: number) => Launch;
+
+const PATIENCE_MS = 60_000;
+const DAY_S = 86_400;
+const BAD_KEY = ['--keygen', '--key-type', 'AES:20'];
+
+async function connect(test: Puppet, verb = 'aws'): Promise<kms.KMS> {
+  const words = (await test.ask(verb)).split(' ');
+  const [endpoint = '', region = '', accessKeyId = '', secretAccessKey = ''] = words;
+  const credentials = { accessKeyId, secretAccessKey };
+  return new kms.KMS({ endpoint, region, credentials, maxAttempts: 1 });
+}
+
+const createKey = async (client: kms.KMS): Promise<string> =>
+  (await client.createKey({})).KeyMetadata?.KeyId ?? '';
+
+const listKeys = async (client: kms.KMS): Promise<unknown[]> =>
+  ((await client.listKeys({})).Keys ?? []).map(({ KeyId }) => KeyId);
+
+/** Runs pkcs11-tool without any of Keyspan's variables. */
+function useToken(token: string, ...words: string[]): string {
+  const [module = '', label = '', slot = '', pin = ''] = token.split(' ');
+  const login = ['--module', module, '--slot', slot, '--pin', pin];
+  const options = { env: { PATH: process.env['PATH'] }, encoding: 'utf8' } as const;
+  const { stdout, stderr } = spawnSync('pkcs11-tool', [...login, ...words], options);
+  return `${label}\n${stdout}${stderr}`;
+}
+
+const daysAhead = (seconds: string): number =>
+  Math.abs(Math.round((Number(seconds) - Date.now() / 1000) / DAY_S));
+
+async function expectNoLeftovers(run: PuppetRun): Promise<void> {
+  await expect.poll(() => run.listLeftovers(), { timeout: PATIENCE_MS }).toEqual([]);
+}
+
+async function isolates(test: Puppet): Promise<{ token: string }> {
+  const [root, account] = [await connect(test), await connect(test, 'account')];
+  expect(await test.ask('default-key')).toBe('test');
+  const [own, other] = [await createKey(root), await createKey(account)];
+  expect(await listKeys(account)).toEqual([other]);
+
+  const [first, token] = [await test.ask('pkcs11'), await test.ask('token')];
+  useToken(first, '--keygen', '--key-type', 'AES:32', '--label', 'shared');
+  expect(useToken(first, '--list-objects')).toMatch(/^app\n.*label: +shared/s);
+  expect(useToken(token, '--list-objects')).toMatch(/^test_\w+\n$/);
+
+  const snapshot = await test.ask('snapshot');
+  await createKey(root);
+  await test.ask(`restore ${snapshot}`);
+  expect(await listKeys(root)).toEqual([own]);
+
+  await test.ask('restore-after-test');
+  const seed = join(temporaryDirectory(), 'seed.json');
+  writeFileSync(seed, JSON.stringify({ keys: [{ id: '1234abcd-12ab-34cd-56ef-1234567890ab', aliases: ['alias/seeded'] }] }));
+  await test.ask(`seed ${seed}`);
+  await root.describeKey({ KeyId: 'alias/seeded' });
+  return { token };
+}
+
+async function disturbs(test: Puppet): Promise<void> {
+  const root = await connect(test);
+  const letter = { KeyId: await createKey(root), Plaintext: Buffer.from('hello') };
+  for (const [action, state] of [
+    ['pause', 'PAUSED'],
+    ['start', 'ACTIVE'],
+    ['kill', 'KILLED'],
+  ]) {
+    await test.ask(`hsm a ${action}`);
+    expect(await test.ask('hsm a state')).toBe(state);
+  }
+  await root.encrypt(letter);
+  expect(await test.try('hsm z kill')).toMatch(/^KeyspanUsage: There is no HSM z\./);
+
+  expect(daysAhead(await test.ask(`set ${Math.round(Date.now() / 1000) + 9 * DAY_S}`))).toBe(9);
+  expect(daysAhead(await test.ask('reset'))).toBe(0);
+  expect(daysAhead(await test.ask('advance 30'))).toBe(30);
+
+  await test.ask('fault action kms:Encrypt ThrottlingException 9');
+  await expect(root.encrypt(letter)).rejects.toMatchObject({ name: 'ThrottlingException' });
+  expect(await test.ask('fired')).toBe('1');
+  await test.ask('clear-faults');
+  await root.encrypt(letter);
+  await test.ask('fault action kms:ListKeys ThrottlingException 9');
+  await test.ask('fault call C_Login CKR_DEVICE_ERROR 9');
+  expect(useToken(await test.ask('pkcs11'), '--list-objects')).toContain('CKR_DEVICE_ERROR');
+}
+
+async function isolatesAndReports(runner: Runner): Promise<void> {
+  const run = new PuppetRun(runner('--hsms 2 --token app:1234', 1), 3);
+  let test = await run.next();
+  const { token } = await isolates(test);
+  test.pass();
+
+  test = await run.next();
+  await step('the seed and the token end with the test', async () => {
+    const described = (await connect(test)).describeKey({ KeyId: 'alias/seeded' });
+    await expect(described).rejects.toMatchObject({ name: 'NotFoundException' });
+    expect(useToken(token, '--list-objects')).toMatch(/CKR_SLOT_ID_INVALID|not found/);
+  });
+  await step('kills, time and faults', () => disturbs(test));
+  test.pass();
+
+  test = await run.next();
+  await step('these end with the test', async () => {
+    expect(await test.ask('hsm a state')).toBe('ACTIVE');
+    expect(daysAhead(await test.ask('now'))).toBe(0);
+    await listKeys(await connect(test));
+  });
+  await expect((await connect(test)).describeKey({ KeyId: 'alias/missing' })).rejects.toThrow();
+  useToken(await test.ask('pkcs11'), ...BAD_KEY);
+  test.fail();
+  const { code, output } = await run.ended;
+  expect(code).toBe(1);
+  expect(output).toMatch(/refused during this test:\n.*DescribeKey.*NotFound.*\n.*alias\/missing/);
+  expect(output).toContain('AES takes 16, 24 or 32');
+  expect(output).not.toMatch(/alias\/seeded|ThrottlingException|CKR_DEVICE_ERROR/);
+  await expectNoLeftovers(run);
+}
+
+async function sharesAndSurvivesAKill(runner: Runner): Promise<void> {
+  const run = new PuppetRun(runner('--hsms 2', 2), 2);
+  const [first, second] = [await run.next(), await run.next()];
+  expect(await second.ask('aws')).toBe(await first.ask('aws'));
+
+  await step("a crypto user stands in for CloudHSM's missing tokens", async () => {
+    const [standard, own] = [await first.ask('pkcs11'), await first.ask('token')];
+    useToken(standard, '--keygen', '--key-type', 'AES:32', '--sensitive', '--private');
+    expect(useToken(standard, '--list-objects')).toContain('Secret Key Object');
+    expect(useToken(own, '--list-objects')).toMatch(/^cluster-\w+\n$/);
+  });
+
+  await step("a pause waits for the other worker's test", async () => {
+    const pausing = first.ask('hsm a pause');
+    for (let count = 0; count < 5; count += 1) await createKey(await connect(second));
+    expect(await second.ask('hsm a state')).toBe('ACTIVE');
+    second.pass();
+    // the other worker's next test may begin only when this one has ended
+    await pausing;
+    first.pass();
+    const next = await run.next();
+    expect(await next.ask('hsm a state')).toBe('ACTIVE');
+    (await run.next()).pass();
+    await next.ask('hsm a pause');
+  });
+
+  expect(run.listLeftovers()).not.toEqual([]);
+  await run.kill();
+  await expectNoLeftovers(run);
+}
+
+async function joins(runner: Runner, keyspan: string): Promise<void> {
+  const launch = runner('', 1);
+  const around = [keyspan, 'run', '--hsms', '1', '--region', 'eu-west-1', '--'];
+  const run = new PuppetRun({ ...launch, command: [...around, ...launch.command] }, 1);
+  const test = await run.next();
+  expect(await test.ask('aws')).toContain(' eu-west-1 ');
+  const refusal = await test.try('fault action kms:Encrypt ThrottlingException 1');
+  expect(refusal).toContain('Faults need --faults');
+  test.pass();
+  expect(await run.ended).toMatchObject({ code: 0 });
+  await expectNoLeftovers(run);
+}
+
+async function explainsAFailedStart(runner: Runner): Promise<void> {
+  const run = new PuppetRun(runner('--hsms 1 --token app:1', 1), 1);
+  const { code, output } = await run.ended;
+  expect(code).toBe(1);
+  expect(output).toContain('The PIN of --token ');
+  await expectNoLeftovers(run);
+}
+
+export const SCENARIOS: Readonly<
+  Record<string, (runner: Runner, keyspan: string) => Promise<void>>
+> = {
+  'isolates tests, undoes their disturbances, and reports the refusals of a failed one':
+    isolatesAndReports,
+  'shares an installation between workers, and leaves nothing when they are killed':
+    sharesAndSurvivesAKill,
+  'joins a surrounding keyspan run': joins,
+  "gives Keyspan's message if the start fails": explainsAFailedStart,
+};
