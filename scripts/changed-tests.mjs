@@ -13,6 +13,7 @@ const TESTED_IN = [
   [/^\.github\/workflows\//, 'scripts/release.'],
   [/^(?:kits|scripts\/kits|src\/cli\/kit|src\/daemon\/testing)\//, 'kits/'],
   [/^src\/cli\/testing\//, 'testing/'],
+  [/^examples\/(?:go|java|pytest)\/|^test\/examples\//, 'examples/'],
   [/^java\//, 'java/'],
   [/^native-config\/openssl\//, 'clients/openssl/'],
   [/^native-config\/redirect\//, 'cli/softhsm/redirect.'],

@@ -1,38 +1,44 @@
+import uuid
+
+import pkcs11
 import pytest
-from letters import open_letter, seal
+from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.serialization import load_der_public_key
+from letters import Letters, sign
+from pkcs11.util.rsa import encode_rsa_public_key
 
 
-@pytest.fixture(scope="module")
-def kms(keyspan):
-    return keyspan.client("kms")
+@pytest.fixture
+def letters(keyspan):
+    kms = keyspan.account().client("kms")
+    return Letters(kms, kms.create_key()["KeyMetadata"]["Arn"])
 
 
-@pytest.fixture(scope="module")
-def key_id(kms):
-    return kms.create_key()["KeyMetadata"]["KeyId"]
+def test_only_the_recipient_reads_a_letter(letters):
+    letter = letters.encrypt("carol", "Come at eight.")
+    assert letters.decrypt("carol", letter) == "Come at eight."
+    with pytest.raises(Exception, match="(?i)encryption context"):
+        letters.decrypt("mallory", letter)
 
 
-def test_a_letter_decrypts_for_its_recipient(kms, key_id):
-    letter = seal(kms, key_id, "carol", "Come at eight.")
-    assert open_letter(kms, letter) == "Come at eight."
-    with pytest.raises(kms.exceptions.InvalidCiphertextException):
-        open_letter(kms, {**letter, "to": "mallory"})
+def test_letters_survive_the_loss_of_any_hsm(keyspan, letters):
+    earlier = letters.encrypt("carol", "Come at eight.")
+    for zone in "abc":
+        keyspan.hsm(zone).kill()
+        assert letters.decrypt("carol", earlier) == "Come at eight."
+        assert letters.decrypt("dave", letters.encrypt("dave", zone)) == zone
+        keyspan.hsm(zone).start()
 
 
-def test_a_letter_is_unreadable_when_its_key_is_deleted(keyspan, kms, key_id, undone):
-    letter = seal(kms, key_id, "carol", "Forget me.")
-    kms.schedule_key_deletion(KeyId=key_id, PendingWindowInDays=7)
-    keyspan("clock", "advance", "8d")
-    with pytest.raises(kms.exceptions.ClientError):
-        open_letter(kms, letter)
-
-
-def test_no_letter_is_lost_when_an_hsm_dies_mid_request(keyspan, kms, key_id):
-    first = keyspan("hsm", "list")[0]
-    # the HSM dies after it generates the third data key, but before it responds
-    fault = ["--operation", "data-key", "--when", "after", "--nth", "3", "--crash"]
-    keyspan("fault", "add", "--hsm", first["id"], *fault)
-    texts = [f"letter {number}" for number in range(20)]
-    letters = [seal(kms, key_id, "carol", text) for text in texts]
-    assert [open_letter(kms, letter) for letter in letters] == texts
-    assert keyspan("hsm", "list")[0]["pid"] != first["pid"]
+def test_signing_survives_the_loss_of_any_hsm(keyspan):
+    token = pkcs11.lib(keyspan.pkcs11.module).get_token(token_label=keyspan.pkcs11.label)
+    label = str(uuid.uuid4())
+    with token.open(rw=True, user_pin=keyspan.pkcs11.pin) as session:
+        # a stored key is on every HSM, whereas a session key would die with its HSM
+        public, _ = session.generate_keypair(pkcs11.KeyType.RSA, 2048, label=label, store=True)
+        verifier = load_der_public_key(encode_rsa_public_key(public))
+        for zone in "abc":
+            keyspan.hsm(zone).kill()
+            verifier.verify(sign(session, label, b"a letter"), b"a letter", PKCS1v15(), SHA256())
+            keyspan.hsm(zone).start()

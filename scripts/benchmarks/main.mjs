@@ -22,6 +22,7 @@ import { keyStores } from './key-stores.mjs';
 import { logs } from './logs.mjs';
 import { pkcs11 } from './pkcs11.mjs';
 import { pkcs11Port } from './pkcs11-port.mjs';
+import { pytest } from './pytest.mjs';
 import { firstEncrypt, runs } from './run.mjs';
 import { redirect } from './redirect.mjs';
 import { s3, s3Listing, s3Memory } from './s3.mjs';
@@ -221,6 +222,7 @@ const LONG = {
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
+  pytest: () => pytest({ root, program: CLI }),
   archive: () => archive({ root }),
   install: () => install({ root, cli: cliAt }),
   machines: () => runScenario('figures'),

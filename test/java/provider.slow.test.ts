@@ -5,7 +5,6 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { callOperator } from '../../src/cli/operator-client.js';
-import { packageFile } from '../../src/core/package-file.js';
 import { signal } from '../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
@@ -16,7 +15,6 @@ import {
   MESSAGE,
   QUICK_START,
 } from '../support/programs/java-scene.js';
-import { javaOptions } from '../support/programs/java.js';
 
 const PROVIDER = 'com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider';
 const findNewestJava = (): string => join(condaPackages('openjdk'), 'lib/jvm/bin/java');
@@ -113,15 +111,6 @@ test('a client whose Node.js has moved says to install it again', async () => {
   await expect(
     scene.java(['Signer', 'unused'], { KEYSPAN_CLOUDHSM_PREFIX: 'moved' }),
   ).rejects.toThrow(/ProviderInitializationException: .*node no longer exists.*install" again/);
-});
-
-test('the example passes', async () => {
-  const example = packageFile('examples/java/OrderSignerTest.java');
-  expect(
-    await scene.run('java', ['-ea', '-cp', scene.jar, example], {
-      JAVA_TOOL_OPTIONS: javaOptions(),
-    }),
-  ).toContain('passed');
 });
 
 test('a drill advises in the terms of Java', async () => {
