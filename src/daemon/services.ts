@@ -57,7 +57,7 @@ export async function startServices(
   // these open while the HSM processes start, so that they do not delay startup
   const opened: { kms?: KeyStoreSource } = {};
   const status = (): Promise<InstallationStatus> => collectStatus(context, hsms, opened.kms);
-  const tracing = createTracing(clusters, context.log);
+  const tracing = createTracing(clusters, context);
 
   const operator = await openOperatorSocket(context, { hsms, dataPlane, xks, tracing, status });
   cleanup.use(tracing.tracer);

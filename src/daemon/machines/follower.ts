@@ -170,7 +170,7 @@ async function serveApplications(
   { clusters, changes }: ServedClusters,
   operator: OperatorServer,
 ): Promise<Pkcs11Services> {
-  const tracing = createTracing(clusters, context.log);
+  const tracing = createTracing(clusters, context);
   context.cleanup.use(tracing.tracer);
   const pkcs11 = await openPkcs11(context, { clusters, changes }, tracing.tracer);
   operator.add({

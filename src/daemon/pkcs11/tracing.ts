@@ -1,9 +1,9 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { Logger } from '../../core/system/log.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import { Tracer } from '../../pkcs11/trace/tracer.js';
+import type { DaemonContext } from '../context.js';
 
 type TraceAction = Extract<keyof OperatorHandlers, `Pkcs11${string}`>;
 
@@ -13,7 +13,7 @@ export interface Tracing {
 }
 
 /** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */
-export function createTracing(clusters: ClusterSet, log: Logger): Tracing {
+export function createTracing(clusters: ClusterSet, { log, tests }: DaemonContext): Tracing {
   const revokeDirectUse = (): void => {
     for (const { members } of clusters.all) {
       for (const { channel } of members) channel?.revokeDirectUse();
@@ -35,7 +35,7 @@ export function createTracing(clusters: ClusterSet, log: Logger): Tracing {
         await tracer.settle();
         unseenBefore = tracer.unseen;
         if (!check) tracer.listen((call) => check?.check(call));
-        check = new loaded.CloudHsmCheck(target);
+        check = new loaded.CloudHsmCheck(target, tests);
         return {};
       },
       Pkcs11CheckReport: async () => {
