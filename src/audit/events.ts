@@ -252,7 +252,9 @@ export class Events {
 
   keyStoreFailureEvent(event: KeyStoreFailureEvent): void {
     this.#write('key-store.failed', event);
-    this.#failureWatcher?.(JSON.stringify({ time: this.#now(), event: 'key-store.failed', ...event }));
+    this.#failureWatcher?.(
+      JSON.stringify({ time: this.#now(), event: 'key-store.failed', ...event }),
+    );
   }
 
   faultEvent(event: FaultEvent): void {

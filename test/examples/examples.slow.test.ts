@@ -11,7 +11,11 @@ import { packageFile } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { goProgram } from '../support/programs/go.js';
-import { condaPackages, INSTALL_TIMEOUT_MS, installOnce } from '../support/programs/installed-programs.js';
+import {
+  condaPackages,
+  INSTALL_TIMEOUT_MS,
+  installOnce,
+} from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { QUICK_START } from '../support/programs/java-scene.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
@@ -141,7 +145,9 @@ test(
     await step('Java', async () => {
       const project = copyExample('java', kits.maven, 'src/test/java/letters/SharedTest.java');
       const own = { ...shared, ...(await prepareCluster()), ...prepareMaven() };
-      expect(stripVTControlCharacters(await followReadme(project, own))).toContain('Tests run: 6, Failures: 0, Errors: 0');
+      expect(stripVTControlCharacters(await followReadme(project, own))).toContain(
+        'Tests run: 6, Failures: 0, Errors: 0',
+      );
     });
     await step('Python reads the answer', async () => {
       const output = await outputIn(python, ['pytest', '-k', 'read_from_java'], env);

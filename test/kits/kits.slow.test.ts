@@ -80,8 +80,13 @@ describe('the Python kit', () => {
   }, PACK_TIMEOUT_MS);
 
   runScenarios((options, workers) => ({
-    command: [bin('python'), '-m', 'pytest', 'test_puppet.py', `--keyspan-options=${options}`]
-      .concat(workers > 1 ? ['-n', `${workers}`, '--dist=each'] : []),
+    command: [
+      bin('python'),
+      '-m',
+      'pytest',
+      'test_puppet.py',
+      `--keyspan-options=${options}`,
+    ].concat(workers > 1 ? ['-n', `${workers}`, '--dist=each'] : []),
     folder,
     env: { ...process.env, PATH },
   }));

@@ -62,7 +62,12 @@ async function isolates(test: Puppet): Promise<{ token: string }> {
 
   await test.ask('restore-after-test');
   const seed = join(temporaryDirectory(), 'seed.json');
-  writeFileSync(seed, JSON.stringify({ keys: [{ id: '1234abcd-12ab-34cd-56ef-1234567890ab', aliases: ['alias/seeded'] }] }));
+  writeFileSync(
+    seed,
+    JSON.stringify({
+      keys: [{ id: '1234abcd-12ab-34cd-56ef-1234567890ab', aliases: ['alias/seeded'] }],
+    }),
+  );
   await test.ask(`seed ${seed}`);
   await root.describeKey({ KeyId: 'alias/seeded' });
   return { token };

@@ -32,7 +32,12 @@ test('one page lists all environment variables', () => {
   const [, section = ''] = read('docs/cli.md').split('## Environment variables\n');
   const [text = ''] = section.split('\n## ');
   const told = new Set([...text.matchAll(/`([A-Z][A-Z0-9_]{3,})`/g)].map(([, name]) => name));
-  const sources = readFiles(packageFile('.').replace(/\/$/, ''), ['src', 'scripts', 'docs', 'kits']);
+  const sources = readFiles(packageFile('.').replace(/\/$/, ''), [
+    'src',
+    'scripts',
+    'docs',
+    'kits',
+  ]);
   const source = sources
     .filter(({ path }) => !path.endsWith('.md'))
     .map((file) => file.text)

@@ -98,7 +98,11 @@ function publish(
   for (const end of ['.tgz', ...platforms.map((platform) => `-${platform}.tar.gz`)]) {
     writeFileSync(join(out, `keyspan-${version}${end}`), end);
   }
-  const kits = [`go-keyspan-${version}.tar.gz`, `maven-keyspan-${version}-a.tar.gz`, 'keyspan-1.whl'];
+  const kits = [
+    `go-keyspan-${version}.tar.gz`,
+    `maven-keyspan-${version}-a.tar.gz`,
+    'keyspan-1.whl',
+  ];
   for (const name of kits) writeFileSync(join(out, name), name);
   writeFileSync(join(bin, 'docker'), '#!/bin/sh\necho docker "$@"', { mode: 0o755 });
   writeFileSync(join(bin, 'gh'), '#!/bin/sh\necho gh "$@"; cat - out/SHA256SUMS', { mode: 0o755 });
@@ -111,7 +115,9 @@ test('a release gets the image, the files, their checksums and its notes', async
   const [docker, gh, notes, ...sums] = (await publish('v1.2.3', '1.2.3')).trim().split('\n');
   expect(docker).toContain('--tag ghcr.io/owner/keyspan:1.2.3 --tag ghcr.io/owner/keyspan:latest');
   expect(docker).toMatch(/--build-context release=\S+\/out /);
-  expect(gh).toMatch(/^gh release create v1\.2\.3 \S+\.tgz (\S+\.tar\.gz ){8}\S+\.whl \S+SHA256SUMS /);
+  expect(gh).toMatch(
+    /^gh release create v1\.2\.3 \S+\.tgz (\S+\.tar\.gz ){8}\S+\.whl \S+SHA256SUMS /,
+  );
   expect(notes).toBe('### New');
   expect(sums.filter((line) => /^[0-9a-f]{64} {2}\S*keyspan-1/.test(line))).toHaveLength(10);
 });

@@ -136,7 +136,8 @@ export class KitMethods {
   }
 
   async #close(): Promise<void> {
-    for (const test of [...this.#tests.values()].reverse()) await test.stop().catch(() => undefined);
+    for (const test of [...this.#tests.values()].reverse())
+      await test.stop().catch(() => undefined);
     await this.#installation.keyspan.stop();
   }
 

@@ -80,7 +80,9 @@ async function visit(path: string): Promise<Keyspan | undefined> {
   const socket = connect(path).on('error', ({ code }: NodeJS.ErrnoException) => {
     if (code === 'ECONNREFUSED' && !path.startsWith('\0')) rmSync(path, { force: true });
   });
-  const closed = new Promise<undefined>((resolve) => socket.once('close', () => resolve(undefined)));
+  const closed = new Promise<undefined>((resolve) =>
+    socket.once('close', () => resolve(undefined)),
+  );
   const offer = await Promise.race([readOffer(socket), closed]);
   // any user can listen on an abstract socket
   if (!offer || !tryOr(() => statSync(offer.home).uid === ownUserId(), false)) {

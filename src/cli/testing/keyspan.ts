@@ -68,12 +68,7 @@ export class Keyspan implements AsyncDisposable {
   readonly #clients: KeyspanClient[] = [];
   #jce: Promise<JceClient> | undefined;
 
-  private constructor(
-    home: Home,
-    found: Found,
-    end: () => Promise<void>,
-    test?: TestScope,
-  ) {
+  private constructor(home: Home, found: Found, end: () => Promise<void>, test?: TestScope) {
     const { status, env } = found;
     const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } =
       env;

@@ -38,7 +38,8 @@ export class RunningTests {
   /** @param record the audit record of a failed request, as JSON */
   noteRefusal(record: string): void {
     if (this.#tests.size === 0) return;
-    const account = tryOr(() => JSON.parse(record) as Caller, undefined)?.userIdentity?.accountId ?? '';
+    const account =
+      tryOr(() => JSON.parse(record) as Caller, undefined)?.userIdentity?.accountId ?? '';
     const running = this.#all().filter(({ claim }) => claim !== 'waiting');
     const owner = running.find(({ accounts }) => accounts.has(account));
     for (const test of running) {
