@@ -57,7 +57,7 @@ export class Command extends BaseCommand {
       try {
         this.outcome.code = await handler(options as never, this);
       } catch (error) {
-        const { explainDefaultCluster } = await import('./clusters/other-clusters.js');
+        const { explainDefaultCluster } = await import('./clusters/default-cluster.js');
         throw await explainDefaultCluster(error, this);
       }
     });

@@ -4,17 +4,16 @@ import { join } from 'node:path';
 import { SEAL_START, type ChainHead } from '../../core/audit-seal.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { unlessMissing } from '../../core/text/input-file.js';
-import { printable } from '../../core/text/printable-text.js';
 import { callOperator } from '../operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../global-options.js';
 import { integer } from '../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
 import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
+import { type Entry, parseEntry, formatAuditLine } from './audit-line.js';
 import { explainEntry, isDenied, isFailure, mentionsDenial } from './denials.js';
 import { OtherMachines } from './other-machines.js';
 
@@ -196,12 +195,6 @@ function lastLines(files: readonly AuditText[], options: TailOptions): string[] 
   return found.reverse();
 }
 
-type Entry = Readonly<Record<string, unknown>>;
-
-function parseEntry(line: string): Entry | undefined {
-  return tryOr(() => JSON.parse(line) as Entry, undefined);
-}
-
 /** Whether a line passes the filters. Seals are shown only if requested by event name. */
 function isWanted(line: string, { event, key, denied, errors }: TailOptions): boolean {
   if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
@@ -234,43 +227,6 @@ function show(line: string, { json, denied, errors }: TailOptions): void {
   if (json || !(denied || errors)) return;
   const explanation = explainEntry(parseEntry(line) ?? {}).map((text) => `  ${text}\n`);
   print(explanation.join(''));
-}
-
-/** Formats an entry: time, caller, action, resource, result, HSM. */
-export function formatAuditLine(line: string): string {
-  const entry = parseEntry(line);
-  if (!entry) return line;
-  if (entry['eventVersion'] !== undefined) return formatCall(entry);
-  const { time, event, sequence: _, denial: _denial, ...rest } = entry;
-  const details = Object.entries(rest).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
-  return [time, event, ...details].map((part) => printable(String(part))).join('  ');
-}
-
-function formatCall(entry: Entry): string {
-  const { type, arn, invokedBy } = (entry['userIdentity'] ?? {}) as Entry;
-  const { hsm, reason, note } = (entry['additionalEventData'] ?? {}) as Entry;
-  const resources = (entry['resources'] ?? []) as Entry[];
-  const about = resources.map(({ ARN }) => String(ARN).split(':').slice(5).join(':')).join(' ');
-  const error = entry['errorCode'];
-  const caller = type === 'Unknown' ? 'unknown' : String(arn).split(':').slice(4).join(':');
-  // automatic actions of KMS have no caller and no result
-  const isCall = entry['eventType'] !== 'AwsServiceEvent';
-  const [who, outcome] = isCall ? [caller, error ?? 'allowed'] : [invokedBy, undefined];
-  const parts = [
-    entry['eventTime'],
-    who,
-    entry['eventName'],
-    about,
-    outcome,
-    reason,
-    note,
-    hsm,
-    entry['machine'],
-  ];
-  return parts
-    .filter((part) => part !== undefined && part !== '')
-    .map((part) => printable(String(part)))
-    .join('  ');
 }
 
 /** Reads new lines of the current file, and continues with the next file after a rotation. */

@@ -1,7 +1,4 @@
-import type { Command } from 'commander';
-import { ServiceError } from '../../client/service-error.js';
-import { findHome, type Home } from '../../core/system/home.js';
-import type { ClusterOptions } from '../global-options.js';
+import type { Home } from '../../core/system/home.js';
 import { callOperator } from '../operator-client.js';
 
 /** A daemon that hangs must not hold up an error that is already known. */
@@ -22,16 +19,4 @@ export async function suggestOtherClusters(
   return status?.cluster
     ? `This used the default cluster, ${status.cluster.id}. For another, add ${choices}.`
     : `There is no default cluster, so add ${choices}.`;
-}
-
-/** Names the other clusters in the daemon's refusal, if the command fell back to the default. */
-export async function explainDefaultCluster(error: unknown, command: Command): Promise<unknown> {
-  const { home, cluster } = command.optsWithGlobals<ClusterOptions>();
-  const hasDefault = command.options.some(
-    ({ long, description }) => long === '--cluster' && description.endsWith('the default cluster'),
-  );
-  if (!(error instanceof ServiceError) || !hasDefault || cluster !== undefined) return error;
-  const hint = await suggestOtherClusters(findHome(home), '--cluster');
-  if (hint) error.message = `${error.message.replace(/\.?$/, '.')} ${hint}`;
-  return error;
 }

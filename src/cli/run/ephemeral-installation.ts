@@ -1,9 +1,8 @@
 import type { ChildProcess } from 'node:child_process';
-import { chmodSync, existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import type { Environment } from '../../core/system/environment.js';
 import { findHome, HSM_PID_FILE, newHome, type Home } from '../../core/system/home.js';
 import { isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
@@ -11,7 +10,6 @@ import { findRunning, readIdentity } from '../../core/system/process-identity.js
 import { removeWatchFolder } from '../../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { readVariables } from '../client-variables.js';
-import { Layout } from '../cloudhsm-client/layout.js';
 import {
   checkEphemeral,
   openSeed,
@@ -120,23 +118,12 @@ export class EphemeralInstallation implements AsyncDisposable {
   /** The environment variables for the command of `keyspan run`. Call it only once. */
   async variables(): Promise<Readonly<Record<string, string>>> {
     const { variables } = await readVariables(this.home);
-    const own = {
-      ...variables,
-      ...(this.#wrapsUtil && { PATH: await wrapSofthsmUtil(this.home) }),
-    };
-    return { ...own, ...(await this.installClient({ ...process.env, ...own })) };
+    return { ...variables, ...(this.#wrapsUtil && { PATH: await wrapSofthsmUtil(this.home) }) };
   }
 
-  /**
-   * Installs AWS's client if `start` was asked for it. Call it only once.
-   * @returns the variables that it adds to `env`
-   */
-  async installClient(env: Environment): Promise<Record<string, string>> {
-    if (this.#clientPrefix === undefined) return {};
-    const { prepareClient } = await import('../cloudhsm-client/ready-client.js');
-    // it holds no secret, and a server's workers may run as another user
-    chmodSync(this.#clientPrefix, 0o755);
-    return await prepareClient(new Layout(this.#clientPrefix), this.home, env);
+  /** an empty folder for AWS's client, if `start` was asked for one */
+  get clientPrefix(): string | undefined {
+    return this.#clientPrefix;
   }
 
   /** Stops the daemon and deletes the home. It is safe to call more than once. */

@@ -19,6 +19,7 @@ import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { superviseChild, exitStatusForSignal, environmentWith, type ExitStatus } from '../child.js';
 import { isClientTool } from '../cloudhsm-client/layout.js';
+import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import { openSeed } from '../daemon-process.js';
 import { redirectVariables } from '../pkcs11/redirect-variables.js';
 import type { RoutingOptions } from '../service-endpoints.js';
@@ -29,7 +30,8 @@ import {
 } from '../softhsm/side-effects.js';
 import { EXIT, getExitCode, note, printError } from '../terminal/output.js';
 import { startCheck, takeCheckOptions, type CheckOptions } from './check/check.js';
-import { takeDrillOptions, type DrillOptions } from './drill/options.js';
+import type { DrillOptions } from './drill/drill-options.js';
+import { takeDrillOptions } from './drill/options.js';
 import type { Venue } from './drill/stage.js';
 import { EphemeralInstallation, type EphemeralOptions } from './ephemeral-installation.js';
 import { reportOnCalls } from './pkcs11-report.js';
@@ -159,7 +161,11 @@ async function prepareLaunch(
   { path, command: [argv0, ...args], keepAws, isForSoftHsm, ...routing }: Invocation,
   start: () => Promise<unknown>,
 ): Promise<(options: SpawnOptions, variables?: NodeJS.ProcessEnv) => ChildProcess> {
-  const starting = start().then(() => installation.variables());
+  const starting = start().then(async () => {
+    const added = await installation.variables();
+    const client = await installTemporaryClient(installation, { ...process.env, ...added });
+    return { ...added, ...client };
+  });
   const own = environmentWith(await unlessInterrupted(starting), routing);
   const env = keepAws ? keepAwsVariables(own) : own;
   if (isForSoftHsm && installation.isRedirecting) {

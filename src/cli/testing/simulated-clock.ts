@@ -1,5 +1,5 @@
+import { durationMs } from '../../core/text/duration.js';
 import { callOperator, callLongRunning } from '../operator-client.js';
-import { durationMs } from '../simulation/clock.js';
 import type { Home } from '../../core/system/home.js';
 import type { ClockStatus } from '../../protocol/keyspan/operator.js';
 

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
 import { readInputBytes } from '../../core/text/input-file.js';
 import { decodeText } from '../../core/text/input-text.js';
+import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import { EphemeralInstallation, type EphemeralOptions } from '../run/ephemeral-installation.js';
 import { createTokens } from '../softhsm/create-tokens.js';
 import { parseTokens } from '../softhsm/token-option.js';
@@ -30,7 +31,7 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
     // the seed is applied later, so the daemon cannot select the profile for its tokens
     const profile = (await hasTokens(seed)) && { pkcs11Profile: 'softhsm' };
     await installation.start({ faults: true, ...profile, ...start });
-    const added = await installation.installClient(process.env);
+    const added = await installTemporaryClient(installation, process.env);
     const connect = (): Promise<Keyspan> =>
       Keyspan.at(installation.home, () => installation.stop(), added);
     const keyspan = await connect();

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { Waiting } from '../../protocol/keyspan/test-actions.js';
-import { formatAuditLine } from '../audit/audit.js';
+import { formatAuditLine } from '../audit/audit-line.js';
 import { explainEntry, type DeniedEntry } from '../audit/denials.js';
 import { callOperator } from '../operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../pkcs11/trace-text.js';

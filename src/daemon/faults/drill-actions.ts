@@ -1,14 +1,15 @@
+import type { Events } from '../../audit/events.js';
 import type { Clusters } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import { requireFaults } from '../../operator/fault-actions.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { DrillResults } from '../../protocol/keyspan/drill.js';
-import type { DaemonContext } from '../context.js';
+import type { CallFaults } from './call-faults.js';
 import { HsmTrouble } from './hsm-trouble.js';
 
 /** The operator's actions behind `keyspan drill`. */
 export function drillHandlers(
-  { faults: given, events }: DaemonContext,
+  { faults: given, events }: { faults?: CallFaults | undefined; events: Events },
   clusters: Clusters,
 ): Pick<OperatorHandlers, keyof DrillResults> {
   const hsms = new HsmTrouble(clusters);

@@ -1,12 +1,5 @@
 import { rootArn } from '../../core/arn.js';
-
-/** What to do next with a cluster that is not active yet. */
-export interface NextStep {
-  readonly step: 'wait' | 'create-hsm' | 'start-hsm' | 'initialize' | 'activate';
-  readonly text: string;
-  /** shell commands that take the step; without `keyspan` in front, `aws` ones work on AWS too */
-  readonly commands: readonly string[];
-}
+import type { NextStep } from './operator.js';
 
 export interface ClusterProgress {
   readonly id: string;

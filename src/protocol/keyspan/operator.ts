@@ -12,7 +12,6 @@ import { CREDENTIAL_ACTIONS, type CredentialResults } from './credential-actions
 import { XKS_ACTIONS, type XksResults } from './xks-actions.js';
 import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
-import type { NextStep } from './next-step.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
 import {
@@ -376,4 +375,12 @@ export interface OperatorResults
   SnapshotList: { readonly snapshots: readonly SnapshotStatus[] };
   SnapshotRestore: SnapshotStatus;
   SnapshotDelete: { readonly id: string };
+}
+
+/** What to do next with a cluster that is not active yet. */
+export interface NextStep {
+  readonly step: 'wait' | 'create-hsm' | 'start-hsm' | 'initialize' | 'activate';
+  readonly text: string;
+  /** shell commands that take the step; without `keyspan` in front, `aws` ones work on AWS too */
+  readonly commands: readonly string[];
 }

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { formatRepetition } from '../../../src/cli/run/drill/options.js';
+import { formatRepetition } from '../../../src/cli/run/drill/drill-options.js';
 import { formatReport } from '../../../src/cli/run/drill/report-text.js';
 import type { DrillReport } from '../../../src/cli/run/drill/rows.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';

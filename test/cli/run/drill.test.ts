@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { formatRepetition } from '../../../src/cli/run/drill/options.js';
+import { formatRepetition } from '../../../src/cli/run/drill/drill-options.js';
 import { formatReport } from '../../../src/cli/run/drill/report-text.js';
 import type { DrillReport } from '../../../src/cli/run/drill/rows.js';
 import { packageFile } from '../../../src/core/package-file.js';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { durationMs, durationText } from '../../../src/cli/simulation/clock.js';
+import { durationMs, durationText } from '../../../src/core/text/duration.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 
 const DAY_MS = 86_400_000;

@@ -3,7 +3,8 @@ import type { FailureName } from '../../../protocol/keyspan/drill.js';
 import type { Command } from '../../command.js';
 import { run, type RunOptions, type Words } from '../execution.js';
 import { addRunningCommand, withWatchingOptions } from '../running-command.js';
-import { parseNames, parseTimeout, type DrillExtras } from './options.js';
+import type { DrillExtras } from './drill-options.js';
+import { parseNames, parseTimeout } from './options.js';
 
 interface Options extends RunOptions, DrillExtras {
   readonly only?: readonly FailureName[];

@@ -11,8 +11,8 @@ import { keepFile } from '../leftover-files.js';
 import { CACHED } from '../pkcs11-report.js';
 import { writeReport } from '../report-file.js';
 import { readDrillBaseline } from './baseline.js';
+import { formatRepetition, type DrillOptions } from './drill-options.js';
 import { FAILURES, planFailure } from './failures.js';
-import { formatRepetition, type DrillOptions } from './options.js';
 import { formatExit, formatJunit, formatReport } from './report-text.js';
 import {
   describeFailure,

@@ -7,7 +7,7 @@ import type {
   RunObservation,
 } from '../../../protocol/keyspan/drill.js';
 import { nameForJava } from '../java-names.js';
-import type { DrillExtras } from './options.js';
+import type { DrillExtras } from './drill-options.js';
 
 type Site = Omit<PlannedFailure, 'name'>;
 
