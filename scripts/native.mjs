@@ -3,12 +3,16 @@
 //
 //   node scripts/native.mjs [--strict] [NAME…]
 //
-// The names are those in src/core/native/artifacts.ts; the default is all. --strict also fails if
-// an optional file cannot be built.
+// The names are those in src/installation/native/artifacts.ts; the default is all.
+// --strict also fails if an optional file cannot be built.
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { ARTIFACTS } from '../dist/core/native/artifacts.js';
-import { existsForPlatform, packagedRoot, provideArtifact } from '../dist/core/native/lookup.js';
+import { ARTIFACTS } from '../dist/installation/native/artifacts.js';
+import {
+  existsForPlatform,
+  packagedRoot,
+  provideArtifact,
+} from '../dist/installation/native/lookup.js';
 
 const { values, positionals } = parseArgs({
   options: { strict: { type: 'boolean' } },

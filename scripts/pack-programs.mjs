@@ -12,7 +12,7 @@ export const PROGRAMS = [
   ['dist/hsm', 'heartbeat-worker.js', 'heartbeat-worker'],
   ['dist/store/sqlite', 'sqlite-worker.js', 'sqlite-worker'],
   ['dist/token', 'examination/main.js', 'examination'],
-  ['dist/cli', 'softhsm/delete-token.js', 'delete-token'],
+  ['dist/cli', '../installation/softhsm/delete-token.js', 'delete-token'],
   ['dist/cli', 'main.js', 'keyspan'],
-  ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
+  ['dist/cli', '../cloudhsm-client/cli/main.js', 'cloudhsm-cli'],
 ];

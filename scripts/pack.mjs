@@ -7,7 +7,11 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
-import { JAVA_TABLES_FOLDER, MODULE_FOLDER, WATCH_FOLDER } from '../dist/core/native/artifacts.js';
+import {
+  JAVA_TABLES_FOLDER,
+  MODULE_FOLDER,
+  WATCH_FOLDER,
+} from '../dist/installation/native/artifacts.js';
 import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
 import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
 import { bindingLoader, packBinding } from './pack-binding.mjs';

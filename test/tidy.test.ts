@@ -56,6 +56,7 @@ const rule = (ours: string, packages = ''): ImportRule => ({
 });
 
 const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/iam aws/logs';
+const INSTALLATION = 'installation installation/home installation/native';
 const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
 
 /** What each folder may import (src/ARCHITECTURE.md, "Import rules"). */
@@ -70,20 +71,26 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'hsm/supervision': rule('core protocol'),
   hsm: rule('core protocol audit token hsm/supervision'),
   cluster: rule('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
-  'aws/endpoint': rule('core protocol auth audit'),
-  'aws/kms': rule('core protocol store auth audit'),
-  'aws/s3': rule('core protocol store auth audit', 'hash-wasm saxes'),
-  'aws/s3/endpoint': rule('core protocol auth audit aws/endpoint aws/s3'),
-  'aws/cloudhsm': rule('core protocol auth audit cluster aws/endpoint'),
-  'aws/ec2': rule('core protocol auth audit cluster aws/endpoint'),
-  'aws/iam': rule('core protocol auth audit aws/endpoint'),
-  'aws/logs': rule('core protocol auth audit cluster aws/endpoint'),
-  'aws/xks/client': rule('core protocol store'),
-  'aws/xks/check': rule('core protocol aws/xks/client'),
-  'aws/xks/tenants': rule('core protocol store auth'),
-  'aws/xks/proxy': rule('core protocol auth audit cluster aws/endpoint aws/xks/tenants'),
+  // what the command line shares with the console's pages
+  'cluster/steps': rule('core protocol'),
+  'aws/codecs': rule('core protocol'),
+  'aws/xks/messages': rule('core protocol'),
+  'aws/endpoint': rule('core protocol aws/codecs auth audit'),
+  'aws/kms': rule('core protocol aws/codecs store auth audit'),
+  'aws/s3': rule('core protocol aws/codecs store auth audit', 'hash-wasm saxes'),
+  'aws/s3/endpoint': rule('core protocol aws/codecs auth audit aws/endpoint aws/s3'),
+  'aws/cloudhsm': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+  'aws/ec2': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+  'aws/iam': rule('core protocol aws/codecs auth audit aws/endpoint'),
+  'aws/logs': rule('core protocol aws/codecs auth audit cluster aws/endpoint'),
+  'aws/xks/client': rule('core protocol aws/xks/messages store'),
+  'aws/xks/check': rule('core protocol aws/xks/messages aws/xks/client'),
+  'aws/xks/tenants': rule('core protocol aws/xks/messages store auth'),
+  'aws/xks/proxy': rule(
+    'core protocol aws/xks/messages auth audit cluster aws/endpoint aws/xks/tenants',
+  ),
   pkcs11: rule('core protocol'),
-  'pkcs11/module': rule('core protocol'),
+  'pkcs11/module': rule('core protocol installation/native'),
   'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
   'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
   'pkcs11/trace': rule(`core protocol ${PKCS11_SERVER}`),
@@ -91,26 +98,44 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
   'hsm-users': rule('core protocol auth audit cluster'),
   operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
+  'faults/server': rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
+  'testing/server': rule('core protocol audit operator'),
   websocket: rule(
-    'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator',
+    'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults/server',
     'ws',
   ),
   'console/server': rule('core protocol audit cluster operator'),
-  'console/pages': rule('core protocol', 'preact @preact/signals'),
+  'console/pages': rule('core protocol cluster/steps', 'preact @preact/signals'),
   machines: rule('core protocol store hsm/supervision cluster'),
   settings: rule('core protocol'),
   daemon: rule(
     'core protocol store auth audit hsm/supervision cluster settings machines ' +
       `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
       `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch ` +
-      'hsm-users operator websocket console/server',
+      'hsm-users operator websocket console/server faults/server testing/server ' +
+      'cluster/steps installation/home installation/native',
   ),
   client: rule('core protocol', 'ws'),
-  cli: rule(
-    'core protocol settings client aws/xks/client aws/xks/check pkcs11/module',
+  terminal: rule('core protocol client', 'commander'),
+  'installation/home': rule('core'),
+  'installation/native': rule('core protocol installation/home'),
+  installation: rule(
+    'core protocol settings client terminal installation/home installation/native',
+  ),
+  'cloudhsm-client': rule(
+    `core protocol client terminal ${INSTALLATION} pkcs11/module`,
     'commander',
   ),
-  testing: rule('core protocol client cli'),
+  reports: rule(`core protocol terminal ${INSTALLATION} aws/codecs`),
+  faults: rule(`core protocol terminal ${INSTALLATION} reports`),
+  testing: rule(
+    `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults`,
+  ),
+  cli: rule(
+    `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults ` +
+      'testing cluster/steps aws/xks/client aws/xks/check',
+    'commander',
+  ),
 };
 
 /** A comment about a whole file is written with `//`, at its top. */

@@ -1,7 +1,7 @@
 // Compares the slowest request with its allowed bound while an HSM is killed and while one hangs.
 // One client connects to another HSM's ENI and never retries. The other connects to the affected
 // HSM's ENI and fails over when it closes.
-import { callOperator } from '../../dist/cli/operator-client.js';
+import { callOperator } from '../../dist/installation/operator-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { LIMITS } from '../../dist/core/limits.js';
 import { waitFor } from './deadlines.mjs';

@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { Layout } from '../../dist/cli/cloudhsm-client/layout.js';
-import { prepareClient } from '../../dist/cli/cloudhsm-client/ready-client.js';
+import { Layout } from '../../dist/cloudhsm-client/layout.js';
+import { prepareClient } from '../../dist/cloudhsm-client/ready-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { execFileSync, spawn } from './deadlines.mjs';
 import { middle } from './figures.mjs';

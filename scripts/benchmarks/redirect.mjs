@@ -1,7 +1,7 @@
 // Measures what `--softhsm` costs short processes and a loop of calls, against SoftHSM2.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callOperator } from '../../dist/cli/operator-client.js';
+import { callOperator } from '../../dist/installation/operator-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { execFileSync } from './deadlines.mjs';
 import { bareToken, compare, measure, rate } from './softhsm.mjs';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callOperator } from '../../dist/cli/operator-client.js';
+import { callOperator } from '../../dist/installation/operator-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { run, spawn } from '../benchmarks/deadlines.mjs';
 import { addressOf, dropPackets, FOLDER, PORTS } from './network.mjs';

@@ -12,7 +12,7 @@ import {
   printError,
   handleUncaughtErrors,
   exitOnOutputError,
-} from './terminal/output.js';
+} from '../terminal/output.js';
 
 /**
  * Runs one command line. The module of a command is loaded only when needed.
@@ -71,8 +71,8 @@ type Noun = readonly [names: string, load: () => Promise<{ define(program: Comma
 const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
   'Starting and watching:': [
     ['run', () => import('./run/run.js')],
-    ['check', () => import('./run/check/command.js')],
-    ['drill', () => import('./run/drill/command.js')],
+    ['check', () => import('./run/check-command.js')],
+    ['drill', () => import('./run/drill-command.js')],
     ['up start', () => import('./installation/up.js')],
     ['restart', () => import('./installation/restart.js')],
     ['down stop', () => import('./installation/down.js')],
@@ -88,7 +88,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
     ['token', () => import('./softhsm/token.js')],
     ['pkcs11 doctor', () => import('./pkcs11/pkcs11.js')],
     ['softhsm', () => import('./softhsm/softhsm.js')],
-    ['cloudhsm-client', () => import('./cloudhsm-client/cloudhsm-client.js')],
+    ['cloudhsm-client', () => import('./cloudhsm-client-command.js')],
   ],
   'KMS and other AWS services:': [
     ['key', () => import('./kms/key.js')],
@@ -107,7 +107,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
     ['hsm', () => import('./clusters/hsm.js')],
     ['user', () => import('./users/user.js')],
     ['backup', () => import('./clusters/backup.js')],
-    ['cloudhsm-cli', () => import('./cloudhsm/cloudhsm-cli.js')],
+    ['cloudhsm-cli', () => import('./cloudhsm-cli-command.js')],
     ['cert', () => import('./clusters/cert.js')],
     ['ceremony', () => import('./clusters/ceremony.js')],
   ],
@@ -115,7 +115,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
     ['snapshot', () => import('./simulation/snapshot.js')],
     ['clock', () => import('./simulation/clock.js')],
     ['fault', () => import('./simulation/fault.js')],
-    ['kit', () => import('./kit/kit.js')],
+    ['kit', () => import('./kit.js')],
     ['load', () => import('./simulation/load.js')],
   ],
   'Several machines:': [

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
 import type { Command } from './command.js';
-import { EXTRA_SERVICES, OPTIONAL_SERVICES } from './service-endpoints.js';
+import { EXTRA_SERVICES, OPTIONAL_SERVICES } from '../installation/service-endpoints.js';
 
 /** The `--as` option of commands that call AWS APIs. */
 export const caller = (): Option =>

@@ -6,7 +6,7 @@ import { FLAGS } from '../settings/flags.js';
 import type { SettingType } from '../settings/setting-types.js';
 import type { Command } from './command.js';
 import { groupOptions, type OptionGroups } from './help/layout.js';
-import { each, integer } from './terminal/option-values.js';
+import { each, integer } from '../terminal/option-values.js';
 
 /** They need etcd, which a temporary installation cannot use. */
 export const MACHINE_OPTIONS = 'store join advertise shared zone machine';

@@ -6,7 +6,7 @@ import type {
 } from '../protocol/keyspan/operator.js';
 import { line } from '../core/text/printable-text.js';
 import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
-import { table } from './terminal/output.js';
+import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */

@@ -9,7 +9,7 @@ import {
   FOLLOW_HEADER,
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
-import { createMessageWriter } from '../protocol/keyspan/message-writer.js';
+import { createMessageWriter } from '../core/streams/message-writer.js';
 import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';

@@ -15,7 +15,7 @@ import {
   P11_CLOUDHSM_HEADER,
   type CloudHsmSettings,
 } from '../protocol/keyspan/cloudhsm-client.js';
-import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
+import { ResumableStream } from '../core/streams/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { reconnectMs } from './failover.js';
 import { sendHandshake, waitForSlowEnis } from './handshake.js';

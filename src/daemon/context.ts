@@ -10,9 +10,9 @@ import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import type { Cleanup } from './cleanup.js';
 import type { DaemonConfig } from './config.js';
-import type { CallFaults } from './faults/call-faults.js';
+import type { CallFaults } from '../faults/server/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
-import type { RunningTests } from './testing/running-tests.js';
+import type { RunningTests } from '../testing/server/running-tests.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
 export interface Endpoint {

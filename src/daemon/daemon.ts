@@ -8,11 +8,11 @@ import { describeStart, saveLastStart } from '../settings/last-start.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
-import { CallFaults } from './faults/call-faults.js';
+import { CallFaults } from '../faults/server/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
-import { RunningTests } from './testing/running-tests.js';
+import { RunningTests } from '../testing/server/running-tests.js';
 import { warnOfSeed } from './seed/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
 

@@ -1,8 +1,8 @@
 import { rmSync } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
-import { loadKoffiBinary } from '../core/native/optional-package.js';
+import { loadKoffiBinary } from '../core/system/optional-package.js';
 import { readVariable } from '../core/system/environment.js';
-import { removeHome } from '../core/system/home-contents.js';
+import { removeHome } from '../installation/home/home-contents.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from './cleanup.js';

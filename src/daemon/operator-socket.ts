@@ -7,7 +7,7 @@ import { certificateHandlers, csrHandlers } from '../operator/certificate-action
 import { clockHandlers } from '../operator/clock-actions.js';
 import { clusterHandlers } from '../operator/cluster-actions.js';
 import { credentialHandlers } from '../operator/credential-actions.js';
-import { faultHandlers } from '../operator/fault-actions.js';
+import { faultHandlers } from '../faults/server/fault-actions.js';
 import { hsmHandlers } from '../operator/hsm-actions.js';
 import { keyHandlers } from '../operator/key-actions.js';
 import { MetricsServer } from '../operator/metrics.js';
@@ -19,7 +19,7 @@ import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices, ServedClusters } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
-import { drillHandlers } from './faults/drill-actions.js';
+import { drillHandlers } from '../faults/server/drill-actions.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from './seed/apply-seed.js';

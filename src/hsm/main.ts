@@ -2,7 +2,7 @@
 import { rmSync, writeSync } from 'node:fs';
 import { systemClock } from '../core/clock.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
-import { FaultRules } from '../core/fault-rules.js';
+import { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { readPasswordCost } from '../core/system/password-cost.js';

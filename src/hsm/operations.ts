@@ -1,5 +1,5 @@
 import { KeyspanError } from '../core/errors.js';
-import type { FaultRules } from '../core/fault-rules.js';
+import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { SchemaError } from '../protocol/schema.js';
 import {

@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError, isErrorCode, type ErrorCode } from '../core/errors.js';
-import type { FaultRules } from '../core/fault-rules.js';
+import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { listenPrivately } from '../core/system/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';

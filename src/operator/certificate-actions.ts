@@ -9,7 +9,7 @@ import { certifyClient, issue, privateKeyPem } from '../cluster/trust/certificat
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { parsePrincipal } from '../auth/principal.js';
-import { basicConstraints, readSubject } from '../protocol/x509.js';
+import { basicConstraints, readSubject } from '../core/x509.js';
 import type { OperatorHandlers } from './server.js';
 
 /** Issues client certificates, for any valid principal. */

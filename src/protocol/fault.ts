@@ -1,6 +1,6 @@
-import type { ApplicationAction, ApplicationRule } from '../core/application-faults.js';
+import type { ApplicationAction, ApplicationRule } from '../core/faults/application-faults.js';
 import { KeyspanError } from '../core/errors.js';
-import type { FaultAction, FaultRule } from '../core/fault-rules.js';
+import type { FaultAction, FaultRule } from '../core/faults/fault-rules.js';
 import { CKR } from '../core/pkcs11.js';
 import { LIMITS } from '../core/limits.js';
 import { SchemaError, int, object, oneOf, text, validate, type Schema } from './schema.js';

@@ -1,16 +1,13 @@
-import { environmentWith } from '../cli/child.js';
-import { Keyspan } from '../cli/testing/keyspan.js';
-import { startKeyspan, type KeyspanOptions } from '../cli/testing/start.js';
+import { environmentWith } from '../installation/child.js';
+import { Keyspan } from './keyspan.js';
+import { startKeyspan, type KeyspanOptions } from './start.js';
 import { findHome } from '../core/system/home.js';
 
-export type { AwsAccess, Keyspan, TestAccount, TestFault } from '../cli/testing/keyspan.js';
-export type {
-  SimulatedClock,
-  SimulatedClock as CivilClock,
-} from '../cli/testing/simulated-clock.js';
-export type { InstallationSnapshot } from '../cli/testing/installation-snapshot.js';
-export type { TestHsm } from '../cli/testing/test-hsm.js';
-export type { TestToken } from '../cli/testing/test-token.js';
+export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
+export type { SimulatedClock, SimulatedClock as CivilClock } from './simulated-clock.js';
+export type { InstallationSnapshot } from './installation-snapshot.js';
+export type { TestHsm } from './test-hsm.js';
+export type { TestToken } from './test-token.js';
 export { startKeyspan, type KeyspanOptions };
 
 /**

@@ -7,7 +7,7 @@ import {
   P11_STREAM_HEADER,
   P11_STREAM_ID,
 } from '../protocol/keyspan/client-frames.js';
-import { ResumableStream, type Carrier } from '../protocol/keyspan/resumable-stream.js';
+import { ResumableStream, type Carrier } from '../core/streams/resumable-stream.js';
 
 type Opened = (stream: ResumableStream) => void;
 

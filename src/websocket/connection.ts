@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { RawData, WebSocket } from 'ws';
 import type { Events } from '../audit/events.js';
-import { DroppedResponse, type ApplicationFaults } from '../core/application-faults.js';
+import { DroppedResponse, type ApplicationFaults } from '../core/faults/application-faults.js';
 import { wipe } from '../core/bytes.js';
 import type { Call } from '../core/call.js';
 import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
@@ -31,9 +31,9 @@ import {
   type HsmSessionAction,
 } from '../protocol/hsm/session.js';
 import { isKmsAction, isMutating, isSlow } from '../protocol/aws/kms.js';
-import { createMessageWriter } from '../protocol/keyspan/message-writer.js';
+import { createMessageWriter } from '../core/streams/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
-import { isFaultAction, performFault, type FaultControl } from '../operator/fault-actions.js';
+import { isFaultAction, performFault, type FaultControl } from '../faults/server/fault-actions.js';
 import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
 import type { RemoteClient } from '../pkcs11/server/server.js';
 import { getChain } from './client-certificate.js';

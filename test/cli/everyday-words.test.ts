@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { formatError } from '../../src/cli/terminal/error-text.js';
+import { formatError } from '../../src/terminal/error-text.js';
 import { ERRORS } from '../../src/core/errors.js';
 import { readVersion } from '../../src/core/package-file.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';

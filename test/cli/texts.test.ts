@@ -1,12 +1,16 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { orderEndpoints } from '../../src/cli/cluster-client.js';
-import { clientVariables, formatVariables, VARIABLES } from '../../src/cli/client-variables.js';
+import { orderEndpoints } from '../../src/installation/cluster-client.js';
+import {
+  clientVariables,
+  formatVariables,
+  VARIABLES,
+} from '../../src/installation/client-variables.js';
 import { formatLine } from '../../src/cli/installation/logs.js';
 import { findHome } from '../../src/core/system/home.js';
 import type { InstallationStatus } from '../../src/protocol/keyspan/operator.js';
 import { keyspan } from '../support/daemon/command.js';
-import { progressBar } from '../../src/cli/terminal/progress.js';
+import { progressBar } from '../../src/terminal/progress.js';
 
 test('a shell reads back what env printed', () => {
   const NASTY = `a'b"c $HOME \`x\` \\`;

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { findCluster, resolveEndpoints } from '../../src/client/address-lookup.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { HsmSession } from '../../src/client/hsm-session.js';
 import { joinTokens } from '../../src/client/hsm-quorum.js';
 import type { SessionOptions } from '../../src/client/hsm-login.js';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
 import { CKA, CKM } from '../../src/core/pkcs11.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';

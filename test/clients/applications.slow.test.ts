@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';

@@ -1,7 +1,7 @@
 import * as sdk from '@aws-sdk/client-kms';
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { kmsClient } from '../support/kms/kms-client.js';
 

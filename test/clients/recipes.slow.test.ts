@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { freePort } from '../support/free-port.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';

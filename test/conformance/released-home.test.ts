@@ -2,7 +2,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { CKA, CKO } from '../../src/core/pkcs11.js';
 import { awsRequest } from '../support/aws/aws-request.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/backup-actions.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';

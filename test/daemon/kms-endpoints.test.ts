@@ -1,7 +1,7 @@
 import * as sdk from '@aws-sdk/client-kms';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { KeyspanClient, type CredentialSource } from '../../src/client/client.js';
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
 import { awsRequest, wire } from '../support/aws/aws-request.js';

@@ -11,7 +11,7 @@ import {
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { KeyspanClient, KmsRequest } from '../../src/client/client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { kmsClient } from '../support/kms/kms-client.js';

@@ -1,6 +1,6 @@
 // Faults in PKCS #11 calls, as a real application sees them through each of Keyspan's libraries.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import { findHome } from '../../src/core/system/home.js';
 import { startKeyspan, type Keyspan, type KeyspanOptions } from '../../src/testing/testing.js';

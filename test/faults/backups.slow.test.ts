@@ -1,7 +1,7 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/backup-actions.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { FaultScene } from '../support/faults/fault-scene.js';

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import type { ClusterStatus } from '../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { pause } from '../../src/core/deadline.js';
 import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';

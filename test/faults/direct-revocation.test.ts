@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator, callLongRunning } from '../../src/cli/operator-client.js';
+import { callOperator, callLongRunning } from '../../src/installation/operator-client.js';
 import type { HsmSession } from '../../src/client/client.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import { P11_CALLS } from '../../src/protocol/p11/calls.js';

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { deadlineIn } from '../../src/core/deadline.js';
 import { newHsmKeyId, type HsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { eventually, signal, type DaemonFixture } from '../support/daemon/daemon-fixture.js';

@@ -1,6 +1,6 @@
 import { createPublicKey, randomBytes, verify } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { HsmSession } from '../../src/client/client.js';
 import { CKA, CKM, CKO, CKR } from '../../src/core/pkcs11.js';
 import { P11Fixture, template, type OpenedSession } from '../support/pkcs11/p11-fixture.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKO } from '../../src/core/pkcs11.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator, callLongRunning } from '../../src/cli/operator-client.js';
+import { callOperator, callLongRunning } from '../../src/installation/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { awsRequest } from '../support/aws/aws-request.js';
 import { REGION } from '../support/aws/cloudhsm-account.js';

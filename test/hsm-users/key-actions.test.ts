@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { OperatorAction, OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import type { OperatorAction, OperatorResults } from '../../src/protocol/keyspan/operator.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { TokenSigner } from '../support/hsm/token-signer.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
 
 const password = 'changeme-please';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { signal } from '../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';

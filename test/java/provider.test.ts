@@ -1,6 +1,6 @@
 // The provider on one HSM, with the JDK on the PATH.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { openJceClient } from '../../src/cli/cloudhsm-client/jce-client.js';
+import { openJceClient } from '../../src/cloudhsm-client/jce-client.js';
 import { failNextCall } from '../support/faults/call-fault.js';
 import {
   expectChecks,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { KITS } from '../../src/console/pages/connect/kit-snippets.js';
-import { currentPlatform } from '../../src/core/native/platform.js';
+import { currentPlatform } from '../../src/installation/native/platform.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { goProgram } from '../support/programs/go.js';
 import { condaPackages, installOnce } from '../support/programs/installed-programs.js';

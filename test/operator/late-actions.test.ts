@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Metrics } from '../../src/audit/metrics.js';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { findHome } from '../../src/core/system/home.js';
 import { OperatorServer } from '../../src/operator/server.js';
 import { silentLog } from '../support/silent-log.js';

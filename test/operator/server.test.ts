@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { WEBSOCKET_PORT } from '../../src/protocol/keyspan/client-frames.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';

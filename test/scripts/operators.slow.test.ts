@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import type { Home } from '../../src/core/system/home.js';
 import { awsCli } from '../support/aws/aws-cli.js';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
-import { VARIABLES } from '../../src/cli/client-variables.js';
+import { VARIABLES } from '../../src/installation/client-variables.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { anchorsIn, readFiles } from '../support/runner/tidy.js';

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import { splitWords } from '../../src/cli/cloudhsm/split-words.js';
+import { splitWords } from '../../src/cloudhsm-client/cli/split-words.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { rsaPair } from '../support/cryptography/rsa-pair.js';
 

@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
-import { buildProgram } from '../../src/cli/cloudhsm/program.js';
-import { Session } from '../../src/cli/cloudhsm/session.js';
+import { callOperator } from '../../src/installation/operator-client.js';
+import { buildProgram } from '../../src/cloudhsm-client/cli/program.js';
+import { Session } from '../../src/cloudhsm-client/cli/session.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { listCommands, TranscriptPlayer, transcript } from './transcript.js';

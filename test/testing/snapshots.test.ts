@@ -24,7 +24,7 @@ import {
   type CreateKeyCommandInput,
 } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { findHome } from '../../src/core/system/home.js';
 import { LIMITS } from '../../src/core/limits.js';
 import {

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { ApplicationStreams } from '../../src/websocket/application-streams.js';
 import { readPrincipal, type Principal } from '../../src/auth/principal.js';
-import { ResumableStream } from '../../src/protocol/keyspan/resumable-stream.js';
+import { ResumableStream } from '../../src/core/streams/resumable-stream.js';
 
 const alice = readPrincipal('arn:aws:iam::111122223333:user/alice') as Principal;
 const bob = readPrincipal('arn:aws:iam::111122223333:user/bob') as Principal;

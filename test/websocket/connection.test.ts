@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { OperatorResults } from '../../src/protocol/keyspan/operator.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../src/cli/operator-client.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';

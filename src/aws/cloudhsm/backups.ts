@@ -14,7 +14,7 @@ import {
   parsePolicy,
   type PolicyDocument,
 } from '../../auth/policies/policy-document.js';
-import { firstPage } from '../../protocol/aws/pagination.js';
+import { firstPage } from '../codecs/pagination.js';
 import { accessRequest, accountPolicies } from '../endpoint/account-access.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import * as field from '../../protocol/aws/cloudhsm.js';

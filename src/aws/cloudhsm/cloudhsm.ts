@@ -1,6 +1,6 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import { getPlan, parseStructure } from '../../protocol/aws/parser.js';
+import { getPlan, parseStructure } from '../codecs/parser.js';
 import { publicError } from '../endpoint/response.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';

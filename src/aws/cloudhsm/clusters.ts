@@ -1,6 +1,6 @@
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { describeCluster, type ClusterView } from '../../cluster/records/api-description.js';
-import { firstPage } from '../../protocol/aws/pagination.js';
+import { firstPage } from '../codecs/pagination.js';
 import { on } from '../../auth/policies/service-authorization.js';
 import * as field from '../../protocol/aws/cloudhsm.js';
 import { integer, list } from '../../protocol/aws/shapes.js';

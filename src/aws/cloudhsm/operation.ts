@@ -5,7 +5,7 @@ import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
-import { readToken } from '../../protocol/aws/pagination.js';
+import { readToken } from '../codecs/pagination.js';
 import type { AccessParts } from '../endpoint/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 

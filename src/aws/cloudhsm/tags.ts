@@ -1,4 +1,4 @@
-import { firstPage } from '../../protocol/aws/pagination.js';
+import { firstPage } from '../codecs/pagination.js';
 import { on, TAGS, UNTAGGED } from '../../auth/policies/service-authorization.js';
 import * as field from '../../protocol/aws/cloudhsm.js';
 import { integer, required } from '../../protocol/aws/shapes.js';

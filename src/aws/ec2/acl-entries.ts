@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { missingParameter } from '../../protocol/aws/ec2-query.js';
+import { missingParameter } from '../codecs/ec2-query.js';
 import {
   BOOLEAN,
   integer,

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
-import type { XmlValue } from '../../protocol/aws/xml.js';
+import type { XmlValue } from '../codecs/xml.js';
 import {
   BOOLEAN,
   required,

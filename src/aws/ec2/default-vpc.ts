@@ -1,7 +1,7 @@
 // Configurations written for AWS count on the default VPC that every account has there. Keyspan
 // creates it when a request asks for it, so that accounts that do not use it stay empty.
 import { KeyspanError } from '../../core/errors.js';
-import { noIpv6 } from '../../protocol/aws/ec2-query.js';
+import { noIpv6 } from '../codecs/ec2-query.js';
 import { BOOLEAN, type ValueOf } from '../../protocol/aws/shapes.js';
 import { overlaps, parseCidr } from '../../cluster/vpc/cidr.js';
 import type { Subnet, Vpc } from '../../cluster/vpc/records.js';

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { firstPage, readToken, type Page } from '../../protocol/aws/pagination.js';
+import { firstPage, readToken, type Page } from '../codecs/pagination.js';
 import { integer, list, type Fields, type ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Kind } from '../../cluster/vpc/kinds.js';
 import type { Network } from '../../cluster/vpc/network.js';

@@ -1,9 +1,9 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import { isRegion } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
-import { invalidValue, parseEc2Request } from '../../protocol/aws/ec2-query.js';
-import { missingAction } from '../../protocol/aws/missing-action.js';
-import type { QueryParameters } from '../../protocol/aws/query.js';
+import { invalidValue, parseEc2Request } from '../codecs/ec2-query.js';
+import { missingAction } from '../codecs/missing-action.js';
+import type { QueryParameters } from '../codecs/query.js';
 import { BOOLEAN, type ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Network, Scope } from '../../cluster/vpc/network.js';
 import type { Networks } from '../../cluster/vpc/networks.js';

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { invalidValue } from '../../protocol/aws/ec2-query.js';
+import { invalidValue } from '../codecs/ec2-query.js';
 import { oneOf } from '../../protocol/aws/shapes.js';
 import { parseCidr, toAddress } from '../../cluster/vpc/cidr.js';
 import { newId } from '../../cluster/vpc/kinds.js';

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { missingParameter } from '../../protocol/aws/ec2-query.js';
+import { missingParameter } from '../codecs/ec2-query.js';
 import { list, required, structure, type ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Network } from '../../cluster/vpc/network.js';
 import type { GroupRule, SecurityGroup } from '../../cluster/vpc/records.js';

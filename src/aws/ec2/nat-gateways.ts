@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { missingParameter } from '../../protocol/aws/ec2-query.js';
+import { missingParameter } from '../codecs/ec2-query.js';
 import { oneOf, type ParamsOf } from '../../protocol/aws/shapes.js';
 import { createInterface } from '../../cluster/vpc/interfaces.js';
 import { newId } from '../../cluster/vpc/kinds.js';

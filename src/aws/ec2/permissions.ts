@@ -1,6 +1,6 @@
 // Reads EC2's permissions, each of which stands for one rule per peer.
 import { KeyspanError } from '../../core/errors.js';
-import { missingParameter } from '../../protocol/aws/ec2-query.js';
+import { missingParameter } from '../codecs/ec2-query.js';
 import { list, structure, type ParamsOf } from '../../protocol/aws/shapes.js';
 import { parseCidr } from '../../cluster/vpc/cidr.js';
 import type { Network } from '../../cluster/vpc/network.js';

@@ -1,4 +1,4 @@
-import { invalidValue } from '../../protocol/aws/ec2-query.js';
+import { invalidValue } from '../codecs/ec2-query.js';
 import { BOOLEAN, list } from '../../protocol/aws/shapes.js';
 import { DEFAULT_REGIONS, listZones } from '../../cluster/vpc/regions.js';
 import { action, TEXT, type Ec2Actions } from './action.js';

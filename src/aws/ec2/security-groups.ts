@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { invalidValue } from '../../protocol/aws/ec2-query.js';
+import { invalidValue } from '../codecs/ec2-query.js';
 import { pattern, required, string } from '../../protocol/aws/shapes.js';
 import { findKind } from '../../cluster/vpc/kinds.js';
 import { requireUnused, type Network } from '../../cluster/vpc/network.js';

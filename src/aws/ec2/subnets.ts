@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { invalidValue, noIpv6 } from '../../protocol/aws/ec2-query.js';
+import { invalidValue, noIpv6 } from '../codecs/ec2-query.js';
 import { BOOLEAN, oneOf } from '../../protocol/aws/shapes.js';
 import { contains, hasAllowedSize, overlaps, parseCidr } from '../../cluster/vpc/cidr.js';
 import { countFreeAddresses } from '../../cluster/vpc/interfaces.js';

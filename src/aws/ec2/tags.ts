@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { invalidValue } from '../../protocol/aws/ec2-query.js';
+import { invalidValue } from '../codecs/ec2-query.js';
 import { list, required, string, structure, type ValueOf } from '../../protocol/aws/shapes.js';
 import { ALL_KINDS, findKind, type Kind } from '../../cluster/vpc/kinds.js';
 import type { Network } from '../../cluster/vpc/network.js';

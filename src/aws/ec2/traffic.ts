@@ -1,7 +1,7 @@
 // The protocols, ports and address blocks in security groups, network ACLs and routes.
 import { isIPv6 } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
-import { invalidValue } from '../../protocol/aws/ec2-query.js';
+import { invalidValue } from '../codecs/ec2-query.js';
 import { integer } from '../../protocol/aws/shapes.js';
 import { parseCidr } from '../../cluster/vpc/cidr.js';
 import { ALL_TRAFFIC, type Traffic } from '../../cluster/vpc/security-groups.js';

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { noIpv6 } from '../../protocol/aws/ec2-query.js';
+import { noIpv6 } from '../codecs/ec2-query.js';
 import { BOOLEAN, oneOf, required } from '../../protocol/aws/shapes.js';
 import {
   contains,

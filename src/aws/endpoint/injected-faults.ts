@@ -1,4 +1,4 @@
-import type { ApplicationFaults } from '../../core/application-faults.js';
+import type { ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { Codec, Exchange } from './codec.js';
 import type { AwsAnswer } from './response.js';
 

@@ -5,7 +5,7 @@ import {
   DroppedResponse,
   InjectedError,
   type ApplicationFaults,
-} from '../../core/application-faults.js';
+} from '../../core/faults/application-faults.js';
 import type { Clock } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';

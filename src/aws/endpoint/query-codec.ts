@@ -2,9 +2,9 @@ import { verifySignature } from '../../auth/callers/sigv4.js';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { extractQuery } from '../../protocol/aws/canonical-request.js';
-import { missingAction } from '../../protocol/aws/missing-action.js';
-import { readQuery } from '../../protocol/aws/query.js';
-import type { XmlFields } from '../../protocol/aws/xml.js';
+import { missingAction } from '../codecs/missing-action.js';
+import { readQuery } from '../codecs/query.js';
+import type { XmlFields } from '../codecs/xml.js';
 import type { Codec, Received } from './codec.js';
 import {
   findApiByName,

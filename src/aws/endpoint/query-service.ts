@@ -1,10 +1,10 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
-import { missingAction } from '../../protocol/aws/missing-action.js';
-import { parseStructure, getPlan } from '../../protocol/aws/parser.js';
-import { queryFields, type QueryParameters } from '../../protocol/aws/query.js';
-import type { XmlValue } from '../../protocol/aws/xml.js';
+import { missingAction } from '../codecs/missing-action.js';
+import { parseStructure, getPlan } from '../codecs/parser.js';
+import { queryFields, type QueryParameters } from '../codecs/query.js';
+import type { XmlValue } from '../codecs/xml.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
 import { authorize, type Permission } from './account-access.js';
 import { auditedOperations, type AuditOptions, type OperationSteps } from './audited-operations.js';

@@ -1,7 +1,7 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
 import { ERRORS, KeyspanError, type ErrorCode } from '../../core/errors.js';
-import { describeMissingAction, missingAction } from '../../protocol/aws/missing-action.js';
-import type { Encoding } from '../../protocol/aws/parser.js';
+import { describeMissingAction, missingAction } from '../codecs/missing-action.js';
+import type { Encoding } from '../codecs/parser.js';
 import type { Codec, Received } from './codec.js';
 import type { RequestHead } from './request-head.js';
 import { publicError, type AwsAnswer, type Failure } from './response.js';

@@ -5,7 +5,7 @@ import type { Call } from '../../core/call.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
-import type { Encoding } from '../../protocol/aws/parser.js';
+import type { Encoding } from '../codecs/parser.js';
 import type { Fields } from '../../protocol/aws/shapes.js';
 import type { AccessKey } from '../../auth/callers/credentials.js';
 import type { Principal } from '../../auth/principal.js';

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { firstPage, readToken } from '../../protocol/aws/pagination.js';
+import { firstPage, readToken } from '../codecs/pagination.js';
 import { describeTags } from './entities.js';
 import type { QueryResult } from '../endpoint/query-service.js';
 

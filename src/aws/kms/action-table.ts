@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { isKmsAction, KMS_ACTIONS, type KmsAction } from '../../protocol/aws/kms.js';
-import { getPlan, parseStructure, type Encoding } from '../../protocol/aws/parser.js';
+import { getPlan, parseStructure, type Encoding } from '../codecs/parser.js';
 import { ALIAS_ACTIONS } from './actions/aliases.js';
 import { DATA_KEY_ACTIONS } from './actions/data-keys.js';
 import { DELETION_ACTIONS } from './actions/deletion.js';

@@ -1,7 +1,7 @@
 // KMS on a machine that follows a leader (src/machines/DESIGN.md).
 import type { Call } from '../../core/call.js';
 import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';
-import type { Encoding } from '../../protocol/aws/parser.js';
+import type { Encoding } from '../codecs/parser.js';
 import { getDeclaration } from './action-table.js';
 import type { KmsCaller, KmsResponse } from './requests/request.js';
 

@@ -10,7 +10,7 @@ import type { Logger } from '../../core/system/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';
-import type { Encoding } from '../../protocol/aws/parser.js';
+import type { Encoding } from '../codecs/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../../auth/principal.js';
 import { principalArn, findUserId, type Identities } from '../../auth/policies/identities.js';

@@ -1,4 +1,4 @@
-import { firstPage, readToken, type Page } from '../../protocol/aws/pagination.js';
+import { firstPage, readToken, type Page } from '../codecs/pagination.js';
 import { BOOLEAN, integer, list, oneOf, pattern, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { action, type LogActions } from './action.js';

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { LOG_POSITION, type Direction, type LogPosition } from '../../audit/log-files.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { formatToken, readToken } from '../../protocol/aws/pagination.js';
+import { formatToken, readToken } from '../codecs/pagination.js';
 import { accept, mapOf, text } from '../../protocol/schema.js';
 import type { Found, Search } from './search.js';
 

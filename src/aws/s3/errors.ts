@@ -1,4 +1,4 @@
-import { InjectedError } from '../../core/application-faults.js';
+import { InjectedError } from '../../core/faults/application-faults.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
 

@@ -3,8 +3,8 @@ import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/system/home.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
-import { callOperator } from '../operator-client.js';
-import { note } from '../terminal/output.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { note } from '../../terminal/output.js';
 
 /** Reads the audit logs of an installation's other machines, through this one's daemon. */
 export class OtherMachines {

@@ -10,14 +10,14 @@ import { toCliName } from '../../protocol/aws/cli-names.js';
 import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
-import type { ClusterSteps } from '../../protocol/keyspan/cluster-steps.js';
+import type { ClusterSteps } from '../../cluster/steps/cluster-steps.js';
 import type { HsmStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
-import type { SharedOptions } from '../global-options.js';
-import { callLongRunning, callOperator } from '../operator-client.js';
-import { shellWord } from '../own-command.js';
-import { note, printResult } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { shellWord } from '../../installation/own-command.js';
+import { note, printResult } from '../../terminal/output.js';
 import { callCloudHsm } from './cloudhsm-api.js';
-import { findCluster } from './selection.js';
+import { findCluster } from '../../installation/cluster-selection.js';
 
 type Params = Readonly<Record<string, unknown>>;
 

@@ -7,16 +7,16 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
-import { callOperator, callLongRunning } from '../operator-client.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { DaemonFile } from '../files/daemon-file.js';
-import { findOutput, reachesStandardOutput } from '../files/file-target.js';
-import type { ClusterOptions, SharedOptions } from '../global-options.js';
-import { writeOutput } from '../kms/file-stream.js';
+import { DaemonFile } from '../../installation/daemon-file.js';
+import { findOutput, reachesStandardOutput } from '../../terminal/file-target.js';
+import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
+import { writeOutput } from '../../terminal/file-stream.js';
 import { clusterOption } from '../shared-options.js';
-import { checked } from '../terminal/option-values.js';
-import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
-import { knownPassphrases, newPassphrase } from '../terminal/passphrase.js';
+import { checked } from '../../terminal/option-values.js';
+import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
+import { knownPassphrases, newPassphrase } from '../../terminal/passphrase.js';
 
 export interface FileOptions extends SharedOptions {
   /** file whose first line is the passphrase; without it, the command prompts */

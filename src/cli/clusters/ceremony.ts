@@ -7,10 +7,10 @@ import { isOnPath } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { commandFile } from '../../core/system/distribution.js';
-import { awsEnvironment, runChild } from '../child.js';
+import { awsEnvironment, runChild } from '../../installation/child.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
-import { note } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { note } from '../../terminal/output.js';
 
 const NEEDED = ['bash', 'aws', 'openssl', 'curl'];
 

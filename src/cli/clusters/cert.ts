@@ -5,12 +5,12 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { findHome } from '../../core/system/home.js';
 import { withFileAsync } from '../../core/text/input-file.js';
-import { callOperator } from '../operator-client.js';
+import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { writeOutputFile } from '../files/file-target.js';
-import type { SharedOptions } from '../global-options.js';
-import { integer } from '../terminal/option-values.js';
-import { printResult } from '../terminal/output.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { integer } from '../../terminal/option-values.js';
+import { printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   const cert = program.add('cert', 'certificates of clients and clusters');

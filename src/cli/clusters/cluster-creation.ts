@@ -2,16 +2,16 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
-import { createHsm, requestCluster, waitForState } from '../../protocol/keyspan/cluster-steps.js';
+import { createHsm, requestCluster, waitForState } from '../../cluster/steps/cluster-steps.js';
 import type { ClusterStatus, NextStep } from '../../protocol/keyspan/operator.js';
-import type { SharedOptions } from '../global-options.js';
-import { callLongRunning, callOperator } from '../operator-client.js';
-import { withHint } from '../terminal/error-text.js';
-import { note } from '../terminal/output.js';
-import { readNewPasswordFile } from '../terminal/passwords.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { withHint } from '../../terminal/error-text.js';
+import { note } from '../../terminal/output.js';
+import { readNewPasswordFile } from '../../terminal/passwords.js';
 import { AwsSteps, explainInterrupt } from './aws-steps.js';
 import { noteNextSteps } from './cluster-list.js';
-import { findCluster } from './selection.js';
+import { findCluster } from '../../installation/cluster-selection.js';
 
 interface CreateOptions extends SharedOptions {
   readonly initialize?: boolean;

@@ -1,14 +1,14 @@
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { deleteWithHsms } from '../../protocol/keyspan/cluster-steps.js';
-import type { SharedOptions } from '../global-options.js';
-import { callOperator } from '../operator-client.js';
-import { withHint } from '../terminal/error-text.js';
-import { EXIT, note } from '../terminal/output.js';
-import { confirm } from '../terminal/prompt.js';
+import { deleteWithHsms } from '../../cluster/steps/cluster-steps.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { withHint } from '../../terminal/error-text.js';
+import { EXIT, note } from '../../terminal/output.js';
+import { confirm } from '../../terminal/prompt.js';
 import { AwsSteps, explainInterrupt } from './aws-steps.js';
-import { findCluster, isForKms } from './selection.js';
+import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 
 export async function deleteCluster(
   options: SharedOptions & { readonly id: string; readonly yes?: boolean },

@@ -1,10 +1,10 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterStatus } from '../../protocol/keyspan/operator.js';
-import { callOperator } from '../operator-client.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, note, print, printJson, table } from '../terminal/output.js';
-import { listClusters } from './selection.js';
+import { callOperator } from '../../installation/operator-client.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { EXIT, note, print, printJson, table } from '../../terminal/output.js';
+import { listClusters } from '../../installation/cluster-selection.js';
 
 const EMPTY = `There are no clusters yet. Create one with:
   keyspan cluster create --initialize`;

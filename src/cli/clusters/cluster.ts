@@ -5,12 +5,12 @@ import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
-import { callLongRunning } from '../operator-client.js';
+import { callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions } from '../global-options.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { checked, each, integer } from '../terminal/option-values.js';
-import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
+import { checked, each, integer } from '../../terminal/option-values.js';
+import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
 import { advise, nameLostKey } from './check-advice.js';
 import { printClusters } from './cluster-list.js';
 

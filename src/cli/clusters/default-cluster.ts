@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
-import type { ClusterOptions } from '../global-options.js';
-import { suggestOtherClusters } from './other-clusters.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
+import { suggestOtherClusters } from '../../installation/other-clusters.js';
 
 /** Names the other clusters in the daemon's refusal, if the command fell back to the default. */
 export async function explainDefaultCluster(error: unknown, command: Command): Promise<unknown> {

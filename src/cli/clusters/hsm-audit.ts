@@ -11,9 +11,9 @@ import {
   type HsmAuditEntry,
 } from '../../protocol/hsm/audit.js';
 import { OtherMachines } from '../audit/other-machines.js';
-import type { ClusterOptions } from '../global-options.js';
-import { EXIT, note, print, printJson } from '../terminal/output.js';
-import { resolveHsm } from './selection.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
+import { EXIT, note, print, printJson } from '../../terminal/output.js';
+import { resolveHsm } from '../../installation/cluster-selection.js';
 
 /**
  * Prints an HSM's audit log, oldest entry first. It reads the files in the home, so it works

@@ -1,14 +1,14 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { callOperator, callLongRunning } from '../operator-client.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions } from '../global-options.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { hsmTable } from '../status-text.js';
-import { note, printResult } from '../terminal/output.js';
-import { suggestOtherClusters } from './other-clusters.js';
-import { findCluster, listClusters, resolveHsm } from './selection.js';
+import { note, printResult } from '../../terminal/output.js';
+import { suggestOtherClusters } from '../../installation/other-clusters.js';
+import { findCluster, listClusters, resolveHsm } from '../../installation/cluster-selection.js';
 
 const CHANGES = [
   ['start', 'HsmStart', 'start an HSM that was stopped or killed'],

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { callOperator } from '../operator-client.js';
-import { listClusters } from '../clusters/selection.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { listClusters } from '../../installation/cluster-selection.js';
 import { findContinuation, type Candidate, type Continuation } from './command-line.js';
 
 /** Kept short, because the user is waiting after pressing Tab. */

@@ -1,6 +1,6 @@
 import { Argument } from 'commander';
 import type { Command } from '../command.js';
-import { EXIT, printRaw } from '../terminal/output.js';
+import { EXIT, printRaw } from '../../terminal/output.js';
 import { SCRIPTS, type Shell } from './scripts.js';
 
 const SHELLS: readonly Shell[] = ['bash', 'zsh', 'fish'];

@@ -1,7 +1,7 @@
 import type { Command, CommanderError } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
-import { withHint } from '../terminal/error-text.js';
-import { errorStyle, EXIT, isErrorForPeople, note, printError } from '../terminal/output.js';
+import { withHint } from '../../terminal/error-text.js';
+import { errorStyle, EXIT, isErrorForPeople, note, printError } from '../../terminal/output.js';
 import { findCommand, guessCommands, listCommands, listPath } from './guesses.js';
 
 /**

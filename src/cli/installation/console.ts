@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process';
 import { Option } from 'commander';
 import { isOnPath, readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
-import { callOperator } from '../operator-client.js';
+import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
-import { integer } from '../terminal/option-values.js';
-import { EXIT, note, printResult } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { integer } from '../../terminal/option-values.js';
+import { EXIT, note, printResult } from '../../terminal/output.js';
 
 interface ConsoleOptions extends SharedOptions {
   readonly url?: boolean;

@@ -1,9 +1,9 @@
 import { findHome } from '../../core/system/home.js';
-import { callOperator } from '../operator-client.js';
+import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions } from '../global-options.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { EXIT, note, print, printJson, table } from '../terminal/output.js';
+import { EXIT, note, print, printJson, table } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   program

@@ -3,18 +3,23 @@ import { parse } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { listUnrelatedEntries, isHome, removeHome } from '../../core/system/home-contents.js';
+import { listUnrelatedEntries, isHome, removeHome } from '../../installation/home/home-contents.js';
 import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator, findStatus, isDaemonGone, whyUnreachable } from '../operator-client.js';
+import {
+  callOperator,
+  findStatus,
+  isDaemonGone,
+  whyUnreachable,
+} from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { waitForExit } from '../daemon-process.js';
-import type { SharedOptions } from '../global-options.js';
-import { integer } from '../terminal/option-values.js';
-import { EXIT, note, print, printJson } from '../terminal/output.js';
-import { confirm } from '../terminal/prompt.js';
-import { waitForRestart } from './restart-lock.js';
+import { waitForExit } from '../../installation/daemon-process.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { integer } from '../../terminal/option-values.js';
+import { EXIT, note, print, printJson } from '../../terminal/output.js';
+import { confirm } from '../../terminal/prompt.js';
+import { waitForRestart } from '../../installation/home/restart-lock.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;

@@ -9,13 +9,17 @@ import {
   readVariables,
   tlsVariables,
   VARIABLES,
-} from '../client-variables.js';
+} from '../../installation/client-variables.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions } from '../global-options.js';
-import { findOwnLists } from '../pkcs11/redirect-variables.js';
-import { findOwnEndpoints, routeServices, type RoutingOptions } from '../service-endpoints.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
+import { findOwnLists } from '../../installation/native/redirect-variables.js';
+import {
+  findOwnEndpoints,
+  routeServices,
+  type RoutingOptions,
+} from '../../installation/service-endpoints.js';
 import { clusterOption, withRouting } from '../shared-options.js';
-import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
+import { EXIT, note, print, printJson, printRaw } from '../../terminal/output.js';
 
 const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
 

@@ -52,7 +52,7 @@ export async function describeIgnoredSettings(
   status: InstallationStatus,
 ): Promise<string[]> {
   const { readSettings } = await import('../../settings/read-settings.js');
-  const { callOperator } = await import('../operator-client.js');
+  const { callOperator } = await import('../../installation/operator-client.js');
   const flags = Object.fromEntries(FLAGS.map(({ name, option }) => [name, given[option]]));
   try {
     const { settings, sources } = await readSettings(home, flags);

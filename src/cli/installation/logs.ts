@@ -5,10 +5,10 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { LogReader } from '../../core/system/log-reader.js';
 import { printable } from '../../core/text/printable-text.js';
-import { resolveHsm } from '../clusters/selection.js';
+import { resolveHsm } from '../../installation/cluster-selection.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, note, print } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { EXIT, note, print } from '../../terminal/output.js';
 
 const POLL_MS = 200;
 const ONE_MACHINE =

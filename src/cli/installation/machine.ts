@@ -1,11 +1,11 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator, callLongRunning } from '../operator-client.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { writeOutputFile } from '../files/file-target.js';
-import type { SharedOptions } from '../global-options.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
 import { machineTable } from '../status-text.js';
-import { EXIT, note, printJson, printResult } from '../terminal/output.js';
+import { EXIT, note, printJson, printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   program

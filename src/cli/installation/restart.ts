@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
-import { isHome } from '../../core/system/home-contents.js';
+import { isHome } from '../../installation/home/home-contents.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
@@ -9,18 +9,23 @@ import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
 import { describeStart, readLastStart, type LastStart } from '../../settings/last-start.js';
 import type { Command } from '../command.js';
-import { openSeed, startDaemon, startTimeoutMs, startWithin } from '../daemon-process.js';
-import { DaemonFile } from '../files/daemon-file.js';
-import { requireOwnHome } from '../files/home-owner.js';
-import { callOperator, findStatus } from '../operator-client.js';
-import { shellWord } from '../own-command.js';
-import { checkRequirements } from '../requirements.js';
-import { createTokens } from '../softhsm/create-tokens.js';
-import { parseTokens, selectProfile } from '../softhsm/token-option.js';
+import {
+  openSeed,
+  startDaemon,
+  startTimeoutMs,
+  startWithin,
+} from '../../installation/daemon-process.js';
+import { DaemonFile } from '../../installation/daemon-file.js';
+import { requireOwnHome } from '../../installation/home/home-owner.js';
+import { callOperator, findStatus } from '../../installation/operator-client.js';
+import { shellWord } from '../../installation/own-command.js';
+import { checkRequirements } from '../../installation/requirements.js';
+import { createTokens } from '../../installation/softhsm/create-tokens.js';
+import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
 import { withStartOptions } from '../start-options.js';
-import { EXIT, getExitCode, note, printError } from '../terminal/output.js';
+import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './down.js';
-import { lockRestart } from './restart-lock.js';
+import { lockRestart } from '../../installation/home/restart-lock.js';
 import { up, type UpOptions } from './up.js';
 
 export function define(program: Command): void {

@@ -1,11 +1,11 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { findStatus } from '../operator-client.js';
+import { findStatus } from '../../installation/operator-client.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
 import { statusText } from '../status-text.js';
-import { EXIT, print, printJson, printResult } from '../terminal/output.js';
+import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 import { describeVersion } from '../version-text.js';
 
 export function define(program: Command): void {

@@ -3,16 +3,16 @@ import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { packageFile } from '../../core/package-file.js';
-import { isHome, isPermanent } from '../../core/system/home-contents.js';
+import { isHome, isPermanent } from '../../installation/home/home-contents.js';
 import { findHome } from '../../core/system/home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
-import { requireOwnHome } from '../files/home-owner.js';
-import { callLongRunning } from '../operator-client.js';
+import { requireOwnHome } from '../../installation/home/home-owner.js';
+import { callLongRunning } from '../../installation/operator-client.js';
 import { ownNode } from '../../core/system/distribution.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions, SharedOptions } from '../global-options.js';
+import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { printResult } from '../terminal/output.js';
+import { printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   const store = program.add('store', "the installation's database");

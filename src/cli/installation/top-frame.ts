@@ -1,7 +1,7 @@
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { MetricSample } from './metrics-text.js';
-import { table } from '../terminal/output.js';
+import { table } from '../../terminal/output.js';
 
 /** The daemon's status and metrics at one point in time. */
 export interface Observation {

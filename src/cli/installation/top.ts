@@ -1,13 +1,13 @@
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { findHome } from '../../core/system/home.js';
-import { callOperator, fetchMetrics } from '../operator-client.js';
-import { findCluster } from '../clusters/selection.js';
+import { callOperator, fetchMetrics } from '../../installation/operator-client.js';
+import { findCluster } from '../../installation/cluster-selection.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions } from '../global-options.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { EXIT, print } from '../terminal/output.js';
-import { Screen } from '../terminal/screen.js';
+import { EXIT, print } from '../../terminal/output.js';
+import { Screen } from '../../terminal/screen.js';
 import { readMetrics } from './metrics-text.js';
 import { computeFrame, frameText, type Frame, type Observation } from './top-frame.js';
 

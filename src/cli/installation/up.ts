@@ -16,12 +16,12 @@ import {
   startWithin,
   stopDaemon,
   type StartOptions,
-} from '../daemon-process.js';
-import type { DaemonFile } from '../files/daemon-file.js';
-import type { SharedOptions } from '../global-options.js';
-import { ownCommand, shellWord } from '../own-command.js';
-import { checkRequirements } from '../requirements.js';
-import { parseTokens, selectProfile } from '../softhsm/token-option.js';
+} from '../../installation/daemon-process.js';
+import type { DaemonFile } from '../../installation/daemon-file.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { ownCommand, shellWord } from '../../installation/own-command.js';
+import { checkRequirements } from '../../installation/requirements.js';
+import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
 import { withStartOptions } from '../start-options.js';
 import { statusText } from '../status-text.js';
 import {
@@ -31,7 +31,7 @@ import {
   ignoreOutputErrors,
   print,
   printJson,
-} from '../terminal/output.js';
+} from '../../terminal/output.js';
 import { describeIgnoredFlags, describeIgnoredSettings } from './ignored-options.js';
 
 const LOG_LINES = 20;
@@ -83,14 +83,14 @@ export async function up(given: UpOptions): Promise<number> {
 
 /** Applies a seed to a running daemon, which creates what is missing. */
 async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
-  const { callLongRunning } = await import('../operator-client.js');
+  const { callLongRunning } = await import('../../installation/operator-client.js');
   const applying = callLongRunning(home, 'Seed', { path: seed.path });
   const { tokens, warning, ...keys } = await seed.during(applying);
   const count = ({ made, present }: typeof keys): string =>
     `${made} created, ${present} already present.`;
   if (warning) note(warning);
   note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
-  if (tokens) (await import('../softhsm/create-tokens.js')).warnOfTokens(tokens);
+  if (tokens) (await import('../../installation/softhsm/create-tokens.js')).warnOfTokens(tokens);
 }
 
 /**
@@ -103,12 +103,12 @@ async function addTokens(
   status: InstallationStatus,
 ): Promise<InstallationStatus> {
   if (tokens.length === 0 && !status.tokens) return status;
-  const { createTokens } = await import('../softhsm/create-tokens.js');
+  const { createTokens } = await import('../../installation/softhsm/create-tokens.js');
   await createTokens(tokens, home);
   if (tokens.length > 0 && status.settings?.['softhsm'] === true) {
-    note((await import('../softhsm/side-effects.js')).TOKEN_IS_ELSEWHERE);
+    note((await import('../../installation/softhsm/side-effects.js')).TOKEN_IS_ELSEWHERE);
   }
-  const { callOperator } = await import('../operator-client.js');
+  const { callOperator } = await import('../../installation/operator-client.js');
   return { ...status, ...(await callOperator(home, 'TokenList')) };
 }
 
@@ -123,12 +123,12 @@ async function awaitRunning(
   while (!existsSync(home.operatorSocket)) {
     // the operator client is loaded lazily, because it is not needed when no daemon is running
     if (!findRunning(home.daemonRecord) || hasPassed(deadline)) return undefined;
-    const { whyUnreachable } = await import('../operator-client.js');
+    const { whyUnreachable } = await import('../../installation/operator-client.js');
     const obstacle = whyUnreachable(home);
     if (obstacle !== undefined) throw new KeyspanError('KeyspanConnection', obstacle);
     await pause(POLL_MS);
   }
-  const { findStatus } = await import('../operator-client.js');
+  const { findStatus } = await import('../../installation/operator-client.js');
   let status = await findStatus(home);
   while (status?.state === 'STARTING' && !hasPassed(deadline)) {
     await pause(POLL_MS);

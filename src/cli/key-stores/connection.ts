@@ -3,8 +3,8 @@ import type { Home } from '../../core/system/home.js';
 import { findRepair, type KeyStoreSummary } from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { AwsSteps } from '../clusters/aws-steps.js';
-import { callOperator } from '../operator-client.js';
-import { withHint } from '../terminal/error-text.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { withHint } from '../../terminal/error-text.js';
 
 /** @throws KeyspanError KeyspanUsage unless exactly one store has this id or name */
 export function findKeyStore(

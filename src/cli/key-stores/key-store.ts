@@ -2,7 +2,7 @@ import { Option } from 'commander';
 import { isRegion } from '../../core/arn.js';
 import type { Command } from '../command.js';
 import { clusterOption } from '../shared-options.js';
-import { checked } from '../terminal/option-values.js';
+import { checked } from '../../terminal/option-values.js';
 import { withAdmin, withPasswordFile } from '../users/password-options.js';
 
 const loadVerbs = () => import('./key-store-verbs.js');

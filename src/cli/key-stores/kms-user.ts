@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { ServiceError } from '../../client/service-error.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import type { Session } from '../cloudhsm/session.js';
+import type { Session } from '../../cloudhsm-client/cli/session.js';
 import { ShownAs, type AwsSteps } from '../clusters/aws-steps.js';
-import { withHint } from '../terminal/error-text.js';
-import { readNewPasswordFile } from '../terminal/passwords.js';
+import { withHint } from '../../terminal/error-text.js';
+import { readNewPasswordFile } from '../../terminal/passwords.js';
 import type { AdminOptions } from '../users/admin-login.js';
 
 export interface KmsUserOptions extends AdminOptions {

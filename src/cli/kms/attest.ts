@@ -11,12 +11,12 @@ import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
 import type { Command } from '../command.js';
-import { leaveToOwner } from '../files/home-owner.js';
-import type { SharedOptions } from '../global-options.js';
-import { onePair } from '../terminal/option-values.js';
-import { EXIT, note, printJson } from '../terminal/output.js';
+import { leaveToOwner } from '../../installation/home/home-owner.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { onePair } from '../../terminal/option-values.js';
+import { EXIT, note, printJson } from '../../terminal/output.js';
 import { attest, makeRoot } from './attestation.js';
-import { writeOutput } from './file-stream.js';
+import { writeOutput } from '../../terminal/file-stream.js';
 
 export interface AttestOptions extends SharedOptions {
   readonly publicKey: string;

@@ -16,7 +16,7 @@ import {
   readSubject,
   writeCertificate,
   type Issuer,
-} from '../../protocol/x509.js';
+} from '../../core/x509.js';
 import {
   encodeAttestation,
   type AttestationDocument,

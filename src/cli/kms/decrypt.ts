@@ -1,12 +1,12 @@
 import { decryptStream } from '../../client/envelope.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import type { CallerOptions } from '../caller.js';
-import { sendFile } from '../cluster-client.js';
+import type { CallerOptions } from '../../installation/caller.js';
+import { sendFile } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
 import { caller, entryOption, keyOption } from '../shared-options.js';
-import { onePair } from '../terminal/option-values.js';
-import { EXIT, printJson } from '../terminal/output.js';
-import { inputName, isStandardOutput, writeOutput } from './file-stream.js';
+import { onePair } from '../../terminal/option-values.js';
+import { EXIT, printJson } from '../../terminal/output.js';
+import { inputName, isStandardOutput, writeOutput } from '../../terminal/file-stream.js';
 
 export interface DecryptOptions extends CallerOptions {
   readonly file: string;

@@ -1,11 +1,11 @@
 import { encryptStream } from '../../client/envelope.js';
-import type { CallerOptions } from '../caller.js';
-import { sendFile } from '../cluster-client.js';
+import type { CallerOptions } from '../../installation/caller.js';
+import { sendFile } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
 import { caller, entryOption, keyOption } from '../shared-options.js';
-import { onePair } from '../terminal/option-values.js';
-import { EXIT, printJson } from '../terminal/output.js';
-import { isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
+import { onePair } from '../../terminal/option-values.js';
+import { EXIT, printJson } from '../../terminal/output.js';
+import { isStandardOutput, refuseTerminal, writeOutput } from '../../terminal/file-stream.js';
 
 export interface EncryptOptions extends CallerOptions {
   readonly file: string;

@@ -1,5 +1,5 @@
 import { line } from '../../core/text/printable-text.js';
-import { printResult } from '../terminal/output.js';
+import { printResult } from '../../terminal/output.js';
 import { callKms, findKey, type KeyOptions, type PlaceOptions } from './key-verbs.js';
 
 interface AliasName {

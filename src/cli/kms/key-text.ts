@@ -1,7 +1,7 @@
 import { printable } from '../../core/text/printable-text.js';
 import { formatConstraints } from '../../protocol/aws/grant-constraints.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
-import { table } from '../terminal/output.js';
+import { table } from '../../terminal/output.js';
 import { formatUsage } from './key-kinds.js';
 
 type Column = readonly [head: string, cell: (key: KeySummary) => string];

@@ -3,9 +3,9 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
-import { callOperator, callLongRunning } from '../operator-client.js';
-import { nameCaller, type CallerOptions } from '../caller.js';
-import { EXIT, note, print, printJson, printResult } from '../terminal/output.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
+import { nameCaller, type CallerOptions } from '../../installation/caller.js';
+import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
 
 /** Where keys are looked for. */

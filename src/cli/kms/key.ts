@@ -5,7 +5,7 @@ import { ALIAS_RULE, toAliasName } from '../../protocol/aws/key-creation.js';
 import { KEY_SPECS } from '../../protocol/aws/kms-fields.js';
 import type { Command } from '../command.js';
 import { caller } from '../shared-options.js';
-import { checked, each, integer, onePair } from '../terminal/option-values.js';
+import { checked, each, integer, onePair } from '../../terminal/option-values.js';
 import { formatUsage, USAGES } from './key-kinds.js';
 
 const load = (): Promise<typeof import('./key-verbs.js')> => import('./key-verbs.js');

@@ -7,15 +7,15 @@ import type {
   ExplainedStatement,
   PolicyExplanation,
 } from '../../protocol/aws/policy-explanation.js';
-import { callOperator } from '../operator-client.js';
-import { formatDenial } from '../audit/denials.js';
-import { nameCaller, type CallerOptions } from '../caller.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { formatDenial } from '../../reports/denials.js';
+import { nameCaller, type CallerOptions } from '../../installation/caller.js';
 import type { Command } from '../command.js';
 import { readPolicyFile } from '../files/policy-file.js';
 import { keyOption } from '../shared-options.js';
-import { withHint } from '../terminal/error-text.js';
-import { onePair, severalPairs } from '../terminal/option-values.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { withHint } from '../../terminal/error-text.js';
+import { onePair, severalPairs } from '../../terminal/option-values.js';
+import { EXIT, print, printJson } from '../../terminal/output.js';
 import { suggestAction } from './action-help.js';
 
 export interface ExplainOptions extends CallerOptions {

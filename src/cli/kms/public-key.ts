@@ -1,8 +1,8 @@
 import { KeyspanError } from '../../core/errors.js';
 import { line } from '../../core/text/printable-text.js';
-import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
-import { withHint } from '../terminal/error-text.js';
-import { EXIT, printJson } from '../terminal/output.js';
+import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
+import { withHint } from '../../terminal/error-text.js';
+import { EXIT, printJson } from '../../terminal/output.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type KeyOptions } from './key-verbs.js';
 

@@ -5,11 +5,16 @@ import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readSignature } from '../../core/text/input-pem.js';
 import { SIGNING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
-import { sendFile } from '../cluster-client.js';
+import { sendFile } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
 import { entryOption, keyOption, caller } from '../shared-options.js';
-import { EXIT, printJson, printResult } from '../terminal/output.js';
-import { inputName, isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
+import { EXIT, printJson, printResult } from '../../terminal/output.js';
+import {
+  inputName,
+  isStandardOutput,
+  refuseTerminal,
+  writeOutput,
+} from '../../terminal/file-stream.js';
 import { readSignedFile, type SignedFileOptions } from './signed-file.js';
 
 export interface SignOptions extends SignedFileOptions {

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { muHash } from '../../core/cryptography/post-quantum.js';
 import { extractPublicKeyBits } from '../../core/cryptography/spki.js';
-import type { CallerOptions } from '../caller.js';
+import type { CallerOptions } from '../../installation/caller.js';
 
 type SignRequest = KmsRequest<'Sign'>;
 type Algorithm = SignRequest['SigningAlgorithm'];

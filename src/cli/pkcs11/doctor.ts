@@ -8,7 +8,7 @@ import type { Home } from '../../core/system/home.js';
 import { findCacheInUse, findModuleLibrary } from '../../core/system/module-profile.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
 import { describeVersion } from '../version-text.js';
-import { callOperator } from '../operator-client.js';
+import { callOperator } from '../../installation/operator-client.js';
 import { describeFaults } from '../status-text.js';
 import { diagnoseAwsClients } from './aws-clients.js';
 import { fine, wrong, type Finding, warning } from './finding.js';
@@ -19,10 +19,10 @@ import {
   findModuleFile,
   hasOpensslEngine,
   parseSocketAddress,
-} from './module.js';
-import { applicationModule, isFoundWithoutSocket } from './own-module.js';
+} from '../../installation/native/client-module.js';
+import { applicationModule, isFoundWithoutSocket } from '../../installation/native/own-module.js';
 import { diagnoseRedirect } from './redirect-diagnosis.js';
-import { loadModules } from '../requirements.js';
+import { loadModules } from '../../installation/requirements.js';
 
 /** The limit for socket paths on Linux. */
 const SOCKET_PATH_MAX_BYTES = 107;
@@ -58,7 +58,7 @@ export async function diagnose(
  * @throws KeyspanError KeyspanConfig if it cannot be installed
  */
 export async function fixMachine(): Promise<Finding[]> {
-  (await import('../setup/provide-softhsm.js')).provideSoftHsm();
+  (await import('../../installation/softhsm/provide-softhsm.js')).provideSoftHsm();
   return await machine();
 }
 

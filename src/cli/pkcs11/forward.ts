@@ -8,8 +8,8 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readVariable } from '../../core/system/environment.js';
 import { reportRefusedConnections } from '../../core/system/refused-connections.js';
-import { printError, note } from '../terminal/output.js';
-import { pump, remoteCluster, type RemoteOptions } from './stdio.js';
+import { printError, note } from '../../terminal/output.js';
+import { pump, remoteCluster, type RemoteOptions } from '../../cloudhsm-client/bridge/stdio.js';
 
 export type ForwardOptions = RemoteOptions & {
   /** the path of the socket */

@@ -5,14 +5,14 @@ import { isClusterId } from '../../core/ids.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
 import type { ShowQuestion } from '../../core/system/module-report.js';
-import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
-import type { SharedOptions } from '../global-options.js';
+import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
 import { examine } from './examination.js';
 import { moduleText } from './module-text.js';
-import { applicationSocket } from './module.js';
-import { applicationModule } from './own-module.js';
+import { applicationSocket } from '../../installation/native/client-module.js';
+import { applicationModule } from '../../installation/native/own-module.js';
 import { probe, type ProbeOptions } from './probe.js';
-import { EXIT, note, print, printJson } from '../terminal/output.js';
+import { EXIT, note, print, printJson } from '../../terminal/output.js';
 
 export async function pkcs11Show(
   options: SharedOptions & {

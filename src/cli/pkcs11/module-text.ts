@@ -1,6 +1,6 @@
 import { line } from '../../core/text/printable-text.js';
 import type { ModuleReport, SlotReport, TokenReport } from '../../core/system/module-report.js';
-import { table } from '../terminal/output.js';
+import { table } from '../../terminal/output.js';
 
 /** Formats the result of `pkcs11 show` as human-readable text. */
 export function moduleText(report: ModuleReport): string {

@@ -2,18 +2,22 @@ import { resolve } from 'node:path';
 import { Argument, Option } from 'commander';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator } from '../operator-client.js';
-import { findDefaultToken, formatVariables, pkcs11Variables } from '../client-variables.js';
+import { callOperator } from '../../installation/operator-client.js';
+import {
+  findDefaultToken,
+  formatVariables,
+  pkcs11Variables,
+} from '../../installation/client-variables.js';
 import type { Command } from '../command.js';
-import { writeOutputFile } from '../files/file-target.js';
-import type { ClusterOptions, SharedOptions } from '../global-options.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
+import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
+import { EXIT, note, print, printJson, printRaw } from '../../terminal/output.js';
 import { formatConfiguration, isJavaPath, type Tool } from './configuration.js';
 import type { ForwardOptions } from './forward.js';
-import { formatSocketAddress, applicationSocket } from './module.js';
-import { applicationModule, isFoundWithoutSocket } from './own-module.js';
-import type { RemoteOptions } from './stdio.js';
+import { formatSocketAddress, applicationSocket } from '../../installation/native/client-module.js';
+import { applicationModule, isFoundWithoutSocket } from '../../installation/native/own-module.js';
+import type { RemoteOptions } from '../../cloudhsm-client/bridge/stdio.js';
 
 const TOOLS = [
   'p11-kit',
@@ -160,7 +164,7 @@ async function pkcs11Doctor(options: SharedOptions & { readonly fix?: boolean })
 }
 
 async function pkcs11Stdio(options: SharedOptions & RemoteOptions): Promise<number> {
-  const { pipeApplication } = await import('./stdio.js');
+  const { pipeApplication } = await import('../../cloudhsm-client/bridge/stdio.js');
   await pipeApplication(findHome(options.home).pkcs11Socket, options);
   return EXIT.ok;
 }

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
-import { provideArtifact } from '../../core/native/lookup.js';
+import { provideArtifact } from '../../installation/native/lookup.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { findModuleLibrary } from '../../core/system/module-profile.js';
 import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { fine, wrong, type Finding } from './finding.js';
-import { answersForSoftHsm, hasOwnAuditor } from './redirect-variables.js';
+import { answersForSoftHsm, hasOwnAuditor } from '../../installation/native/redirect-variables.js';
 
 /** Checks whether the programs that load SoftHSM2 reach Keyspan, if they are meant to. */
 export async function diagnoseRedirect(

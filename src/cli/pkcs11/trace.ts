@@ -3,10 +3,10 @@ import { pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import type { TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
-import { callOperator } from '../operator-client.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, note, print } from '../terminal/output.js';
-import { formatTraceLine } from './trace-text.js';
+import { callOperator } from '../../installation/operator-client.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { EXIT, note, print } from '../../terminal/output.js';
+import { formatTraceLine } from '../../reports/trace-text.js';
 
 const POLL_MS = 50;
 

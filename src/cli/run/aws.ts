@@ -1,8 +1,8 @@
-import type { CallerOptions } from '../caller.js';
-import { awsEnvironment, runChild } from '../child.js';
+import type { CallerOptions } from '../../installation/caller.js';
+import { awsEnvironment, runChild } from '../../installation/child.js';
 import type { Command } from '../command.js';
 import { caller } from '../shared-options.js';
-import { note } from '../terminal/output.js';
+import { note } from '../../terminal/output.js';
 import { warnOfFileNames } from './aws-files.js';
 
 /** All remaining arguments go to the AWS CLI, including options and `help`. */

@@ -17,24 +17,32 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import { superviseChild, exitStatusForSignal, environmentWith, type ExitStatus } from '../child.js';
-import { isClientTool } from '../cloudhsm-client/layout.js';
-import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
-import { openSeed } from '../daemon-process.js';
-import { redirectVariables } from '../pkcs11/redirect-variables.js';
-import type { RoutingOptions } from '../service-endpoints.js';
+import {
+  superviseChild,
+  exitStatusForSignal,
+  environmentWith,
+  type ExitStatus,
+} from '../../installation/child.js';
+import { isClientTool } from '../../cloudhsm-client/layout.js';
+import { installTemporaryClient } from '../../cloudhsm-client/temporary-client.js';
+import { openSeed } from '../../installation/daemon-process.js';
+import { redirectVariables } from '../../installation/native/redirect-variables.js';
+import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import {
   keepAwsVariables,
   TOKEN_IS_ELSEWHERE,
   warnOfAwsVariables,
-} from '../softhsm/side-effects.js';
-import { EXIT, getExitCode, note, printError } from '../terminal/output.js';
-import { startCheck, takeCheckOptions, type CheckOptions } from './check/check.js';
-import type { DrillOptions } from './drill/drill-options.js';
-import { takeDrillOptions } from './drill/options.js';
-import type { Venue } from './drill/stage.js';
-import { EphemeralInstallation, type EphemeralOptions } from './ephemeral-installation.js';
-import { reportOnCalls } from './pkcs11-report.js';
+} from '../../installation/softhsm/side-effects.js';
+import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
+import { startCheck, takeCheckOptions, type CheckOptions } from '../../reports/check/check.js';
+import type { DrillOptions } from '../../faults/drill/drill-options.js';
+import { takeDrillOptions } from './drill-options.js';
+import type { Venue } from '../../faults/drill/stage.js';
+import {
+  EphemeralInstallation,
+  type EphemeralOptions,
+} from '../../installation/ephemeral-installation.js';
+import { reportOnCalls } from '../../reports/pkcs11-report.js';
 
 /**
  * The exit codes that `env`, `timeout` and shells use for their own failures, which leaves all
@@ -241,7 +249,7 @@ async function drill(
     if (folder !== undefined) copyLogs(home, folder);
     return folder;
   };
-  const { runDrill } = await import('./drill/drill.js');
+  const { runDrill } = await import('../../faults/drill/drill.js');
   return await runDrill({ ...options, command, open, keepLogs, signal: stopping.signal });
 }
 

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 import { CHECK_TARGETS } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Command } from '../command.js';
-import { withDrillOptions } from './drill/options.js';
+import { withDrillOptions } from './drill-options.js';
 import { run, type RunOptions, type Words } from './execution.js';
 import { addRunningCommand, withInstallationOptions } from './running-command.js';
 

@@ -2,10 +2,10 @@ import { findHome } from '../../core/system/home.js';
 import { durationMs, durationText } from '../../core/text/duration.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClockStatus } from '../../protocol/keyspan/operator.js';
-import { callOperator, callLongRunning } from '../operator-client.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
-import { printResult } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   const clock = program.add(

@@ -1,17 +1,17 @@
 import { Option } from 'commander';
-import { APPLICATION, type ApplicationFault } from '../../core/application-faults.js';
+import { APPLICATION, type ApplicationFault } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { PlacedFault } from '../../protocol/keyspan/operator.js';
-import { callOperator } from '../operator-client.js';
-import { resolveHsm } from '../clusters/selection.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { resolveHsm } from '../../installation/cluster-selection.js';
 import type { Command } from '../command.js';
-import type { ClusterOptions, SharedOptions } from '../global-options.js';
+import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { integer } from '../terminal/option-values.js';
-import { EXIT, print, printJson, printResult } from '../terminal/output.js';
-import { type FaultSettings, refuse, buildFault } from './fault-settings.js';
+import { integer } from '../../terminal/option-values.js';
+import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
+import { type FaultSettings, refuse, buildFault } from '../../faults/fault-settings.js';
 
 export interface FaultOptions extends ClusterOptions, FaultSettings {}
 

@@ -1,10 +1,10 @@
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
-import { callOperator } from '../operator-client.js';
+import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
-import { integer } from '../terminal/option-values.js';
-import { printResult } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { integer } from '../../terminal/option-values.js';
+import { printResult } from '../../terminal/output.js';
 
 export function define(program: Command): void {
   const load = program.add('load', 'generate steady requests, to watch a failover');

@@ -1,9 +1,9 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator, callLongRunning } from '../operator-client.js';
+import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson, printResult } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
 
 interface OneSnapshot extends SharedOptions {
   readonly id: string;

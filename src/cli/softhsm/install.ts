@@ -13,14 +13,14 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { provideArtifact } from '../../core/native/lookup.js';
+import { provideArtifact } from '../../installation/native/lookup.js';
 import { findLibraryPath, readModuleProfile } from '../../core/system/module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
 import { line } from '../../core/text/printable-text.js';
-import { compileSwitchLibrary } from '../../pkcs11/module/redirect-libraries.js';
-import { replaceFile } from '../cloudhsm-client/installed-files.js';
-import { trySetupCommand } from '../setup/setup-command.js';
-import { note, printResult } from '../terminal/output.js';
+import { compileSwitchLibrary } from '../../installation/native/redirect-libraries.js';
+import { replaceFile } from '../../cloudhsm-client/installed-files.js';
+import { trySetupCommand } from '../../installation/softhsm/setup-command.js';
+import { note, printResult } from '../../terminal/output.js';
 
 interface InstallOptions {
   readonly prefix?: string;

@@ -7,13 +7,13 @@ import type {
   TokenContents,
   TokenStatus,
 } from '../../protocol/keyspan/operator.js';
-import type { SharedOptions } from '../global-options.js';
-import { callLongRunning, callOperator } from '../operator-client.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { tokenTable } from '../status-text.js';
-import { EXIT, note, printResult, table } from '../terminal/output.js';
-import { Passwords, readPasswordFile } from '../terminal/passwords.js';
-import { confirm } from '../terminal/prompt.js';
-import { checkTokens } from './token-option.js';
+import { EXIT, note, printResult, table } from '../../terminal/output.js';
+import { Passwords, readPasswordFile } from '../../terminal/passwords.js';
+import { confirm } from '../../terminal/prompt.js';
+import { checkTokens } from '../../installation/softhsm/token-option.js';
 
 interface PinOptions extends SharedOptions {
   readonly pin?: string;

@@ -1,11 +1,11 @@
 import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
-import { Session } from '../cloudhsm/session.js';
-import { OperatorTransport } from '../cloudhsm/transport.js';
-import { listClusters } from '../clusters/selection.js';
-import type { ClusterOptions } from '../global-options.js';
-import { callOperator } from '../operator-client.js';
-import type { Passwords } from '../terminal/passwords.js';
+import { Session } from '../../cloudhsm-client/cli/session.js';
+import { OperatorTransport } from '../../cloudhsm-client/cli/transport.js';
+import { listClusters } from '../../installation/cluster-selection.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
+import { callOperator } from '../../installation/operator-client.js';
+import type { Passwords } from '../../terminal/passwords.js';
 
 export interface AdminOptions extends ClusterOptions {
   /** by default the user `admin` */

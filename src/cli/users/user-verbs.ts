@@ -3,14 +3,14 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { CliRole } from '../../protocol/hsm/session.js';
 import type { ChangedUser, ListedUser } from '../../protocol/hsm/session-results.js';
-import { checkName, readApprovalParam } from '../cloudhsm/commands/user-commands.js';
-import { OperatorTransport } from '../cloudhsm/transport.js';
-import { listClusters } from '../clusters/selection.js';
-import type { ClusterOptions } from '../global-options.js';
-import { callOperator } from '../operator-client.js';
-import { EXIT, note, printResult, table } from '../terminal/output.js';
-import { Passwords } from '../terminal/passwords.js';
-import { confirm } from '../terminal/prompt.js';
+import { checkName, readApprovalParam } from '../../cloudhsm-client/cli/commands/user-commands.js';
+import { OperatorTransport } from '../../cloudhsm-client/cli/transport.js';
+import { listClusters } from '../../installation/cluster-selection.js';
+import type { ClusterOptions } from '../../terminal/global-options.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { EXIT, note, printResult, table } from '../../terminal/output.js';
+import { Passwords } from '../../terminal/passwords.js';
+import { confirm } from '../../terminal/prompt.js';
 import { logInAdmin, type AdminOptions } from './admin-login.js';
 
 interface UserOptions extends AdminOptions {

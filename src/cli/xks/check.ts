@@ -8,14 +8,14 @@ import {
   toTlsIdentity,
 } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
-import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
+import { XKS_BOUNDS } from '../../core/limits/xks.js';
 import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
 import { examine, type Finding } from '../../aws/xks/check/examination.js';
 import { measureLatency, type LatencyReport } from '../../aws/xks/check/latency.js';
 import type { ConnectionSettings } from '../../aws/xks/client/https-connection.js';
 import { ProxyClient } from '../../aws/xks/client/proxy-client.js';
-import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
+import { EXIT, print, printJson } from '../../terminal/output.js';
 import { readProxyAccess, type ProxyOptions } from './proxy-access.js';
 
 export interface XksCheckOptions extends SharedOptions, ProxyOptions {

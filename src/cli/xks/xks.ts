@@ -1,14 +1,14 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator } from '../operator-client.js';
+import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
-import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
+import { reachesStandardOutput, writeOutputFile } from '../../terminal/file-target.js';
 import { readPolicyFile } from '../files/policy-file.js';
-import type { SharedOptions } from '../global-options.js';
+import type { SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
-import { integer } from '../terminal/option-values.js';
-import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
-import { Passwords } from '../terminal/passwords.js';
+import { integer } from '../../terminal/option-values.js';
+import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
+import { Passwords } from '../../terminal/passwords.js';
 
 export interface PathOptions extends SharedOptions {
   /** the part of the path before `/kms/xks/v1` */

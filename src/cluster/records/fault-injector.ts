@@ -1,6 +1,6 @@
 import { pause, deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { FaultRules, type FaultRule } from '../../core/fault-rules.js';
+import { FaultRules, type FaultRule } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import type { PlacedFault } from '../../protocol/keyspan/operator.js';
 import { HSM_OPERATIONS } from '../../protocol/hsm/frames.js';

@@ -8,7 +8,7 @@ import {
   parsePrivateKey,
   type KeyAndCertificate,
 } from './certificates.js';
-import { basicConstraints, encodeName, keyUsages, writeRequest } from '../../protocol/x509.js';
+import { basicConstraints, encodeName, keyUsages, writeRequest } from '../../core/x509.js';
 
 /**
  * The certificates of a cluster before it is claimed. The hardware key has two certificates with

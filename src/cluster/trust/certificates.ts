@@ -17,7 +17,7 @@ import {
   writeCertificate,
   type Issuer,
   type Name,
-} from '../../protocol/x509.js';
+} from '../../core/x509.js';
 
 /**
  * Issues the certificates of an installation. All names contain "emulated", because neither AWS nor

@@ -8,7 +8,7 @@ import { tryOr } from '../../core/fallback.js';
 import { describeKey, readCertificates } from '../../core/text/input-keys.js';
 import type { SignedCsr } from '../../protocol/keyspan/console-actions.js';
 import type { CertificateReport, DecodedCertificate } from '../../protocol/keyspan/console-api.js';
-import { readSubject } from '../../protocol/x509.js';
+import { readSubject } from '../../core/x509.js';
 
 const SPKI = { format: 'der', type: 'spki' } as const;
 const NOTHING = Buffer.alloc(0);

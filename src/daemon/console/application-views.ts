@@ -1,5 +1,5 @@
 import type { ViewHandlers } from '../../console/server/page-actions.js';
-import { findArtifact, provideArtifact } from '../../core/native/lookup.js';
+import { findArtifact, provideArtifact } from '../../installation/native/lookup.js';
 import type {
   APPLICATION_VIEWS,
   Connection,

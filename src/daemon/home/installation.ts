@@ -13,7 +13,7 @@ import { joinParts } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { createExclusively } from '../../core/system/exclusive-file.js';
 import { ownUserId, type Home } from '../../core/system/home.js';
-import { isPermanent, removeState } from '../../core/system/home-contents.js';
+import { isPermanent, removeState } from '../../installation/home/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-identity.js';
 import { blockName, claimBlock, type Block } from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';

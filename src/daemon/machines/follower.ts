@@ -6,7 +6,7 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { FollowedClusters } from '../../machines/hsms/followed-clusters.js';
 import { forwardChanges } from '../../machines/hsms/forwarded-changes.js';
-import { faultHandlers } from '../../operator/fault-actions.js';
+import { faultHandlers } from '../../faults/server/fault-actions.js';
 import { OperatorServer } from '../../operator/server.js';
 import { listTokens } from '../../operator/token-actions.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';

@@ -1,6 +1,6 @@
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { FaultRule, FaultRules } from '../../core/fault-rules.js';
+import type { FaultRule, FaultRules } from '../../core/faults/fault-rules.js';
 import { CKR } from '../../core/pkcs11.js';
 import { CkrFailure, tokenError } from '../../token/ckr.js';
 

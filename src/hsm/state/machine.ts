@@ -1,7 +1,7 @@
 import { monotonic } from '../../core/clock.js';
 import type { Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import type { FaultRules } from '../../core/fault-rules.js';
+import type { FaultRules } from '../../core/faults/fault-rules.js';
 import type { BootId, ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';

@@ -14,7 +14,7 @@ import {
   keyUsages,
   writeCertificate,
   type Issuer,
-} from '../../protocol/x509.js';
+} from '../../core/x509.js';
 
 /** The holder of a certificate. One who is invited may do nothing but join. */
 export interface Subject {

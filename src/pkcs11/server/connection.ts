@@ -29,13 +29,13 @@ import {
   P11WireError,
   type P11Version,
 } from '../../protocol/p11/wire.js';
-import type { ApplicationFaults } from '../../core/application-faults.js';
+import type { ApplicationFaults } from '../../core/faults/application-faults.js';
 import { monotonic } from '../../core/clock.js';
 import { newRequestId } from '../../core/ids.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
-import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
+import { ResumableStream } from '../../core/streams/resumable-stream.js';
 import type { TokenSession } from '../softhsm/token-client.js';
 import type { TokenCall } from '../softhsm/token-session.js';
 import { Application, type ObservedRequest, type P11Options } from './application.js';

@@ -1,5 +1,5 @@
 // What an injected error means for an application, whoever answers its calls.
-import { InjectedError } from '../../core/application-faults.js';
+import { InjectedError } from '../../core/faults/application-faults.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { LOSES } from '../../protocol/p11/watch.js';

@@ -4,7 +4,7 @@ import {
   InjectedError,
   type ApplicationCall,
   type ApplicationFaults,
-} from '../../core/application-faults.js';
+} from '../../core/faults/application-faults.js';
 import {
   CALLS_WITHOUT_SESSION,
   OPERATION_KINDS,

@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
-import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
+import { ResumableStream } from '../../core/streams/resumable-stream.js';
 import type { Slot } from './application.js';
 import { Catalogs } from '../../cluster/objects/catalog.js';
 import { P11Connection, type ConnectionOptions } from './connection.js';

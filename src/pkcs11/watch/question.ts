@@ -3,7 +3,7 @@ import {
   InjectedError,
   type ApplicationCall,
   type ApplicationFaults,
-} from '../../core/application-faults.js';
+} from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKR } from '../../core/pkcs11.js';
 import { describeTimeout } from '../../core/timeouts.js';

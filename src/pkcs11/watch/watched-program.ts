@@ -1,6 +1,6 @@
 import type { Events } from '../../audit/events.js';
 import type { Member } from '../../cluster/records/member.js';
-import type { ApplicationFaults } from '../../core/application-faults.js';
+import type { ApplicationFaults } from '../../core/faults/application-faults.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';

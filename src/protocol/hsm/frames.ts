@@ -3,7 +3,7 @@
 // `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
 // client's request id as a seventh element, for the HSM's log.
 import type { HsmKeyId } from '../../core/ids.js';
-import type { ListedFault } from '../../core/fault-rules.js';
+import type { ListedFault } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { faultRule } from '../fault.js';
 import { data, keyId, label, masked, stamp } from './key-schemas.js';

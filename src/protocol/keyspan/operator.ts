@@ -1,7 +1,7 @@
 import { anything, flag, int, object, oneOf, optional, orElse, text } from '../schema.js';
-import type { ApplicationFault } from '../../core/application-faults.js';
+import type { ApplicationFault } from '../../core/faults/application-faults.js';
 import type { ChainHead } from '../../core/audit-seal.js';
-import type { ListedFault } from '../../core/fault-rules.js';
+import type { ListedFault } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';

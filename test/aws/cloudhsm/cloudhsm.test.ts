@@ -3,10 +3,13 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
-import { credentialVariables, endpointVariables } from '../../../src/cli/client-variables.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import {
+  credentialVariables,
+  endpointVariables,
+} from '../../../src/installation/client-variables.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
-import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/aws/codecs/parser.js';
 import { awsProgram } from '../../support/aws/aws-cli.js';
 import {
   awsRequest,

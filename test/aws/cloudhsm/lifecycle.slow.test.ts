@@ -2,7 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { awsRequest } from '../../support/aws/aws-request.js';
 import { CloudHsmAccount as Account, REGION, SUBNETS } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';

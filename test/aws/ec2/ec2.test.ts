@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { EC2_ACTIONS } from '../../../src/aws/ec2/ec2.js';
 import { serviceModel } from '../../support/aws/botocore-model.js';

@@ -2,7 +2,7 @@
 // cases are generated from the action table, which other tests compare with AWS's models.
 import { describe, expect, test } from 'vitest';
 import { isKeyspanError } from '../../../src/core/errors.js';
-import type { Encoding } from '../../../src/protocol/aws/parser.js';
+import type { Encoding } from '../../../src/aws/codecs/parser.js';
 import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 import { KMS_ACTIONS, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import { KmsFixture, newCall, ROOT } from '../../support/kms/kms-fixture.js';

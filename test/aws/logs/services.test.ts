@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CLOUDTRAIL_ACTIONS } from '../../../src/aws/logs/cloudtrail.js';
 import { LOGS_ACTIONS } from '../../../src/aws/logs/cloudwatch-logs.js';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { awsProgram } from '../../support/aws/aws-cli.js';
 import { awsRequest, wire } from '../../support/aws/aws-request.js';
 import { serviceModel } from '../../support/aws/botocore-model.js';

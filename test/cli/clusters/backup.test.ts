@@ -2,7 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { authenticatedData, parseCiphertext } from '../../../src/aws/kms/formats/ciphertext.js';
 import type { BackupStatus } from '../../../src/protocol/keyspan/backup-actions.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';

@@ -4,7 +4,7 @@ import type { Outcome } from '../../support/daemon/command.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 
 const KEY = 'a'.repeat(32);
 

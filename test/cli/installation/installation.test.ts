@@ -16,7 +16,7 @@ import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
 import { useCommands } from '../../support/daemon/everyday.js';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { OperatorResults, StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

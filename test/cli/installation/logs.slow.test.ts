@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { removeHome } from '../../../src/core/system/home-contents.js';
+import { removeHome } from '../../../src/installation/home/home-contents.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';

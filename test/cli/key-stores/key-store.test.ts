@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { callLogs } from '../../support/aws/logs-client.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';

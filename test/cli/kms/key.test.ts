@@ -2,7 +2,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { formatKeyTable } from '../../../src/cli/kms/key-text.js';
 import { onScreen, useCommands } from '../../support/daemon/everyday.js';
 import { policy } from '../../support/aws/principals-fixture.js';

@@ -5,8 +5,11 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
-import { formatSocketAddress, clientModule } from '../../../src/cli/pkcs11/module.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import {
+  formatSocketAddress,
+  clientModule,
+} from '../../../src/installation/native/client-module.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';

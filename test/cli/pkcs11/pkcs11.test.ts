@@ -11,8 +11,8 @@ import {
   findClientModule,
   findModuleFile,
   refersToSocket,
-} from '../../../src/cli/pkcs11/module.js';
-import { pipeLocal } from '../../../src/cli/pkcs11/stdio.js';
+} from '../../../src/installation/native/client-module.js';
+import { pipeLocal } from '../../../src/cloudhsm-client/bridge/stdio.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { Duplex } from 'node:stream';
 import { packageFile } from '../../../src/core/package-file.js';

@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
-import { waitForExit } from '../../../src/cli/daemon-process.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { keyspan } from '../../support/daemon/command.js';

@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { digest } from '../../../src/cli/cloudhsm-client/installed-files.js';
+import { digest } from '../../../src/cloudhsm-client/installed-files.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';

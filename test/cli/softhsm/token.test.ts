@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { connect, type SecureVersion } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { referencePem } from '../../../src/cli/cloudhsm/files/reference-pem.js';
+import { referencePem } from '../../../src/cloudhsm-client/cli/files/reference-pem.js';
 import { contentOfPem } from '../../../src/core/cryptography/der.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { referenceIn } from '../../support/cluster/reference-file.js';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { PIN, SO_PIN } from '../../support/pkcs11/softhsm-fixture.js';
 

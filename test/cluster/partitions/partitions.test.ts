@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { HsmRecord } from '../../../src/cluster/records/cluster.js';
 import { describeCluster, type MemberView } from '../../../src/cluster/records/api-description.js';
 import type { ClusterId, HsmId, MaskingKeyId } from '../../../src/core/ids.js';
-import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/aws/codecs/parser.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster/cluster-record.js';
 import { CLOUDHSM_RESPONSES } from '../../support/aws/declared-actions.js';
 

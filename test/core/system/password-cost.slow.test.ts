@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { readPasswordCost } from '../../../src/core/system/password-cost.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { HsmHost, PASSWORDS } from '../../support/hsm/hsm-host.js';

@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import { checkServerIdentity, connect } from 'node:tls';
 import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { awsRequest, wire } from '../../support/aws/aws-request.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 

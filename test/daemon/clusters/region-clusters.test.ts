@@ -2,7 +2,7 @@ import { KMS, type KMSClientConfig } from '@aws-sdk/client-kms';
 import { createPublicKey, verify } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { needsOneMachine, NO_FAULTS, NO_SNAPSHOTS } from '../../support/machines/follower.js';

@@ -14,7 +14,7 @@ import {
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { readConfig } from '../../../src/daemon/config.js';
 import { openExternalKeyStores } from '../../../src/daemon/kms/external-key-stores.js';
 import { MemoryStore } from '../../../src/store/memory.js';

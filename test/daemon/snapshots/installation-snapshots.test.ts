@@ -4,7 +4,7 @@ import {
   ScheduleKeyDeletionCommand,
 } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callLongRunning } from '../../../src/cli/operator-client.js';
+import { callLongRunning } from '../../../src/installation/operator-client.js';
 import { signal } from '../../support/daemon/daemon-fixture.js';
 import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
 

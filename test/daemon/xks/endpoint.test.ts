@@ -1,7 +1,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import type { XksCredentialDocument } from '../../../src/protocol/keyspan/xks-actions.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';

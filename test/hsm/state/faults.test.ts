@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { deadlineIn, within } from '../../../src/core/deadline.js';
-import { FaultRules, type FaultAction } from '../../../src/core/fault-rules.js';
+import { FaultRules, type FaultAction } from '../../../src/core/faults/fault-rules.js';
 import { monotonic } from '../../../src/core/clock.js';
 import { injectFault } from '../../../src/hsm/state/faults.js';
 import { expectCode } from '../../support/machines/store-calls.js';

@@ -1,7 +1,7 @@
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';

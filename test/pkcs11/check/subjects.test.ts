@@ -1,7 +1,7 @@
 // Baselines match findings by their subjects, so a released subject must keep its spelling.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKM, ckrName } from '../../../src/core/pkcs11.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';

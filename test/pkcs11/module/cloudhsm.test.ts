@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 

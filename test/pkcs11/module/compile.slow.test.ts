@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { ARTIFACTS } from '../../../src/core/native/artifacts.js';
-import { buildArtifact } from '../../../src/core/native/build.js';
+import { ARTIFACTS } from '../../../src/installation/native/artifacts.js';
+import { buildArtifact } from '../../../src/installation/native/build.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const MODULE_NAME = ARTIFACTS.module.file;

@@ -1,7 +1,7 @@
 // What an application can still do after a crash, a lost login or a call over a limit.
 import ck from 'pkcs11js';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import { signal, type DaemonFixture } from '../../support/daemon/daemon-fixture.js';

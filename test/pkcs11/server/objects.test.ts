@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKF, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { OpenSsl } from '../../support/programs/openssl.js';

@@ -8,7 +8,7 @@ import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 
 let daemon: DaemonFixture;
 let client: P11Client;

@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { P11Server, type P11ServerOptions } from '../../../src/pkcs11/server/server.js';
-import { ResumableStream } from '../../../src/protocol/keyspan/resumable-stream.js';
+import { ResumableStream } from '../../../src/core/streams/resumable-stream.js';
 import { silentLog } from '../../support/silent-log.js';
 
 /** Connections that send nothing need none of the daemon's services. */

@@ -1,6 +1,6 @@
 // SoftHSM2 gives one return value for several causes. Each cause must get its own reason, or none.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';

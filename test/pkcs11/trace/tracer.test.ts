@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../../src/core/pkcs11.js';
 import type { TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';

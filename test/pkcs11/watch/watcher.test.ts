@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/aws/codecs/parser.js';
 import {
   integer,
   list,

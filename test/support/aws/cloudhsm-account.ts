@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { DaemonFixture, eventually } from '../daemon/daemon-fixture.js';
 import { OpensslAuthorities } from '../cryptography/openssl-authorities.js';

@@ -3,7 +3,7 @@ import { S3, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import { wire, type AwsResponse } from './aws-request.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';

@@ -1,5 +1,5 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { eventually, type DaemonFixture } from '../daemon/daemon-fixture.js';
 
 /** Creates a cluster from a backup of the default one, with an HSM in each zone. */

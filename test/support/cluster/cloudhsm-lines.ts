@@ -1,9 +1,9 @@
-import { getErrorMessage } from '../../../src/cli/cloudhsm/output.js';
-import type { Context } from '../../../src/cli/cloudhsm/context.js';
-import { runLine } from '../../../src/cli/cloudhsm/program.js';
-import { Session } from '../../../src/cli/cloudhsm/session.js';
-import { splitWords } from '../../../src/cli/cloudhsm/split-words.js';
-import { OperatorTransport } from '../../../src/cli/cloudhsm/transport.js';
+import { getErrorMessage } from '../../../src/cloudhsm-client/cli/output.js';
+import type { Context } from '../../../src/cloudhsm-client/cli/context.js';
+import { runLine } from '../../../src/cloudhsm-client/cli/program.js';
+import { Session } from '../../../src/cloudhsm-client/cli/session.js';
+import { splitWords } from '../../../src/cloudhsm-client/cli/split-words.js';
+import { OperatorTransport } from '../../../src/cloudhsm-client/cli/transport.js';
 
 /** What `cloudhsm-cli` prints for a command. */
 export interface Printed {

@@ -1,4 +1,4 @@
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import type { CliRole, QuorumService } from '../../../src/protocol/hsm/session.js';
 import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';

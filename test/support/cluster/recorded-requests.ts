@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, vi } from 'vitest';
-import { OperatorTransport } from '../../../src/cli/cloudhsm/transport.js';
+import { OperatorTransport } from '../../../src/cloudhsm-client/cli/transport.js';
 
 type Fields = Record<string, unknown>;
 

@@ -1,4 +1,4 @@
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { DaemonFixture } from '../daemon/daemon-fixture.js';
 
 /** Like `keyspan fault add --call CALL --error CKR_CODE --when WHEN`, without a process. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect } from 'vitest';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { KeyspanClient } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { monotonic } from '../../../src/core/clock.js';

@@ -1,5 +1,5 @@
 import * as kms from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { KMS_SCHEMAS, type KmsAction } from '../../../src/protocol/aws/kms.js';
-import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/aws/codecs/parser.js';
 import type { Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 
 /** Checks the fields of a KMS result, and their types, against the table of responses. */

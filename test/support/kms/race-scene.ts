@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { callOperator, callLongRunning } from '../../../src/cli/operator-client.js';
+import { callOperator, callLongRunning } from '../../../src/installation/operator-client.js';
 import { CKA, ckrName } from '../../../src/core/pkcs11.js';
 import { awsRequest } from '../aws/aws-request.js';
 import type { DaemonFixture } from '../daemon/daemon-fixture.js';

@@ -1,4 +1,4 @@
-import { callOperator, callLongRunning } from '../../../src/cli/operator-client.js';
+import { callOperator, callLongRunning } from '../../../src/installation/operator-client.js';
 import { CKA, CKM } from '../../../src/core/pkcs11.js';
 import { template } from '../pkcs11/p11-fixture.js';
 import { ALLOW_ALL, DATA, OTHER_REGION, PASSWORD, type RaceScene } from './race-scene.js';

@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { Home } from '../../../src/core/system/home.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';

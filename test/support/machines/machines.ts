@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.js';
-import { waitForExit } from '../../../src/cli/daemon-process.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { findHome } from '../../../src/core/system/home.js';
 import type {
   OperatorAction,

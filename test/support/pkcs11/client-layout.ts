@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { Layout, type Component } from '../../../src/cli/cloudhsm-client/layout.js';
-import { prepareClient } from '../../../src/cli/cloudhsm-client/ready-client.js';
-import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
+import { Layout, type Component } from '../../../src/cloudhsm-client/layout.js';
+import { prepareClient } from '../../../src/cloudhsm-client/ready-client.js';
+import { runTool } from '../../../src/cloudhsm-client/tools.js';
 import type { Home } from '../../../src/core/system/home.js';
 
 export interface InstalledClient {

@@ -1,5 +1,5 @@
 import { CKA, CKM, CKO } from '../../../src/core/pkcs11.js';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import type { P11Version } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';

@@ -12,8 +12,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ARTIFACTS, MODULE_FOLDER, type Artifact } from '../../../src/core/native/artifacts.js';
-import { buildArtifact } from '../../../src/core/native/build.js';
+import {
+  ARTIFACTS,
+  MODULE_FOLDER,
+  type Artifact,
+} from '../../../src/installation/native/artifacts.js';
+import { buildArtifact } from '../../../src/installation/native/build.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
 const SANITIZED = ['-g', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];

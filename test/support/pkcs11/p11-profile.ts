@@ -1,5 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import type { Profile } from '../../../src/protocol/p11/mechanism-table.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture } from '../daemon/daemon-fixture.js';

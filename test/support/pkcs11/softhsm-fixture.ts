@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { callOperator } from '../../../src/cli/operator-client.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type {
   OperatorAction,

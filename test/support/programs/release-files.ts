@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { currentPlatform } from '../../../src/core/native/platform.js';
+import { currentPlatform } from '../../../src/installation/native/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
 

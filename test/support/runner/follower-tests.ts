@@ -4,10 +4,10 @@ import type { SourceFile } from './tidy.js';
 /** Where the tests of the AWS services, key stores, HSM users and PKCS #11 are. */
 export const PLACES = [
   'test/aws/',
-  'test/cli/cloudhsm',
   'test/cli/pkcs11',
   'test/client/',
   'test/clients/',
+  'test/cloudhsm-client/',
   'test/cluster/control-plane/',
   'test/cluster/key-stores/',
   'test/cluster/partitions/',
@@ -19,6 +19,8 @@ export const PLACES = [
   'test/daemon/kms-endpoints',
   'test/daemon/xks/',
   'test/hsm-users/',
+  'test/installation/native/home-module',
+  'test/installation/native/own-module',
   'test/pkcs11/',
   'test/websocket/',
 ];

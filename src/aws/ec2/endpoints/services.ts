@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { noIpv6 } from '../../../protocol/aws/ec2-query.js';
+import { noIpv6 } from '../../codecs/ec2-query.js';
 import {
   BOOLEAN,
   list,

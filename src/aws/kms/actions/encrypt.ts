@@ -2,7 +2,7 @@ import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
-import { missingField, validationError } from '../../../protocol/aws/parser.js';
+import { missingField, validationError } from '../../codecs/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
 import { parseCiphertext, type ParsedCiphertext } from '../formats/ciphertext.js';
 import { wasConvertedToText } from '../keys/ciphertext-diagnosis.js';

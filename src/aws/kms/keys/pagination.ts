@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
-import { firstPage, readToken } from '../../../protocol/aws/pagination.js';
+import { firstPage, readToken } from '../../codecs/pagination.js';
 import type { KmsResponse } from '../requests/request.js';
 
 /**

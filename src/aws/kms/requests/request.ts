@@ -17,7 +17,7 @@ import type { ImportTokens } from '../tokens/import-tokens.js';
 import type { KeyUsage } from '../cache/last-use.js';
 import type { StoredKey } from '../records/records.js';
 import type { Quota, QuotaSettings } from './request-quotas.js';
-import type { ApplicationFaults } from '../../../core/application-faults.js';
+import type { ApplicationFaults } from '../../../core/faults/application-faults.js';
 import type { WrappingKeyRecords } from '../records/wrapping-key-records.js';
 
 /** The caller and its region. The principal's account owns what the request creates. */

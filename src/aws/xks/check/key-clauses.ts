@@ -1,7 +1,7 @@
 import { equalConstantTime } from '../../../core/bytes.js';
-import type { XksResponses } from '../../../protocol/xks/responses.js';
-import { XKS_BOUNDS } from '../../../protocol/xks/limits.js';
-import { integrityValue } from '../../../protocol/xks/integrity.js';
+import type { XksResponses } from '../messages/responses.js';
+import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { integrityValue } from '../messages/integrity.js';
 import { REQUEST, type Clause } from './clause.js';
 import { requireThat, type Probe } from './probe.js';
 

@@ -1,15 +1,15 @@
 import { monotonic } from '../../../core/clock.js';
 import { deadlineIn } from '../../../core/deadline.js';
 import { SchemaError, type Schema } from '../../../protocol/schema.js';
-import { XKS_RESPONSES, type XksResponses } from '../../../protocol/xks/responses.js';
-import { writeXksBody } from '../../../protocol/xks/body.js';
-import { readXksError, XKS_ERRORS, type XksErrorName } from '../../../protocol/xks/errors.js';
+import { XKS_RESPONSES, type XksResponses } from '../messages/responses.js';
+import { writeXksBody } from '../messages/body.js';
+import { readXksError, XKS_ERRORS, type XksErrorName } from '../messages/errors.js';
 import {
   writeXksPath,
   type XksKeyOperation,
   type XksOperation,
   type XksTarget,
-} from '../../../protocol/xks/operations.js';
+} from '../messages/operations.js';
 import {
   HttpsConnection,
   type HttpResponse,

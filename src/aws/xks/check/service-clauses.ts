@@ -1,5 +1,5 @@
-import { XKS_BOUNDS } from '../../../protocol/xks/limits.js';
-import type { XksOperation } from '../../../protocol/xks/operations.js';
+import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import type { XksOperation } from '../messages/operations.js';
 import { REQUEST, type Clause } from './clause.js';
 import { requireThat, type Deviation } from './probe.js';
 

@@ -13,7 +13,7 @@ import type {
 import type { FindService } from '../../../core/key-stores/endpoint-service.js';
 import type { Logger } from '../../../core/system/log.js';
 import type { Vault, VaultDirectory } from '../../../core/vault.js';
-import type { XksResponses } from '../../../protocol/xks/responses.js';
+import type { XksResponses } from '../messages/responses.js';
 import type { Store } from '../../../store/store.js';
 import { connectionError, toException } from './exceptions.js';
 import { DisconnectedVault } from './disconnected-vault.js';

@@ -19,8 +19,8 @@ import {
   type Vault,
   type VaultKeyKind,
 } from '../../../core/vault.js';
-import { integrityValue } from '../../../protocol/xks/integrity.js';
-import type { XksRequests } from '../../../protocol/xks/requests.js';
+import { integrityValue } from '../messages/integrity.js';
+import type { XksRequests } from '../messages/requests.js';
 import type { DisconnectedVaultParts } from './disconnected-vault.js';
 import { wrongPlaintext, toException } from './exceptions.js';
 import type { ExternalKey } from './external-keys.js';

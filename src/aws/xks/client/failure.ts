@@ -1,4 +1,4 @@
-import type { XksErrorName } from '../../../protocol/xks/errors.js';
+import type { XksErrorName } from '../messages/errors.js';
 
 /** A proxy failure for which the proxy returned no error of its API. */
 export type ConnectionFault =

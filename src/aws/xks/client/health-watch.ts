@@ -1,6 +1,6 @@
 import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/system/log.js';
-import type { XksResponses } from '../../../protocol/xks/responses.js';
+import type { XksResponses } from '../messages/responses.js';
 import { XksFailure } from './failure.js';
 
 /** Periodically checks the health of a connected proxy, and logs each change. */

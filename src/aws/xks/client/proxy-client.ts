@@ -2,15 +2,11 @@ import { wipe } from '../../../core/bytes.js';
 import { deadlineIn, type Deadline } from '../../../core/deadline.js';
 import { tryOr } from '../../../core/fallback.js';
 import { validate, type Schema } from '../../../protocol/schema.js';
-import { XKS_RESPONSES, type XksResponses } from '../../../protocol/xks/responses.js';
-import { writeXksBody } from '../../../protocol/xks/body.js';
-import { readXksError } from '../../../protocol/xks/errors.js';
-import {
-  writeXksPath,
-  type XksKeyOperation,
-  type XksOperation,
-} from '../../../protocol/xks/operations.js';
-import type { XksRequests } from '../../../protocol/xks/requests.js';
+import { XKS_RESPONSES, type XksResponses } from '../messages/responses.js';
+import { writeXksBody } from '../messages/body.js';
+import { readXksError } from '../messages/errors.js';
+import { writeXksPath, type XksKeyOperation, type XksOperation } from '../messages/operations.js';
+import type { XksRequests } from '../messages/requests.js';
 import { XksFailure } from './failure.js';
 import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-connection.js';
 import { signedRequest, type ProxyAccess } from './signed-request.js';

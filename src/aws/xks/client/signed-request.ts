@@ -1,5 +1,5 @@
 import { signingHeaders } from '../../../protocol/aws/signing.js';
-import { XKS_SERVICE } from '../../../protocol/xks/operations.js';
+import { XKS_SERVICE } from '../messages/operations.js';
 import type { HttpRequest } from './https-connection.js';
 
 /** A proxy, and the credentials with which KMS authenticates to it. */

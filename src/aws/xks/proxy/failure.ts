@@ -1,6 +1,6 @@
 import { isKeyspanError, type ErrorCode } from '../../../core/errors.js';
-import { XKS_BOUNDS } from '../../../protocol/xks/limits.js';
-import type { XksErrorName } from '../../../protocol/xks/errors.js';
+import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import type { XksErrorName } from '../messages/errors.js';
 
 /** An error as the XKS proxy API reports it. */
 export class XksRefusal extends Error {

@@ -10,8 +10,8 @@ import { newHsmKeyId, newRequestId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/system/log.js';
 import { CKM } from '../../../core/pkcs11.js';
-import { XKS_BOUNDS } from '../../../protocol/xks/limits.js';
-import type { XksResponses } from '../../../protocol/xks/responses.js';
+import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import type { XksResponses } from '../messages/responses.js';
 
 type Health = XksResponses['GetHealthStatus'];
 type HsmHealth = Health['ekmFleetDetails'][number]['healthStatus'];

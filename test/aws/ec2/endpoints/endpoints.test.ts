@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../../src/cli/operator-client.js';
+import { callOperator } from '../../../../src/installation/operator-client.js';
 import type { Ec2Answer } from '../../../support/aws/ec2-client.js';
 import { account, ec2, expectCodes, newGroup, useEc2 } from '../../../support/aws/ec2-scene.js';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/aws/s3-scene.js';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../../../src/core/system/log.js';
-import type { XksResponses } from '../../../../src/protocol/xks/responses.js';
+import type { XksResponses } from '../../../../src/aws/xks/messages/responses.js';
 import { XksFailure } from '../../../../src/aws/xks/client/failure.js';
 import { HealthWatch } from '../../../../src/aws/xks/client/health-watch.js';
 import { eventually } from '../../../support/daemon/daemon-fixture.js';

@@ -2,7 +2,7 @@ import { KMS, type CreateCustomKeyStoreRequest } from '@aws-sdk/client-kms';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../../src/cli/operator-client.js';
+import { callOperator } from '../../../../src/installation/operator-client.js';
 import { Ec2Client, type Ec2Answer } from '../../../support/aws/ec2-client.js';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/aws/s3-scene.js';
 import { keyspan } from '../../../support/daemon/command.js';

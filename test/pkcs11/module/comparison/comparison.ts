@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callOperator } from '../../../../src/cli/operator-client.js';
+import { callOperator } from '../../../../src/installation/operator-client.js';
 import { pause } from '../../../../src/core/deadline.js';
 import { CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { loadModuleProfile } from '../../../../src/token/softhsm.js';

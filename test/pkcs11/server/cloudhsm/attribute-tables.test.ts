@@ -1,7 +1,7 @@
 // Tries every cell of the guide's tables. They are written out here a second time, by column.
 import { generateKeyPairSync, randomBytes, verify } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../../src/cli/operator-client.js';
+import { callOperator } from '../../../../src/installation/operator-client.js';
 import { CURVES } from '../../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO, CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { attributeKind, type P11Value } from '../../../../src/protocol/p11/attributes.js';

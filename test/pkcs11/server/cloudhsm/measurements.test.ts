@@ -1,7 +1,7 @@
 // Repeats what a public probe measured on real clusters (docs/cloudhsm-rules.md), in both modes.
 import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../../src/cli/operator-client.js';
+import { callOperator } from '../../../../src/installation/operator-client.js';
 import { CURVES, type Curve } from '../../../../src/core/cryptography/curves.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { CKF_MECHANISM } from '../../../../src/protocol/p11/mechanism-table.js';

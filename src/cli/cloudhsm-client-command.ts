@@ -1,0 +1,40 @@
+import type { Command } from './command.js';
+
+const JCE_VERSION = ['--jce-version <version>', "the version in the jar's file name"] as const;
+
+const withPrefix = (command: Command): Command =>
+  command.option('--prefix <path>', "the client's folder", '/opt/cloudhsm');
+
+export function define(program: Command): void {
+  const group = program
+    .command('cloudhsm-client')
+    .description(
+      "put cloudhsm-cli, the configure tools and the libraries where AWS's client has them",
+    )
+    .enablePositionalOptions();
+  withPrefix(group.add('install', 'write the programs, libraries and configuration files'))
+    .option('--endpoint <url>', 'the AWS endpoint of an installation on another machine')
+    .option(
+      '--store-access-key',
+      'connect with the access key in the environment; all users can read it',
+    )
+    .option(...JCE_VERSION)
+    .handleLazily(async () => (await import('../cloudhsm-client/install.js')).install);
+  withPrefix(group.add('uninstall', 'remove the files that install wrote')).handleLazily(
+    async () => (await import('../cloudhsm-client/install.js')).uninstall,
+  );
+  group
+    .add('jar', "print the path of the JCE provider's jar")
+    .option('--copy-to <folder>', "copy it there under the name of AWS's jar, and print that path")
+    .option(...JCE_VERSION)
+    .handleLazily(async () => (await import('../cloudhsm-client/jar.js')).printJar);
+  // the installed programs call this
+  group
+    .command('exec <prefix> <tool> [args...]', { hidden: true })
+    .helpOption(false)
+    .passThroughOptions()
+    .handle(async ({ prefix, tool, args }: { prefix: string; tool: string; args: string[] }) => {
+      const { runTool } = await import('../cloudhsm-client/tools.js');
+      return await runTool(prefix, tool, args);
+    });
+}

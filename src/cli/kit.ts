@@ -1,0 +1,21 @@
+import type { Command } from './command.js';
+import { FLAGS } from '../settings/flags.js';
+import { withRouting } from './shared-options.js';
+import { MACHINE_OPTIONS, withStartOptions } from './start-options.js';
+
+/** `keyspan kit`: the engine of the kits for other languages (docs/kit-protocol.md). */
+export function define(program: Command): void {
+  const command = program
+    .command('kit')
+    .description('serve a test kit for another language on standard input and output')
+    .requiredOption('--protocol <version>', 'the version of the interface that the kit speaks')
+    .option('--share <run>', 'share the installation with the other workers of this run')
+    .option('--separate', 'start an installation even if there is one to join or share')
+    .option('--cloudhsm-client', "install AWS's client layout for the cluster");
+  const refused = ['ephemeral', ...MACHINE_OPTIONS.split(' ')];
+  const flags = FLAGS.filter(({ long }) => !refused.includes(long));
+  withStartOptions(withRouting(command), flags).handle(async () => {
+    const { serveKit } = await import('../testing/kit/server.js');
+    return await serveKit(command.opts());
+  });
+}

@@ -1,0 +1,48 @@
+import { Option } from 'commander';
+import type { Command } from '../command.js';
+import { run, type RunOptions, type Words } from './execution.js';
+import { addRunningCommand, withWatchingOptions } from './running-command.js';
+
+interface Options extends RunOptions {
+  readonly fips?: boolean;
+  readonly fail?: boolean;
+  readonly all?: boolean;
+  readonly report?: string;
+  readonly junit?: string;
+  readonly baseline?: string;
+}
+
+/** `keyspan check` */
+export function define(program: Command): void {
+  const description = 'run a command, and report what CloudHSM would refuse';
+  const command = addRunningCommand(program, 'check', description)
+    .option('--fips', "also apply the rules of FIPS mode, which is AWS's default")
+    .option('--all', 'print every finding, and not only one screen')
+    .option('--report <file>', 'also write the report as JSON')
+    .option('--junit <file>', 'also write the report as JUnit XML')
+    .option('--baseline <file>', 'accept the findings of an earlier --report')
+    .addOption(new Option('--fail').hideHelp())
+    .option('--no-fail', "exit with the command's code, even if there are findings");
+  withWatchingOptions(command).handle(({ command: words }: { command: Words }) =>
+    run({ ...translate(command.opts<Options>()), command: words }),
+  );
+}
+
+const translate = ({
+  fips,
+  fail = true,
+  all,
+  report,
+  junit,
+  baseline,
+  ...rest
+}: Options): RunOptions => ({
+  ...rest,
+  watchesSoftHsm: true,
+  check: fips ? 'cloudhsm-fips' : 'cloudhsm',
+  checkFail: fail,
+  checkAll: all,
+  checkReport: report,
+  checkJunit: junit,
+  checkBaseline: baseline,
+});

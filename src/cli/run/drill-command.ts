@@ -1,0 +1,44 @@
+import { Option } from 'commander';
+import type { FailureName } from '../../protocol/keyspan/drill.js';
+import type { Command } from '../command.js';
+import { run, type RunOptions, type Words } from './execution.js';
+import { addRunningCommand, withWatchingOptions } from './running-command.js';
+import type { DrillExtras } from '../../faults/drill/drill-options.js';
+import { parseNames, parseTimeout } from './drill-options.js';
+
+interface Options extends RunOptions, DrillExtras {
+  readonly only?: readonly FailureName[];
+  readonly report?: string;
+  readonly junit?: string;
+}
+
+/** `keyspan drill` */
+export function define(program: Command): void {
+  const description = 'repeat a command with each failure that AWS can have';
+  const call = new Option('--call <name>', 'hit only this call, such as C_Decrypt or kms:Decrypt');
+  const command = addRunningCommand(program, 'drill', description)
+    .option('--only <failures>', 'only these failures, such as hsm-dies,login-lost', parseNames)
+    .option('--each-call', 'hit each kind of call, and not only the most frequent one')
+    .addOption(call.conflicts('eachCall'))
+    .option('--strict', 'fail a command that exits with 0 without completing the operation')
+    .option('--report <file>', 'also write the report as JSON')
+    .option('--junit <file>', 'also write the report as JUnit XML')
+    .option('--baseline <file>', 'accept the rows that failed in an earlier --report')
+    .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
+  withWatchingOptions(command).handle(({ command: words }: { command: Words }) =>
+    run({ ...translate(command.opts<Options>()), command: words }),
+  );
+}
+
+function translate(options: Options): RunOptions {
+  const { only, report, junit, timeout, eachCall, call, strict, baseline, ...rest } = options;
+  return {
+    ...rest,
+    watchesSoftHsm: true,
+    drill: only ?? true,
+    drillReport: report,
+    drillJunit: junit,
+    drillTimeout: timeout,
+    drillExtras: { eachCall, call, strict, baseline },
+  };
+}

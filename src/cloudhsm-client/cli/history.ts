@@ -1,0 +1,33 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { LIMITS } from '../../core/limits.js';
+import { leaveToOwner } from '../../installation/home/home-owner.js';
+
+/** Lines that match are not saved, since they may contain a password. */
+const SECRET = /--(?:change-)?password\b|\bpin\b/i;
+
+/**
+ * Reads the history of earlier sessions, newest first. Returns an empty list if it cannot be read.
+ */
+export function readHistory(path: string): string[] {
+  try {
+    const lines = readFileSync(path, 'utf8').split('\n');
+    return lines.filter((line) => line !== '').slice(0, LIMITS.cli_history_max_lines);
+  } catch {
+    return [];
+  }
+}
+
+/**
+ * Saves the history, leaving out lines that contain a password.
+ * @param lines newest first
+ */
+export function writeHistory(path: string, lines: readonly string[]): void {
+  const kept = lines.filter((line) => line.trim() !== '' && !SECRET.test(line));
+  const text = kept.slice(0, LIMITS.cli_history_max_lines).map((line) => `${line}\n`);
+  try {
+    writeFileSync(path, text.join(''), { mode: 0o600 });
+    leaveToOwner(path);
+  } catch {
+    // the history is only a convenience, so failures are ignored
+  }
+}

@@ -1,0 +1,17 @@
+#!/usr/bin/env node
+// The `cloudhsm-cli` executable, for scripts that invoke CloudHSM's CLI by that name.
+import { argv } from 'node:process';
+import { cacheCompiledCode } from '../../core/system/code-cache.js';
+import { restoreCallerVariables } from '../../core/system/distribution.js';
+
+async function main(args: readonly string[]): Promise<number> {
+  restoreCallerVariables();
+  cacheCompiledCode();
+  const { runCloudhsmCli } = await import('./run.js');
+  return await runCloudhsmCli(args);
+}
+
+// not awaited, because scripts/pack.mjs builds CommonJS
+void main(argv.slice(2)).then((code) => {
+  process.exitCode = code;
+});

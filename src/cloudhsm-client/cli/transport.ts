@@ -1,0 +1,57 @@
+import { join } from 'node:path';
+import { findHome, type Home } from '../../core/system/home.js';
+import type { HsmSessionAction } from '../../protocol/hsm/session.js';
+import { suggestOtherClusters } from '../../installation/other-clusters.js';
+import {
+  callOperator,
+  type OperatorRequest,
+  type OperatorResult,
+  callLongRunning,
+} from '../../installation/operator-client.js';
+
+/** How commands reach the HSMs. */
+export interface Transport {
+  /** where interactive mode keeps its history, if anywhere */
+  readonly historyPath: string | undefined;
+  /** Connects before interactive mode starts. */
+  open?(cluster: string | undefined): Promise<void>;
+  /** The id of the cluster that a command uses if it names none. */
+  findDefaultCluster(): Promise<string | undefined>;
+  call<A extends HsmSessionAction>(
+    action: A,
+    params: OperatorRequest<A>,
+  ): Promise<OperatorResult<A>>;
+  /** Whether the cluster's configuration lets ECDSA sign weak hashes in FIPS mode. */
+  allowsWeakHash?(cluster: string | undefined): Promise<boolean>;
+  /** The hint for a failed command that named no cluster. */
+  suggestOtherClusters?(): Promise<string | undefined>;
+  close?(): Promise<void>;
+}
+
+/** The operator socket of an installation, which reaches all its clusters. */
+export class OperatorTransport implements Transport {
+  readonly #home: Home;
+
+  constructor(home?: string) {
+    this.#home = findHome(home);
+  }
+
+  get historyPath(): string {
+    return join(this.#home.root, 'cloudhsm-cli-history');
+  }
+
+  async findDefaultCluster(): Promise<string | undefined> {
+    return (await callOperator(this.#home, 'Status')).cluster?.id;
+  }
+
+  suggestOtherClusters(): Promise<string | undefined> {
+    return suggestOtherClusters(this.#home, '--cluster-id');
+  }
+
+  call<A extends HsmSessionAction>(
+    action: A,
+    params: OperatorRequest<A>,
+  ): Promise<OperatorResult<A>> {
+    return callLongRunning(this.#home, action, params);
+  }
+}

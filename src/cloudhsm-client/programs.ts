@@ -1,0 +1,78 @@
+// Collects the programs and libraries that `install` writes.
+import { readFileSync } from 'node:fs';
+import { isKeyspanError } from '../core/errors.js';
+import { provideArtifact } from '../installation/native/lookup.js';
+import { packageFile } from '../core/package-file.js';
+import { ownNode } from '../core/system/distribution.js';
+import { shellWord } from '../installation/own-command.js';
+import { COMPONENTS } from './components.js';
+import type { InstallOptions } from './install-options.js';
+import type { ClientFile, ClientFiles } from './installed-files.js';
+import { COMPONENT_NAMES, type Component, type Layout } from './layout.js';
+
+export interface Programs {
+  readonly files: ClientFiles;
+  /** what each incomplete component lacks */
+  readonly missing: Readonly<Partial<Record<Component, string>>>;
+}
+
+/** For programs that start the bridge themselves: the words of `listCommand`, one on each line. */
+const BRIDGE_ARGUMENTS = 'libexec/keyspan-bridge.args';
+
+export async function collectPrograms(layout: Layout, options: InstallOptions): Promise<Programs> {
+  const files: Record<string, ClientFile> = {
+    'bin/cloudhsm-cli': toolScript(layout, 'cloudhsm-cli'),
+    [BRIDGE_ARGUMENTS]: { content: `${listCommand(layout).join('\n')}\n`, mode: 0o644 },
+  };
+  const missing: Partial<Record<Component, string>> = {};
+  let module: Promise<Uint8Array> | undefined;
+  for (const name of options.components ?? COMPONENT_NAMES) {
+    const { library, files: listOwnFiles } = COMPONENTS[name];
+    files[`bin/configure-${name}`] = toolScript(layout, `configure-${name}`);
+    try {
+      if (library) {
+        files[library] = { content: await (module ??= readModule()), mode: 0o755 };
+        files[`libexec/keyspan-${name}-bridge`] = bridgeScript(layout, name);
+      }
+      Object.assign(files, await listOwnFiles?.(layout, options));
+    } catch (error) {
+      if (!isKeyspanError(error, 'KeyspanConfig')) throw error;
+      missing[name] = error.message;
+    }
+  }
+  return { files, missing };
+}
+
+const readModule = async (): Promise<Uint8Array> => readFileSync(await provideArtifact('client'));
+
+/** The command that runs a tool of this client, if the tool's name is appended. */
+const listCommand = ({ prefix }: Layout): string[] => [
+  ownNode(),
+  packageFile('dist/cli/keyspan.cjs'),
+  'cloudhsm-client',
+  'exec',
+  prefix,
+];
+
+const formatCommand = (layout: Layout, tool: string): string =>
+  `${[...listCommand(layout), tool].map(shellWord).join(' ')} "$@"`;
+
+const MOVED = 'Keyspan or Node.js has moved. Run keyspan cloudhsm-client install again.';
+
+function script(layout: Layout, body: string): ClientFile {
+  const [node, keyspan] = listCommand(layout).map(shellWord);
+  const lines = [
+    '#!/bin/sh',
+    '# Written by keyspan cloudhsm-client install.',
+    `[ -e ${node} ] && [ -e ${keyspan} ] || { echo ${shellWord(MOVED)} >&2; exit 127; }`,
+    body,
+  ];
+  return { content: `${lines.join('\n')}\n`, mode: 0o755 };
+}
+
+const toolScript = (layout: Layout, tool: string): ClientFile =>
+  script(layout, `exec ${formatCommand(layout, tool)}`);
+
+/** The bridge runs in the background, so that the application is not left with a child process. */
+const bridgeScript = (layout: Layout, component: Component): ClientFile =>
+  script(layout, `exec 3<&0\n${formatCommand(layout, `${component}-bridge`)} <&3 3<&- &`);

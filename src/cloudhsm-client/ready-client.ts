@@ -1,0 +1,67 @@
+// A client that needs no setup, for `keyspan run --cloudhsm-client` and `startKeyspan`.
+import { readFileSync } from 'node:fs';
+import { delimiter } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
+import { readVariable, type Environment } from '../core/system/environment.js';
+import type { Home } from '../core/system/home.js';
+import { callOperator } from '../installation/operator-client.js';
+import { COMPONENTS } from './components.js';
+import { configure } from './configure/configure.js';
+import { writeClient } from './install.js';
+import { writeClientFile } from './installed-files.js';
+import { CA_FILE, COMPONENT_NAMES, type Component, type Layout } from './layout.js';
+import type { Programs } from './programs.js';
+
+/**
+ * Installs every component, and configures it for an installation's default cluster.
+ * @param env the environment that the variables will be added to
+ * @returns the variables with which programs find and use it
+ * @throws KeyspanError KeyspanUsage if there is no default cluster
+ */
+export async function prepareClient(
+  layout: Layout,
+  home: Home,
+  env: Environment,
+): Promise<Record<string, string>> {
+  const { username, password, missing } = await installConfigured(layout, home, COMPONENT_NAMES);
+  const variables = {
+    KEYSPAN_CLOUDHSM_PREFIX: layout.prefix,
+    PATH: [layout.path('bin'), readVariable('PATH', env) ?? '/usr/bin:/bin'].join(delimiter),
+    HSM_USER: username,
+    HSM_PASSWORD: password,
+    CLOUDHSM_ROLE: 'crypto-user',
+    CLOUDHSM_PIN: `${username}:${password}`,
+    // an inherited value would lead the libraries to another cluster
+    ...(readVariable('CLOUDHSM_CONFIG_FILENAME', env) && { CLOUDHSM_CONFIG_FILENAME: '' }),
+  };
+  for (const component of COMPONENT_NAMES) {
+    if (component in missing) continue;
+    Object.assign(variables, await COMPONENTS[component].variables?.(layout, env));
+  }
+  return variables;
+}
+
+/**
+ * Installs components, and configures them for an installation's default cluster.
+ * @returns the cluster's crypto-user, and what the components lack
+ * @throws KeyspanError KeyspanUsage if there is no default cluster
+ */
+export async function installConfigured(
+  layout: Layout,
+  home: Home,
+  components: readonly Component[],
+): Promise<{ username: string; password: string; missing: Programs['missing'] }> {
+  const { cluster } = await callOperator(home, 'Status');
+  const { cryptoUser } = await callOperator(home, 'Credentials');
+  if (!cluster || !cryptoUser) {
+    const message =
+      "AWS's client can be configured only for the default cluster. Omit --no-cluster.";
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const options = { prefix: layout.prefix, home: home.root, components };
+  const { missing } = await writeClient(layout, options);
+  writeClientFile(layout.path(CA_FILE), { content: readFileSync(home.customerCa), mode: 0o644 });
+  for (const component of components)
+    await configure({ layout, component }, { clusterId: cluster.id });
+  return { ...cryptoUser, missing };
+}

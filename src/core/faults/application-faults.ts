@@ -1,0 +1,95 @@
+// Faults that an application sees, as the endpoints and KMS know them (src/faults/server).
+import { KeyspanError, type ErrorCode } from '../errors.js';
+import type { FaultRule, Listed } from './fault-rules.js';
+
+/** The target of these faults, where others have an HSM's id. */
+export const APPLICATION = 'application';
+
+export type ApplicationAction =
+  | { readonly do: 'delay'; readonly ms: number }
+  /** `code`: a PKCS #11 return value, or the error code of an AWS service */
+  | { readonly do: 'error'; readonly code: string }
+  /** an AWS request loses its connection, and a PKCS #11 call gets no reply */
+  | { readonly do: 'drop' };
+
+/** Its operation is a PKCS #11 function such as `C_Sign`, or an action such as `kms:Decrypt`. */
+export type ApplicationRule = FaultRule<ApplicationAction>;
+
+export interface ApplicationFault extends Listed<ApplicationAction> {
+  readonly hsm: typeof APPLICATION;
+  readonly fired: number;
+}
+
+export const isPkcs11Call = (name: string): boolean => name.startsWith('C_');
+
+/** The daemon's end of a TCP connection. */
+export interface ClientSocket {
+  readonly localPort?: number | undefined;
+  readonly remotePort?: number | undefined;
+}
+
+/** A call that has arrived at an endpoint. */
+export interface ApplicationCall {
+  /** `C_Sign` or `kms:Decrypt` */
+  readonly name: string;
+  readonly requestId?: string;
+  /** identifies its PKCS #11 session among those of all applications */
+  readonly session?: string | undefined;
+  /** the process id of its program or, if that is unknown, a name for its connection */
+  readonly program?: number | string | undefined;
+  /** the connection of an AWS request, by which its program can be found */
+  readonly socket?: ClientSocket | undefined;
+  /** whether it only asks for the length of its output */
+  readonly isLengthQuery?: boolean;
+  /** whether the JCE provider has made it */
+  readonly isJce?: boolean;
+  /** finds the HSM on which its session depends most */
+  readonly findHsm?: () => string | undefined;
+  /** names an error of the call as the application sees it; by default its `code` */
+  readonly nameError?: (error: unknown) => string;
+  /** set by `perform` if it injects a fault: what it does, and which fault that is */
+  fault?: string;
+}
+
+/** What a drill does to KMS's keys and grants. */
+export interface KeyConditions {
+  /** @param id the ARN of a key, or the id of a grant */
+  noteCreated(id: string): void;
+  /** @throws KeyspanError if the key cannot be used now */
+  useKey(action: string, key: { readonly arn: string; readonly keyStorePath: string }): void;
+  hidesGrant(action: string, id: string): boolean;
+}
+
+/** Exists only in a daemon started with `--faults`. */
+export interface ApplicationFaults {
+  /** whether Keyspan's module must send every call, even those that it could answer itself */
+  readonly needsEveryCall: boolean;
+  /** called when `needsEveryCall` may have become true */
+  onArmed?: () => void;
+  /** present during a drill */
+  readonly keys: KeyConditions | undefined;
+  /**
+   * Runs a call, with the fault that is due.
+   * @throws InjectedError, DroppedResponse, or the error of `work`
+   */
+  perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T>;
+  /** @throws KeyspanError KeyspanUsage, LimitExceededException */
+  add(rule: ApplicationRule): Promise<number>;
+  list(): ApplicationFault[];
+  clear(): void;
+}
+
+/** Its code is in the terms of the caller's interface, and need not be one of `ERRORS`. */
+export class InjectedError extends KeyspanError {
+  readonly when: FaultRule['when'];
+
+  constructor(code: string, { when, origin }: { when: FaultRule['when']; origin: string }) {
+    super(code as ErrorCode, `injected by ${origin}`);
+    this.when = when;
+  }
+}
+
+/** Tells an endpoint not to respond. */
+export class DroppedResponse extends Error {
+  override readonly name = 'DroppedResponse';
+}

@@ -1,0 +1,104 @@
+import { LIMITS } from '../limits.js';
+
+/** What an injected fault does to an operation. */
+export type FaultAction =
+  | { readonly do: 'delay'; readonly ms: number }
+  /** `ckr`: the name of a PKCS#11 return value, as if the token had returned it */
+  | { readonly do: 'error'; readonly ckr: string }
+  /** the operation never gets a response */
+  | { readonly do: 'drop' }
+  /** the process is killed with SIGKILL */
+  | { readonly do: 'crash' };
+
+export interface FaultRule<Action = FaultAction> {
+  /** the operation that it matches, or `*` for any */
+  readonly operation: string;
+  /** before the work, or between the token's work and the reply */
+  readonly when: 'before' | 'after';
+  /** the first match that triggers it, counting from 1 */
+  readonly nth: number;
+  /** how many times it triggers */
+  readonly times: number;
+  readonly action: Action;
+}
+
+interface Armed<Action> {
+  readonly id: number;
+  readonly rule: FaultRule<Action>;
+  seen: number;
+  fired: number;
+}
+
+export interface Listed<Action> extends FaultRule<Action> {
+  readonly id: number;
+  /** how many operations it has matched */
+  readonly seen: number;
+}
+
+export type ListedFault = Listed<FaultAction>;
+
+/** The faults of one process. This class only matches and counts; the caller carries them out. */
+export class FaultRules<Action = FaultAction> {
+  #armed: Armed<Action>[] = [];
+  /** the latest of the rules that are used up */
+  #spent: Armed<Action>[] = [];
+  #nextId = 1;
+
+  add(rule: FaultRule<Action>): number {
+    const id = this.#nextId;
+    this.#nextId += 1;
+    this.#armed.push({ id, rule, seen: 0, fired: 0 });
+    return id;
+  }
+
+  /** Lists the pending rules. */
+  list(): Listed<Action>[] {
+    return this.#armed.map(({ id, rule, seen }) => ({ ...rule, id, seen }));
+  }
+
+  /** Also lists those that are used up, and says how often each has fired. */
+  listAll(): (Listed<Action> & { readonly fired: number })[] {
+    const all = [...this.#spent, ...this.#armed].sort((a, b) => a.id - b.id);
+    return all.map(({ rule, ...counts }) => ({ ...rule, ...counts }));
+  }
+
+  /** Whether a pending rule passes the test. */
+  some(test: (rule: FaultRule<Action>) => boolean): boolean {
+    return this.#armed.some(({ rule }) => test(rule));
+  }
+
+  clear(): void {
+    this.#armed = [];
+    this.#spent = [];
+  }
+
+  /** Returns the fault for this operation, if any, and removes the rule once it is used up. */
+  take(operation: string, when: FaultRule['when']): Action | undefined {
+    return this.takeRule(operation, when)?.action;
+  }
+
+  /**
+   * Like `take`, but returns the whole rule.
+   * @param when if absent, rules of both kinds match
+   */
+  takeRule(operation: string, when?: FaultRule['when']): Listed<Action> | undefined {
+    let match: Armed<Action> | undefined;
+    for (const armed of this.#armed) {
+      const { rule } = armed;
+      if (when !== undefined && rule.when !== when) continue;
+      if (rule.operation !== '*' && rule.operation !== operation) continue;
+      armed.seen += 1;
+      if (armed.seen >= rule.nth) match ??= armed;
+    }
+    if (!match) return undefined;
+    // count only the rule that fires, so that one shadowed by an earlier rule still triggers
+    // `times` times
+    match.fired += 1;
+    const { id, rule, seen, fired } = match;
+    if (fired >= rule.times) {
+      this.#armed = this.#armed.filter((other) => other !== match);
+      this.#spent = [...this.#spent, match].slice(-LIMITS.faults_max);
+    }
+    return { ...rule, id, seen };
+  }
+}

@@ -1,0 +1,29 @@
+import type { Writable } from 'node:stream';
+import { LIMITS } from '../limits.js';
+
+type Message = Uint8Array | string;
+
+/**
+ * Returns a function that sends WebSocket messages. The messages of one event loop turn share a
+ * system call. A long turn is written in several batches, so that the peer can start on the first.
+ * @param socket the connection that carries the WebSocket
+ */
+export function createMessageWriter(
+  webSocket: { send(message: Message): void },
+  socket: Writable,
+): (message: Message) => void {
+  let pending = 0;
+  const flush = (): void => {
+    if (pending > 0) socket.uncork();
+    pending = 0;
+  };
+  return (message) => {
+    if (pending === 0) {
+      socket.cork();
+      setImmediate(flush);
+    }
+    pending += 1;
+    webSocket.send(message);
+    if (pending === LIMITS.batch_messages_max) flush();
+  };
+}

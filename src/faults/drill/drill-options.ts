@@ -1,0 +1,57 @@
+import type { FailureName } from '../../protocol/keyspan/drill.js';
+
+export interface DrillOptions {
+  /** `true` for all failures that apply */
+  readonly drill?: true | readonly FailureName[] | undefined;
+  /** the files for the report in JSON and in JUnit's XML */
+  readonly drillReport?: string | undefined;
+  readonly drillJunit?: string | undefined;
+  /** seconds */
+  readonly drillTimeout?: number | undefined;
+  /** the options that only `keyspan drill` has */
+  readonly drillExtras?: DrillExtras | undefined;
+}
+
+export interface DrillExtras {
+  /** injects each failure into every kind of call, and not only into the most frequent one */
+  readonly eachCall?: boolean | undefined;
+  /** injects the failures only into this call */
+  readonly call?: string | undefined;
+  /** fails a row whose command exited with 0 without completing the operation */
+  readonly strict?: boolean | undefined;
+  /** an earlier report, whose failed rows are accepted */
+  readonly baseline?: string | undefined;
+}
+
+/**
+ * Formats the command line that repeats one row.
+ * @param argv the arguments of this process, which end with the command
+ */
+export function formatRepetition(
+  { name, call }: { readonly name: FailureName; readonly call?: string | undefined },
+  { argv, command }: { readonly argv: readonly string[]; readonly command: readonly string[] },
+): string {
+  const start = argv.findIndex(
+    (word, at) => /^(?:run|drill)$/.test(word) && argv[at - 1] !== '--home',
+  );
+  const own = argv.slice(start + 1, -command.length);
+  const isValue = (word: string, at: number): boolean => {
+    const [option, flag, value] = REPLACED.exec(own[at - 1] ?? '') ?? [];
+    if (option === undefined || value !== undefined || flag === 'each-call') return false;
+    return flag === undefined || !word.startsWith('-');
+  };
+  const kept = own.filter(
+    (word, at) => word !== '--' && !REPLACED.test(word) && !isValue(word, at),
+  );
+  const selection =
+    argv[start] === 'run'
+      ? ['run', `--drill=${name}`]
+      : ['drill', '--only', name, ...(call === undefined ? [] : ['--call', call])];
+  return ['keyspan', ...selection, ...kept, '--', ...command].map(quote).join(' ');
+}
+
+const quote = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
+
+/** The options that select rows or name reports. Those of the first group need no value. */
+const REPLACED = /^--(?:(drill|each-call)|(?:drill-)?(?:report|junit)|only|call|baseline)(=.*)?$/s;

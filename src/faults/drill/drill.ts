@@ -1,0 +1,164 @@
+// `keyspan drill`: runs the command normally, and then once for each failure.
+import { LIMITS } from '../../core/limits.js';
+import type { Home } from '../../core/system/home.js';
+import { printable } from '../../core/text/printable-text.js';
+import { FAILURE_NAMES, type PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { ExitStatus } from '../../installation/child.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
+import { EXIT, print } from '../../terminal/output.js';
+import { nameForJava } from '../../reports/java-names.js';
+import { keepFile } from '../../reports/leftover-files.js';
+import { CACHED } from '../../reports/pkcs11-report.js';
+import { writeReport } from '../../reports/report-file.js';
+import { readDrillBaseline } from './baseline.js';
+import { formatRepetition, type DrillOptions } from './drill-options.js';
+import { FAILURES, planFailure } from './failures.js';
+import { formatExit, formatJunit, formatReport } from './report-text.js';
+import {
+  describeFailure,
+  hasFailed,
+  isNewFailure,
+  judgeRun,
+  nameCall,
+  type DrillReport,
+  type DrillRow,
+} from './rows.js';
+import { Stage, type ObservedRun, type Venue } from './stage.js';
+
+interface Drill extends DrillOptions {
+  readonly command: readonly string[];
+  /** starts an installation with fault injection */
+  readonly open: () => Promise<Venue>;
+  /**
+   * Is told about each failed run, while its installation exists.
+   * @returns the folder of that run's logs, if they are kept
+   */
+  readonly keepLogs: (home: Home, name: string) => string | undefined;
+  /** stops the drill, which then throws the signal's reason */
+  readonly signal: AbortSignal;
+}
+
+const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
+${CACHED}
+  - it does not load $KEYSPAN_PKCS11_MODULE or SoftHSM2, and sends nothing to $AWS_ENDPOINT_URL.
+    keyspan run sees SoftHSM2 only with --softhsm.`;
+
+export async function runDrill(drill: Drill): Promise<ExitStatus> {
+  const report = await collectReport(drill).finally(() => showProgress(''));
+  const { drillReport, drillJunit, signal } = drill;
+  // the files come first, because a signal may have ended the reader of the output too
+  try {
+    if (drillReport !== undefined) writeReport(drillReport, report);
+    if (drillJunit !== undefined) writeOutputFile(drillJunit, formatJunit(report));
+  } finally {
+    print(formatReport(report));
+  }
+  signal.throwIfAborted();
+  return { code: report.passed ? EXIT.ok : EXIT.failed };
+}
+
+async function collectReport(drill: Drill): Promise<DrillReport> {
+  const { command, drillTimeout, drillExtras: extras = {} } = drill;
+  const isAccepted = readDrillBaseline(extras.baseline);
+  await using stage = new Stage(drill.open, drill.signal);
+  const givenMs = drillTimeout && drillTimeout * 1_000;
+  showProgress('the normal run');
+  const normal = await stage.run(undefined, givenMs);
+  if (normal.code !== 0 && stage.home) drill.keepLogs(stage.home, 'normal');
+  const { code, signal, ms, output, calls } = normal;
+  const summary = { code, ...(signal && { signal }), ms, output, calls };
+  const base = { version: 1, command, passed: false, normal: summary } as const;
+  const chosen = drill.drill === true ? undefined : drill.drill;
+  const names = chosen ?? FAILURE_NAMES;
+  const plans = names.map((name) => ({ name, runs: planFailure(name, normal, extras) }));
+  const planned = plans.flatMap(({ runs }) => runs);
+  const stopped = findObstacle(normal, planned, extras.call);
+  if (stopped !== undefined) return { ...base, stopped, rows: [], notApplicable: [], notHit: [] };
+
+  const limitMs = givenMs ?? LIMITS.drill_slowdown_factor * ms + LIMITS.drill_grace_ms;
+  const rows: DrillRow[] = [];
+  try {
+    for (const { name, runs } of plans) {
+      if (chosen && runs.length === 0)
+        rows.push(describeFailure(name, formatRepeat(drill, { name })));
+      for (const failure of runs) {
+        const position = `${planned.indexOf(failure) + 1} of ${planned.length}`;
+        showProgress(`${position}, ${FAILURES[name].description}`);
+        const run = await stage.run(failure, limitMs);
+        const row = finishRow(drill, failure, {
+          run,
+          normal,
+          home: stage.home,
+          hasOthers: runs.length > 1,
+        });
+        rows.push(hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row);
+      }
+    }
+  } catch (error) {
+    if (!drill.signal.aborted) throw error;
+  }
+  const interrupted = drill.signal.aborted || undefined;
+  const hasStruck = rows.some(({ injected }) => injected);
+  const passed = hasStruck && !interrupted && !rows.some(isNewFailure);
+  const notApplicable = plans.flatMap(({ name, runs }) => (chosen || runs.length > 0 ? [] : name));
+  const possible = names.flatMap((name) => planFailure(name, normal, { eachCall: true }));
+  const missed = possible.filter(({ call }) => !planned.some((one) => one.call === call));
+  const notHit = [...new Set(missed.map(({ call }) => nameOwnCall(call, normal)))];
+  return { ...base, passed, interrupted, rows, notApplicable, notHit };
+}
+
+const nameOwnCall = (call: string, { jceCalls }: ObservedRun): string =>
+  nameCall(call, { isJava: jceCalls.includes(call) });
+
+const formatRepeat = ({ command }: Drill, row: Parameters<typeof formatRepetition>[0]): string =>
+  formatRepetition(row, { argv: process.argv.slice(2), command });
+
+interface FinishedRun {
+  readonly run: ObservedRun;
+  readonly normal: ObservedRun;
+  readonly home: Home | undefined;
+  /** whether its failure has further rows */
+  readonly hasOthers: boolean;
+}
+
+/** Judges a run, and keeps the output and the logs of one that needs attention. */
+function finishRow(drill: Drill, failure: PlannedFailure, finished: FinishedRun): DrillRow {
+  const { run, normal, home, hasOthers } = finished;
+  const { name } = failure;
+  const { strict: isStrict, eachCall, call: wanted } = drill.drillExtras ?? {};
+  const call = eachCall || wanted ? nameOwnCall(failure.call, normal) : undefined;
+  const repeat = formatRepeat(drill, { name, call });
+  const row = judgeRun(failure, { run, normal, repeat, isStrict });
+  if (!row.run || !(hasFailed(row) || row.unfinished)) return row;
+  const label = call && hasOthers ? `${name}-${call.replaceAll(/\W/g, '-')}` : name;
+  const folder = home && hasFailed(row) ? drill.keepLogs(home, label) : undefined;
+  const { log, firedAtMs, fired } = run;
+  const { excerpt, isWhole } = log.select(firedAtMs ?? Infinity, fired?.error);
+  const file = `${name}-at-${failure.call.replaceAll(/\W/g, '-')}.txt`;
+  const outputFile = isWhole && !folder ? undefined : keepFile(file, log.whole, folder);
+  return { ...row, run: { ...row.run, excerpt: fired && excerpt, outputFile } };
+}
+
+/** Says why there can be no drill after this normal run. */
+function findObstacle(
+  normal: ObservedRun,
+  planned: readonly PlannedFailure[],
+  wanted: string | undefined,
+): string | undefined {
+  if (normal.code !== 0) {
+    const how = normal.isHung ? 'it reached the time limit' : formatExit(normal);
+    return `The command fails without any injected failure (${how}), so the drill stops.`;
+  }
+  const calls = Object.keys(normal.calls);
+  if (calls.length === 0) return NO_CALLS;
+  if (planned.length > 0) return undefined;
+  const known = calls.map((call) => (normal.jceCalls.includes(call) ? nameForJava(call) : call));
+  const list = [...new Set(known)].filter(Boolean).join(', ');
+  const place = wanted === undefined ? '' : `${printable(wanted)} among `;
+  return `None of the failures applies to ${place}the command's calls: ${list}.`;
+}
+
+/** Replaces the line of progress in a terminal. An empty text removes it. */
+function showProgress(text: string): void {
+  if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${text && `Drill: ${text} …`}`);
+}

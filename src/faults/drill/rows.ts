@@ -1,0 +1,121 @@
+// Judges the runs of a drill. The result is the JSON report (docs/drills.md).
+import type {
+  FailureName,
+  FiredFailure,
+  LaterCalls,
+  PlannedFailure,
+} from '../../protocol/keyspan/drill.js';
+import { nameForJava } from '../../reports/java-names.js';
+import { FAILURES } from './failures.js';
+import type { ObservedRun } from './stage.js';
+
+export interface DrillRow {
+  readonly failure: FailureName;
+  readonly description: string;
+  readonly result: 'passed' | 'failed' | 'hung' | 'not reached';
+  /** where it struck; `of` is the number of such calls in the normal run */
+  readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
+  /** absent if the failure does not apply to the command's calls, so that there was no run */
+  readonly run?: Pick<ObservedRun, 'code' | 'signal' | 'ms' | 'output'> & {
+    /** the lines around the moment of the failure, if the row failed or is unfinished */
+    readonly excerpt?: string | undefined;
+    /** the file with the whole output, if the report shows only a part */
+    readonly outputFile?: string | undefined;
+  };
+  /** set if the command exited with 0, but never made up for the call that failed */
+  readonly unfinished?: true | undefined;
+  /** set if it failed, and did so in the baseline too */
+  readonly accepted?: true | undefined;
+  /** set if the JCE provider made the call */
+  readonly java?: true | undefined;
+  /** what the program that got the failure did next */
+  readonly later: readonly LaterCalls[];
+  readonly warning?: string | undefined;
+  readonly advice: string;
+  /** the command line that repeats only this failure */
+  readonly repeat: string;
+}
+
+export interface DrillReport {
+  readonly version: 1;
+  readonly command: readonly string[];
+  readonly passed: boolean;
+  /** why the drill has no rows */
+  readonly stopped?: string;
+  /** set if a signal ended the drill, so that rows are missing */
+  readonly interrupted?: true | undefined;
+  readonly normal: Pick<ObservedRun, 'code' | 'signal' | 'ms' | 'output' | 'calls'>;
+  readonly rows: readonly DrillRow[];
+  /** the failures that were left out because they do not apply to the command's calls */
+  readonly notApplicable: readonly FailureName[];
+  /** the kinds of calls that a failure could have hit, but none did */
+  readonly notHit: readonly string[];
+}
+
+/** The calls that create another object each time. */
+const CREATES = /^(?:kms:CreateKey|C_(?:GenerateKey|CreateObject|UnwrapKey|DeriveKey|CopyObject))/;
+
+/** The row of a failure that has had no run. */
+export function describeFailure(failure: FailureName, repeat: string): DrillRow {
+  const { description, advice } = FAILURES[failure];
+  return { failure, description, result: 'not reached', later: [], advice, repeat };
+}
+
+/** Names a call as the application's author knows it. */
+export const nameCall = (
+  call: string,
+  { isJava }: { readonly isJava: boolean | undefined },
+): string => (isJava ? nameForJava(call) : undefined) ?? call.replace(/^kms:/, '');
+
+interface Runs {
+  readonly run: ObservedRun;
+  readonly normal: ObservedRun;
+  readonly repeat: string;
+  readonly isStrict: boolean | undefined;
+}
+
+/** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
+function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
+  const { fired, code, hasContinued } = run;
+  if (code !== 0 || fired?.error === undefined) return undefined;
+  // the change was made, so looking for its result or using it is as good as repeating it
+  if (name === 'response-lost' && hasContinued) return undefined;
+  const [done = 0, needed = 0] = [run, normal].map(({ completed }) => completed[fired.call]);
+  if (done >= needed) return undefined;
+  const call = nameCall(fired.call, { isJava: run.hasStruckJce });
+  const counts = `${done} of the normal run's ${needed} succeeded`;
+  return `The command exited with 0, but never completed the ${call} that failed (${counts}).`;
+}
+
+export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
+  const { run, normal, repeat, isStrict } = runs;
+  const { code, signal, ms, output, fired, later, isHung, hasStruckJce: isJava } = run;
+  const unfinished = findUnfinished(name, runs);
+  const isGood = code === 0 && !(unfinished && isStrict);
+  const outcome = isHung ? 'hung' : isGood ? 'passed' : 'failed';
+  const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
+  const hasTwin = name === 'response-lost' && CREATES.test(call) && isRepeated;
+  const repeated = (isJava && nameForJava(call)) || call;
+  const twin = hasTwin
+    ? `The command repeated ${repeated}, which may have left a second key.`
+    : undefined;
+  const { advice, jceAdvice = advice } = FAILURES[name];
+  return {
+    ...describeFailure(name, repeat),
+    advice: isJava ? jceAdvice : advice,
+    result: fired ? outcome : 'not reached',
+    injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
+    run: { code, ...(signal && { signal }), ms, output },
+    unfinished: unfinished === undefined ? undefined : true,
+    java: isJava || undefined,
+    later,
+    warning: unfinished ?? twin,
+  };
+}
+
+/** A command that fails before the failure strikes has shown nothing, which must not look good. */
+export const hasFailed = ({ run, result }: Pick<DrillRow, 'run' | 'result'>): boolean =>
+  result === 'failed' || (run !== undefined && run.code !== 0);
+
+/** Whether a row fails the drill. */
+export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;

@@ -1,0 +1,87 @@
+import type { Home } from '../../core/system/home.js';
+import type { PlannedFailure, RunObservation } from '../../protocol/keyspan/drill.js';
+import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { runCommand, type CommandRun, type Launch } from './command-run.js';
+
+/** A running installation, and the way to start the command against it. */
+export interface Venue extends AsyncDisposable {
+  readonly home: Home;
+  readonly launch: Launch;
+}
+
+export type ObservedRun = CommandRun & RunObservation;
+
+/** The actions that change what no snapshot restores. */
+const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
+
+interface Opened {
+  readonly venue: Venue;
+  /** absent if none could be taken */
+  readonly snapshot: string | undefined;
+  readonly hsms: string;
+}
+
+/**
+ * Gives each run of a drill an installation in its first state. Restoring a snapshot takes a
+ * fraction of the time that a new installation needs, so that is only the fallback.
+ */
+export class Stage implements AsyncDisposable {
+  readonly #open: () => Promise<Venue>;
+  readonly #signal: AbortSignal;
+  #opened: Opened | undefined;
+  #venue: Venue | undefined;
+  #previous: RunObservation | undefined;
+
+  constructor(open: () => Promise<Venue>, signal: AbortSignal) {
+    this.#open = open;
+    this.#signal = signal;
+  }
+
+  /** the home of the latest run */
+  get home(): Home | undefined {
+    return this.#venue?.home;
+  }
+
+  async run(failure: PlannedFailure | undefined, limitMs?: number): Promise<ObservedRun> {
+    const { home, launch } = await this.#prepare();
+    await callOperator(home, 'DrillStart', { failure });
+    const run = await runCommand(launch, { limitMs, signal: this.#signal });
+    this.#previous = await callLongRunning(home, 'DrillFinish', {});
+    return { ...run, ...this.#previous };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#venue?.[Symbol.asyncDispose]();
+  }
+
+  async #prepare(): Promise<Venue> {
+    if (this.#opened && (await this.#restore(this.#opened))) return this.#opened.venue;
+    await this[Symbol.asyncDispose]();
+    this.#signal.throwIfAborted();
+    const venue = (this.#venue = await this.#open());
+    const taken = await callLongRunning(venue.home, 'SnapshotTake', {}).catch(() => undefined);
+    this.#opened = { venue, snapshot: taken?.id, hsms: await describeHsms(venue.home) };
+    return venue;
+  }
+
+  /** @returns whether the installation is in its first state again */
+  async #restore({ venue: { home }, snapshot: id, hsms }: Opened): Promise<boolean> {
+    const calls = Object.keys(this.#previous?.calls ?? {});
+    if (id === undefined || calls.some((name) => LASTING.test(name))) return false;
+    try {
+      if ((await describeHsms(home)) !== hsms) return false;
+      await callOperator(home, 'FaultClear');
+      await callLongRunning(home, 'SnapshotRestore', { id });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+}
+
+/** The command may have added, removed or stopped HSMs with `keyspan`. */
+async function describeHsms(home: Home): Promise<string> {
+  const { cluster, clusters } = await callOperator(home, 'Status');
+  const hsms = [cluster, ...clusters].flatMap((one) => one?.hsms ?? []);
+  return hsms.map(({ id, state }) => `${id} ${state}`).join();
+}

@@ -1,0 +1,95 @@
+import type { Events } from '../../audit/events.js';
+import {
+  APPLICATION,
+  isPkcs11Call,
+  type ApplicationAction,
+  type ApplicationCall,
+  type ApplicationFault,
+  type ApplicationFaults,
+  type ApplicationRule,
+  type KeyConditions,
+} from '../../core/faults/application-faults.js';
+import { KeyspanError } from '../../core/errors.js';
+import { FaultRules } from '../../core/faults/fault-rules.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DrillRun } from './drill-run.js';
+import { describeEffect, inject, type Injection } from './injection.js';
+
+interface CallFaultsOptions {
+  readonly events: Pick<Events, 'faultEvent'>;
+  /** whether the daemon is one of several, and so passes all services but KMS on unread */
+  readonly isFollower: boolean;
+}
+
+/** The faults of `--call` and `--action`, and those of a drill. */
+export class CallFaults implements ApplicationFaults {
+  onArmed?: () => void;
+  #drill: DrillRun | undefined;
+  readonly #options: CallFaultsOptions;
+  readonly #rules = new FaultRules<ApplicationAction>();
+
+  constructor(options: CallFaultsOptions) {
+    this.#options = options;
+  }
+
+  /** the run of a drill that is in progress */
+  get drill(): DrillRun | undefined {
+    return this.#drill;
+  }
+
+  set drill(run: DrillRun | undefined) {
+    this.#drill = run;
+    this.onArmed?.();
+  }
+
+  get needsEveryCall(): boolean {
+    return this.drill !== undefined || this.#rules.some(({ operation }) => isPkcs11Call(operation));
+  }
+
+  get keys(): KeyConditions | undefined {
+    return this.drill?.keys;
+  }
+
+  async add(rule: ApplicationRule): Promise<number> {
+    // it loads the tables of all services
+    const { checkRule } = await import('./check-rule.js');
+    await checkRule(rule, this.#options);
+    if (this.#rules.list().length >= LIMITS.faults_max) {
+      throw new KeyspanError('LimitExceededException', `At most ${LIMITS.faults_max} faults wait.`);
+    }
+    const id = this.#rules.add(rule);
+    this.onArmed?.();
+    return id;
+  }
+
+  list(): ApplicationFault[] {
+    return this.#rules.listAll().map((fault) => ({ ...fault, hsm: APPLICATION }));
+  }
+
+  clear(): void {
+    this.#rules.clear();
+  }
+
+  /** Not async, because a call without a fault must keep its place among the others. */
+  perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T> {
+    const step = this.drill?.begin(call);
+    const injection = step?.injection ?? this.#take(call);
+    const run = injection ? () => this.#inject(call, injection, work) : work;
+    return step ? step.observe(run) : run();
+  }
+
+  /** Both kinds of rules count a call on arrival, so that their numbers agree. */
+  #take({ name }: ApplicationCall): Injection | undefined {
+    const due = this.#rules.takeRule(name);
+    return due && { origin: `fault ${due.id}`, when: due.when, action: due.action };
+  }
+
+  #inject<T>(call: ApplicationCall, injection: Injection, work: () => T | Promise<T>): Promise<T> {
+    const { origin } = injection;
+    const effect = describeEffect(injection);
+    call.fault = `${origin}: ${effect}`;
+    const { name: action, requestId } = call;
+    this.#options.events.faultEvent({ action, origin, effect, requestId });
+    return inject(injection, work);
+  }
+}

@@ -1,0 +1,88 @@
+import { readFile } from 'node:fs/promises';
+import type { KeyspanClient, KmsActions } from '../client/client.js';
+import { KeyspanError } from '../core/errors.js';
+import { findHome, type Home } from '../core/system/home.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
+import { callOperator } from './operator-client.js';
+import { getCredentialSource, type CallerOptions } from './caller.js';
+import { openInput } from '../terminal/file-stream.js';
+import { withProgress } from '../terminal/progress.js';
+
+/**
+ * Connects to a home's cluster, using the home's client certificate or the caller named by `--as`.
+ * @throws any error from `callOperator` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if
+ * the certificates cannot be read, KeyspanUsage for an unknown caller
+ */
+export async function connectToCluster(
+  options: CallerOptions,
+  subprotocol: Subprotocol = 'keyspan.v1.cbor',
+): Promise<KeyspanClient> {
+  const home = findHome(options.home);
+  const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
+  const { cluster } = options;
+  const [status, { ca, ...certificate }, named, client] = await Promise.all([
+    callOperator(home, 'Status'),
+    readPems(home),
+    cluster === undefined ? undefined : callOperator(home, 'ClusterEndpoints', { cluster }),
+    // the help and completion load this file too, and need neither TLS nor WebSocket
+    import('../client/client.js'),
+  ]);
+  return await client.KeyspanClient.connect({
+    endpoints: named?.websocket ?? orderEndpoints(status),
+    ca: named?.trustAnchor ?? ca,
+    ...(credentials ? { credentials } : certificate),
+    subprotocol,
+    connectTimeoutMs: 0,
+  });
+}
+
+/**
+ * Runs `work` with a KMS client and the contents of a file.
+ * @throws any error from `connectToCluster`, `openInput` or `work`
+ */
+export async function sendFile<T>(
+  options: CallerOptions & { readonly file: string },
+  work: (kms: KmsActions, content: AsyncIterable<Uint8Array>) => Promise<T>,
+): Promise<T> {
+  const input = await openInput(options.file);
+  const client = await connectToCluster(options);
+  try {
+    return await work(client.kms, withProgress(input.stream, input.totalBytes));
+  } finally {
+    await client.close();
+  }
+}
+
+async function readPems(
+  home: Home,
+): Promise<{ ca: string; certificate: string; privateKey: string }> {
+  const paths = [home.customerCa, home.clientCertificate, home.clientKey];
+  try {
+    const [ca = '', certificate = '', privateKey = ''] = await Promise.all(
+      paths.map((path) => readFile(path, 'utf8')),
+    );
+    return { ca, certificate, privateKey };
+  } catch (cause) {
+    // if no daemon is running, report that instead
+    await callOperator(home, 'Status');
+    throw new KeyspanError('KeyspanConfig', `${home.root}: the certificates cannot be read`, {
+      cause,
+    });
+  }
+}
+
+/** Puts ENIs of active HSMs first, in random order, so that commands are spread over them. */
+export function orderEndpoints(
+  status: Pick<InstallationStatus, 'cluster' | 'endpoints'>,
+  random: () => number = Math.random,
+): string[] {
+  const active = (status.cluster?.hsms ?? [])
+    .filter(({ state }) => state === 'ACTIVE')
+    .map(({ eniIp }) => eniIp);
+  const ranked = status.endpoints.websocket.map((endpoint) => ({
+    endpoint,
+    rank: (active.includes(new URL(endpoint).hostname) ? 0 : 1) + random(),
+  }));
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ endpoint }) => endpoint);
+}

@@ -1,0 +1,57 @@
+import { accessSync, constants, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { expandTilde } from '../core/system/home.js';
+import { readInputFile, withFile } from '../core/text/input-file.js';
+import { findTarget } from '../terminal/file-target.js';
+import { createTemporaryFolder } from './home/temporary-folder.js';
+
+/**
+ * A user's file that the daemon opens by its path. The daemon has another working directory and
+ * other descriptors, so a temporary file stands in for a pipe, a device or /dev/fd/N.
+ */
+export class DaemonFile implements Disposable {
+  /** absolute */
+  readonly path: string;
+  readonly #given: string;
+  readonly #folder: string | undefined;
+
+  /** @param path undefined for a temporary file, which does not exist yet */
+  constructor(given: string, path?: string) {
+    this.#given = given;
+    this.#folder = path === undefined ? createTemporaryFolder() : undefined;
+    this.path = path ?? join(this.#folder ?? '', 'file');
+  }
+
+  /** @throws FileError, InputError */
+  static forInput(path: string, maxBytes: number): DaemonFile {
+    const given = expandTilde(path);
+    const { kind } = withFile(given, 'read', () => {
+      accessSync(given, constants.R_OK);
+      return findTarget(given);
+    });
+    // the daemon refuses a folder, and limits what it reads from a device
+    const isDevice = kind === 'stream' && statSync(given).isCharacterDevice();
+    if (kind === 'file' || kind === 'folder' || isDevice)
+      return new DaemonFile(given, resolve(given));
+    const content = readInputFile(given, maxBytes, (bytes) => bytes);
+    const copy = new DaemonFile(given);
+    withFile(copy.path, 'written', () => writeFileSync(copy.path, content, { mode: 0o600 }));
+    return copy;
+  }
+
+  /** Waits for the daemon's work on the file. Its errors then name the file as the user did. */
+  async during<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      if (error instanceof Error && this.#folder !== undefined) {
+        error.message = error.message.replaceAll(this.path, () => this.#given);
+      }
+      throw error;
+    }
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#folder !== undefined) rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

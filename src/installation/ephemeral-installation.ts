@@ -1,0 +1,191 @@
+import type { ChildProcess } from 'node:child_process';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
+import { findHome, HSM_PID_FILE, newHome, type Home } from '../core/system/home.js';
+import { isHome, removeHome } from './home/home-contents.js';
+import { LIMITS } from '../core/limits.js';
+import { findRunning, readIdentity } from '../core/system/process-identity.js';
+import { removeWatchFolder } from '../core/system/softhsm-library.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { readVariables } from './client-variables.js';
+import {
+  checkEphemeral,
+  openSeed,
+  startDaemon,
+  startTimeoutMs,
+  startWithin,
+  stopDaemon,
+  type StartOptions,
+} from './daemon-process.js';
+import { createTemporaryFolder, findAbandonedFolders } from './home/temporary-folder.js';
+import { answersForSoftHsm } from './native/redirect-variables.js';
+import { checkRequirements } from './requirements.js';
+import { createTokens } from './softhsm/create-tokens.js';
+import { parseTokens, selectProfile } from './softhsm/token-option.js';
+import { wrapSofthsmUtil } from './softhsm/util-wrapper.js';
+
+export interface EphemeralOptions extends StartOptions {
+  /** installs AWS's client layout in a temporary folder, configured for the cluster */
+  readonly cloudhsmClient?: boolean | undefined;
+}
+
+/**
+ * An installation owned by this process. It is stopped and deleted when it is disposed or when this
+ * process exits, even by `kill -9`. Several can run concurrently.
+ */
+export class EphemeralInstallation implements AsyncDisposable {
+  readonly home: Home;
+  readonly #isTemporary: boolean;
+  #child: ChildProcess | undefined;
+  #lifeline: Socket | undefined;
+  #stopping: Promise<void> | undefined;
+  #wrapsUtil = false;
+  #isRedirecting = false;
+  #hasTokens = false;
+  #clientPrefix: string | undefined;
+
+  private constructor(given: string | undefined) {
+    this.#isTemporary = given === undefined;
+    this.home = newHome(given ?? createTemporaryFolder());
+  }
+
+  /**
+   * Prepares the home and checks the machine. Leaves nothing behind if it throws.
+   * @param home by default a new folder in the temporary directory
+   * @throws KeyspanError KeyspanConfig, KeyspanRefused, KeyspanUsage
+   */
+  static async prepare(home?: string): Promise<EphemeralInstallation> {
+    if (home === undefined) removeAbandoned();
+    const installation = new EphemeralInstallation(home);
+    try {
+      await checkUnused(installation.home);
+      await checkRequirements(installation.home);
+      return installation;
+    } catch (error) {
+      if (home === undefined) rmSync(installation.home.root, { recursive: true, force: true });
+      throw error;
+    }
+  }
+
+  /**
+   * Starts it on a free port, unless one is given.
+   * @param opened the seed, which is disposed of afterwards
+   * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
+   */
+  async start(
+    { cloudhsmClient, ...given }: EphemeralOptions,
+    opened = openSeed(given),
+  ): Promise<InstallationStatus> {
+    using seed = opened;
+    const tokens = parseTokens(given);
+    const options = {
+      port: 0,
+      ...given,
+      ...(await selectProfile(tokens, this.home, given)),
+      ...(seed && { seed: seed.path }),
+      ephemeral: true,
+    };
+    // a signal may have stopped it in the meantime
+    if (this.#stopping) throw new KeyspanError('KeyspanNotRunning');
+    if (cloudhsmClient) this.#clientPrefix = createTemporaryFolder();
+    const settings = { detached: true, lifeline: true };
+    const { child, ready, lifeline } = startDaemon(this.home, options, settings);
+    this.#child = child;
+    this.#lifeline = lifeline;
+    const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
+    await createTokens(tokens, this.home);
+    this.#isRedirecting = answersForSoftHsm(status);
+    this.#hasTokens = tokens.length > 0;
+    this.#wrapsUtil = status.tokens !== undefined && !this.#isRedirecting;
+    // let this process exit even while the installation is running
+    child.unref();
+    lifeline?.unref();
+    return status;
+  }
+
+  /** whether programs that load SoftHSM2 get this installation */
+  get isRedirecting(): boolean {
+    return this.#isRedirecting;
+  }
+
+  /** whether it was started with `--token` */
+  get hasTokens(): boolean {
+    return this.#hasTokens;
+  }
+
+  /** The environment variables for the command of `keyspan run`. Call it only once. */
+  async variables(): Promise<Readonly<Record<string, string>>> {
+    const { variables } = await readVariables(this.home);
+    return { ...variables, ...(this.#wrapsUtil && { PATH: await wrapSofthsmUtil(this.home) }) };
+  }
+
+  /** an empty folder for AWS's client, if `start` was asked for one */
+  get clientPrefix(): string | undefined {
+    return this.#clientPrefix;
+  }
+
+  /** Stops the daemon and deletes the home. It is safe to call more than once. */
+  async stop(): Promise<void> {
+    await (this.#stopping ??= this.#stop());
+  }
+
+  async #stop(): Promise<void> {
+    const child = this.#child;
+    child?.ref();
+    this.#lifeline?.destroy();
+    if (child) await stopDaemon(child, LIMITS.ephemeral_stop_timeout_ms);
+    killHsms(this.home);
+    this.#remove(child?.pid);
+    if (this.#clientPrefix) rmSync(this.#clientPrefix, { recursive: true, force: true });
+  }
+
+  /** Deletes the daemon's files, unless another daemon has taken over the home in the meantime. */
+  #remove(pid: number | undefined): void {
+    const mark = readIdentity(this.home.ephemeralMark);
+    if (mark ? mark.pid !== pid : isHome(this.home)) return;
+    removeHome(this.home);
+    removeWatchFolder(this.home);
+    rmSync(this.home.runtime, { recursive: true, force: true });
+    if (this.#isTemporary) rmSync(this.home.root, { recursive: true, force: true });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+  }
+}
+
+/**
+ * Removes the leftovers of installations whose daemon was killed together with its owning process.
+ */
+function removeAbandoned(): void {
+  try {
+    for (const path of findAbandonedFolders()) {
+      const home = findHome(path);
+      killHsms(home);
+      removeWatchFolder(home);
+      for (const folder of [home.runtime, path]) rmSync(folder, { recursive: true, force: true });
+    }
+  } catch {
+    // another process is removing it, or a later run will
+  }
+}
+
+/** @throws KeyspanError KeyspanRefused if the home is persistent or a daemon is running in it */
+async function checkUnused(home: Home): Promise<void> {
+  await checkEphemeral(home);
+  const { daemonRecord, root } = findHome(home.root);
+  if (!findRunning(daemonRecord)) return;
+  const message = `Another installation is running on ${root}. Choose another --home, or omit it.`;
+  throw new KeyspanError('KeyspanRefused', message);
+}
+
+/** Kills the HSMs of a killed daemon, because paused ones would otherwise never exit. */
+function killHsms({ hsms }: Home): void {
+  if (!existsSync(hsms)) return;
+  for (const name of readdirSync(hsms)) {
+    const left = findRunning(join(hsms, name, HSM_PID_FILE));
+    if (left) process.kill(left.pid, 'SIGKILL');
+  }
+}

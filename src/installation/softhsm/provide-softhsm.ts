@@ -1,0 +1,50 @@
+import { KeyspanError } from '../../core/errors.js';
+import { readVariable } from '../../core/system/environment.js';
+import { findUsualLibrary, readModuleProfile } from '../../core/system/module-profile.js';
+import {
+  findPackageManager,
+  installCommand,
+  listInstallSteps,
+  needsSudo,
+  type PackageManager,
+} from '../../core/system/package-manager.js';
+import { locateSoftHsmCache } from '../../core/system/softhsm-cache.js';
+import { line } from '../../core/text/printable-text.js';
+import { note } from '../../terminal/output.js';
+import { trySetupCommand } from './setup-command.js';
+import { unpackSoftHsm } from './unpack-softhsm.js';
+
+/**
+ * Installs SoftHSM2 if it is missing and the user has chosen no other library. Where this user may
+ * not install packages, it is unpacked into the user's cache.
+ * @throws KeyspanError KeyspanConfig if neither is possible
+ */
+export function provideSoftHsm(): void {
+  const profile = readModuleProfile('softhsm2');
+  if (readVariable('KEYSPAN_HSM_MODULE') !== undefined || findUsualLibrary(profile)) return;
+  const manager = findPackageManager();
+  if (manager) install(manager, profile.packages[manager]);
+  if (findUsualLibrary(profile)) return;
+  if (manager !== 'apt-get') {
+    const advice = installCommand(profile.packages);
+    throw new KeyspanError('KeyspanConfig', `Keyspan cannot install SoftHSM2 here. ${advice}`);
+  }
+  const cache = locateSoftHsmCache();
+  if (!cache) {
+    throw new KeyspanError('KeyspanConfig', 'This user has no home directory: set XDG_CACHE_HOME.');
+  }
+  note(line`Downloading SoftHSM2 with apt, and unpacking it into ${cache.folder}`);
+  unpackSoftHsm(cache);
+}
+
+/** Does nothing if it would need a password. */
+function install(manager: PackageManager, name: string): void {
+  const sudo = needsSudo(manager) ? ['sudo', '-n'] : [];
+  if (sudo.length > 0 && trySetupCommand([...sudo, 'true']) !== undefined) return;
+  note(`Installing SoftHSM2 with ${manager}`);
+  for (const step of listInstallSteps(manager, name)) {
+    // after a failed update, the lists may still be good enough
+    const failure = trySetupCommand([...sudo, 'env', 'DEBIAN_FRONTEND=noninteractive', ...step]);
+    if (failure !== undefined) note(line`Warning: ${failure}`);
+  }
+}

@@ -1,0 +1,54 @@
+import { accessSync, constants, existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { packageFile } from '../../core/package-file.js';
+import { isOnPath, readVariable } from '../../core/system/environment.js';
+import type { Home } from '../../core/system/home.js';
+import { ownNode } from '../../core/system/distribution.js';
+import { shellWord } from '../own-command.js';
+import { applicationSocket, formatSocketAddress } from '../native/client-module.js';
+import { applicationModule } from '../native/own-module.js';
+
+const PROGRAM = 'softhsm2-util';
+/** The search path to use when PATH is not set. */
+const DEFAULT_PATH = '/usr/bin:/bin';
+
+/**
+ * Sets up a `softhsm2-util` wrapper that acts on a running installation and exists for as long as
+ * the installation's sockets do. The wrapper is a symlink into the package, because temporary
+ * directories may be mounted with `noexec`.
+ * @returns a PATH value with the wrapper's folder first
+ * @throws KeyspanError KeyspanConfig if there is no PKCS #11 module
+ */
+export async function wrapSofthsmUtil(home: Home): Promise<string> {
+  const path = readVariable('PATH') ?? DEFAULT_PATH;
+  const [folder, tokens] = [join(home.runtime, 'bin'), join(home.runtime, 'no-tokens')];
+  const socket = applicationSocket(home);
+  const variables = {
+    real: findRealProgram(path) ?? '',
+    module: (await applicationModule()).path,
+    socket,
+    address: formatSocketAddress(socket),
+    configuration: join(home.runtime, 'softhsm2.conf'),
+    node: ownNode(),
+    delete_token: packageFile('dist/cli/delete-token.cjs'),
+    home: home.root,
+  };
+  const script = packageFile(`native-config/bin/${PROGRAM}`);
+  // a shell would skip a non-executable wrapper and run the real tool, which would change the
+  // machine's own tokens
+  accessSync(script, constants.X_OK);
+  for (const one of [folder, tokens]) mkdirSync(one);
+  writeFileSync(variables.configuration, `directories.tokendir = ${tokens}\n`);
+  const lines = Object.entries(variables).map(([name, value]) => `${name}=${shellWord(value)}\n`);
+  writeFileSync(join(folder, `${PROGRAM}.conf`), lines.join(''));
+  symlinkSync(script, join(folder, PROGRAM));
+  return `${folder}${delimiter}${path}`;
+}
+
+/** Finds the real `softhsm2-util`, skipping the wrapper of any enclosing `keyspan run`. */
+function findRealProgram(path: string): string | undefined {
+  const isReal = (folder: string): boolean =>
+    isOnPath(PROGRAM, { PATH: folder }) && !existsSync(join(folder, `${PROGRAM}.conf`));
+  const found = path.split(delimiter).find(isReal);
+  return found === undefined ? undefined : resolve(found, PROGRAM);
+}

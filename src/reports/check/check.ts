@@ -1,0 +1,98 @@
+// Starts the CloudHSM check for a command, and reports on it afterwards.
+import { appendFileSync } from 'node:fs';
+import { KeyspanError } from '../../core/errors.js';
+import type { Home } from '../../core/system/home.js';
+import { withFile } from '../../core/text/input-file.js';
+import { line } from '../../core/text/printable-text.js';
+import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { ExitStatus } from '../../installation/child.js';
+import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { EXIT, note, printError } from '../../terminal/output.js';
+import { keepFile } from '../leftover-files.js';
+import { writeReport } from '../report-file.js';
+import { isClean, judgeReport, readBaseline, type Baseline, type Verdict } from './verdict.js';
+
+export interface CheckOptions {
+  readonly check?: CheckTarget | undefined;
+  /** the files for the report in JSON and in JUnit's XML */
+  readonly checkReport?: string | undefined;
+  readonly checkJunit?: string | undefined;
+  readonly checkFail?: boolean | undefined;
+  /** prints the whole report instead of a summary */
+  readonly checkAll?: boolean | undefined;
+  /** an earlier report, whose findings are accepted */
+  readonly checkBaseline?: string | undefined;
+}
+
+export interface PreparedCheck extends CheckOptions {
+  readonly baseline: Baseline | undefined;
+}
+
+/**
+ * Separates the check's options from the others, and checks them before a cluster starts.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function takeCheckOptions<T extends CheckOptions>(
+  options: T,
+): [PreparedCheck, Omit<T, keyof CheckOptions>] {
+  const { check, checkReport, checkJunit, checkFail, checkAll, checkBaseline, ...rest } = options;
+  const given = { fail: checkFail, report: checkReport, baseline: checkBaseline };
+  const [name] = Object.entries(given).find(([, value]) => value !== undefined) ?? [];
+  if (check === undefined && name !== undefined)
+    throw new KeyspanError('KeyspanUsage', `--check-${name} needs --check cloudhsm.`);
+  for (const path of [checkReport, checkJunit]) if (path !== undefined) requireWritableOutput(path);
+  const baseline = checkBaseline === undefined ? undefined : readBaseline(checkBaseline);
+  return [{ check, checkReport, checkJunit, checkFail, checkAll, baseline }, rest];
+}
+
+export async function startCheck(home: Home, { check }: CheckOptions): Promise<void> {
+  if (check !== undefined) await callOperator(home, 'Pkcs11CheckStart', { target: check });
+}
+
+/** @returns how the run ends; the command's own failure takes precedence over the check's */
+export async function finishCheck(
+  home: Home,
+  options: PreparedCheck,
+  ended: ExitStatus,
+): Promise<ExitStatus> {
+  const { checkReport, checkJunit, checkFail, baseline } = options;
+  const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
+  try {
+    const report = await callOperator(home, 'Pkcs11CheckReport');
+    const verdict = judgeReport(report, baseline);
+    const { formatJobSummary, formatJunit } = await import('./report-markup.js');
+    if (report.calls > 0) await printReport(verdict, options);
+    addToJobSummary(() => formatJobSummary(verdict));
+    if (checkReport !== undefined) writeReport(checkReport, report);
+    if (checkJunit !== undefined) writeOutputFile(checkJunit, formatJunit(verdict, ended));
+    return checkFail && !isClean(verdict) ? failed : ended;
+  } catch (error) {
+    printError(error);
+    return failed;
+  }
+}
+
+async function printReport(
+  verdict: Verdict,
+  { checkAll, checkReport }: CheckOptions,
+): Promise<void> {
+  const { formatReport, formatSummary } = await import('./report-text.js');
+  if (checkAll) return note(formatReport(verdict));
+  const { text, isWhole } = formatSummary(verdict);
+  if (isWhole) return note(text);
+  const path = checkReport ?? keepFile('check.txt', `${formatReport(verdict)}\n`);
+  const place = path === undefined ? '' : line`The whole report is in ${path}, and `;
+  note(`${text}\n${place}keyspan check --all prints it.`);
+}
+
+/** A summary that cannot be written does not fail the job, whose log has the same report. */
+function addToJobSummary(format: () => string): void {
+  const path = process.env['GITHUB_STEP_SUMMARY'];
+  if (!path) return;
+  try {
+    withFile(path, 'written', () => appendFileSync(path, format()));
+  } catch (error) {
+    printError(error);
+  }
+}

@@ -1,0 +1,51 @@
+import { line, printable } from '../core/text/printable-text.js';
+import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
+
+/** The fields of audit records that tell of a denial: CloudTrail's, and those of other events. */
+export interface DeniedEntry {
+  readonly errorCode?: unknown;
+  readonly errorMessage?: unknown;
+  readonly additionalEventData?: { readonly denial?: DenialExplanation } | null;
+  readonly code?: unknown;
+  readonly denial?: DenialExplanation;
+}
+
+const NOT_AUTHORIZED = /AccessDenied|UnauthorizedOperation/;
+const NOT_AUTHENTICATED = new RegExp(
+  'UnrecognizedClient|InvalidClientTokenId|InvalidAccessKeyId|ExpiredToken|AuthFailure|' +
+    'AuthenticationFailed|MissingAuthentication|SignatureDoesNotMatch|' +
+    '(?<!KMS)(?:Invalid|Incomplete)Signature',
+);
+
+/** Whether an error code, or a whole line that contains one, may tell of a denial. */
+export const mentionsDenial = (text: string): boolean =>
+  NOT_AUTHORIZED.test(text) || NOT_AUTHENTICATED.test(text);
+
+const getCode = ({ errorCode, code = errorCode }: DeniedEntry): string =>
+  typeof code === 'string' ? code : '';
+
+export const isFailure = (entry: DeniedEntry): boolean => getCode(entry) !== '';
+
+export const isDenied = (entry: DeniedEntry): boolean => mentionsDenial(getCode(entry));
+
+/** The lines that say why a request failed and, for a denial, what would allow it. */
+export function explainEntry(entry: DeniedEntry): string[] {
+  const denial = entry.additionalEventData?.denial ?? entry.denial;
+  if (denial) return formatDenial(denial);
+  const message = typeof entry.errorMessage === 'string' ? [printable(entry.errorMessage)] : [];
+  if (!isDenied(entry)) return message;
+  const advice = NOT_AUTHORIZED.test(getCode(entry))
+    ? 'This record does not say which statement would allow it.'
+    : 'No statement can allow this request, because its credentials were refused.';
+  return [...message, advice];
+}
+
+export function formatDenial({ reason, fixes }: DenialExplanation): string[] {
+  const advice = fixes.flatMap(({ where, statement }, at) => [
+    line`${at === 0 ? 'To allow it, add to' : 'and to'} ${where}:`,
+    line`  ${JSON.stringify(statement)}`,
+  ]);
+  // each statement that the reason names begins a line
+  const reasons = printable(reason).split(/(?<=\.) (?=Statement \d)/);
+  return [...reasons, ...(fixes.length > 0 ? advice : ['No added statement can allow it.'])];
+}

@@ -1,0 +1,72 @@
+// What `keyspan run` says about its command's PKCS #11 calls.
+import { readVariable } from '../core/system/environment.js';
+import type { Home } from '../core/system/home.js';
+import { line } from '../core/text/printable-text.js';
+import type { OperatorResults } from '../protocol/keyspan/operator.js';
+import type { TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
+import { explainDirectory } from '../protocol/p11/watch.js';
+import { callOperator } from '../installation/operator-client.js';
+import type { ExitStatus } from '../installation/child.js';
+import { formatCall, formatCaller, formatOutcome } from './trace-text.js';
+import { examineTokenDirectory } from '../installation/softhsm/examine-directory.js';
+import { note } from '../terminal/output.js';
+import { finishCheck, type PreparedCheck } from './check/check.js';
+
+interface Installation {
+  readonly home: Home;
+  readonly isRedirecting: boolean;
+}
+
+export const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
+    --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
+const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
+const NOT_REDIRECTED = `${NOT_REACHED}:
+${CACHED}
+  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
+    For these, run: keyspan softhsm install
+  - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.
+  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.`;
+const NOT_LOADED = `${NOT_REACHED}:
+${CACHED}
+  - it loads another module than $KEYSPAN_PKCS11_MODULE. If that is SoftHSM2, add --softhsm.
+  - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
+const NOT_ANSWERING =
+  'Warning: Keyspan no longer answers. If it has stopped, later programs used SoftHSM2 itself.';
+
+/**
+ * Prints the last refusals if the command failed, the report of a check, and a warning if calls
+ * were expected and none came.
+ * @returns how the run ends; the command's own failure takes precedence over the check's
+ */
+export async function reportOnCalls(
+  { home, isRedirecting }: Installation,
+  options: PreparedCheck,
+  ended: ExitStatus,
+): Promise<ExitStatus> {
+  const expectsCalls = isRedirecting || options.check !== undefined;
+  if (ended.code === 0 && !expectsCalls) return ended;
+  // the command may have stopped the daemon
+  const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
+  if (seen && ended.code !== 0) printRefusals(seen.calls);
+  const problems = isRedirecting && ended.code !== 0 ? findDirectoryProblems(seen) : [];
+  for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
+  if (expectsCalls && seen?.total === 0) note(isRedirecting ? NOT_REDIRECTED : NOT_LOADED);
+  if (isRedirecting && !seen) note(NOT_ANSWERING);
+  return options.check === undefined ? ended : await finishCheck(home, options, ended);
+}
+
+/** A script may name its own configuration, so the default one is suspected only without calls. */
+function findDirectoryProblems(seen: OperatorResults['Pkcs11Refusals'] | undefined): string[] {
+  const isSuspected = readVariable('SOFTHSM2_CONF') !== undefined || seen?.total === 0;
+  const own = isSuspected ? explainDirectory(examineTokenDirectory()) : undefined;
+  const problems = new Set([...(seen?.directories ?? []), ...(own === undefined ? [] : [own])]);
+  return [...problems].filter((one) => !seen?.calls.some(({ reason }) => reason === one));
+}
+
+function printRefusals(calls: readonly TracedCall[]): void {
+  if (calls.length === 0) return;
+  const lines = new Set(
+    calls.map((call) => `  ${formatCaller(call)} ${formatCall(call)}\n    ${formatOutcome(call)}`),
+  );
+  note(['The command failed. The last PKCS #11 calls that were refused:', ...lines].join('\n'));
+}

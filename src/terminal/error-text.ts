@@ -1,0 +1,74 @@
+import { ERRORS, isErrorCode } from '../core/errors.js';
+import { packageFile } from '../core/package-file.js';
+import { printable } from '../core/text/printable-text.js';
+
+/** Errors as people read them on a terminal: a sentence, and a hint at what to do. */
+const attached = new WeakMap<object, string>();
+
+/** Attaches a hint that only a terminal shows, so that the error's JSON stays as it is. */
+export function withHint<T>(error: T, hint: string | undefined): T {
+  if (hint !== undefined && error instanceof Object) attached.set(error, hint);
+  return error;
+}
+
+/** Each pattern is matched against `CODE: MESSAGE`, and the first match wins. */
+const HINTS: readonly (readonly [RegExp, string])[] = [
+  [/^KeyspanNotRunning/, 'Start it with `keyspan up -d`, or select another home with --home.'],
+  [/^\w*AccessDenied/, '`keyspan audit tail --denied` shows why, and what would allow it.'],
+  [/^NotFoundException: Alias/, '`keyspan key list` shows the aliases of all regions.'],
+  [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
+  [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
+  [
+    /^UnknownOperationException/,
+    'The daemon may be of an older release: stop it, and start it again.',
+  ],
+  [/^DisabledException/, 'Enable it with `keyspan key enable KEY`.'],
+  [/^KMSInvalidState.*cannot communicate/, '`keyspan status` and `keyspan audit tail` show why.'],
+  [/^KMSInvalidState.*pending deletion/, '`keyspan key delete KEY --cancel` keeps the key.'],
+  [/^(?:KMSInvalidState|InvalidKeyUsage)/, '`keyspan key show KEY` shows its state and usage.'],
+  [/^(?:InvalidCiphertext|IncorrectKey)/, '`keyspan audit tail` shows what is wrong with it.'],
+  [
+    /^KMSInvalidSignature/,
+    'Check that the file, the key and --algorithm are the ones that signed.',
+  ],
+  [/^KeyspanUsage: (?:unknown|there is no) HSM/, '`keyspan hsm list` shows the HSMs.'],
+  [/^KeyspanUsage: there is no cluster/, '`keyspan cluster list` shows the clusters.'],
+  [/^HsmMtlsRequired/, 'Use the cloudhsm-cli of `keyspan cloudhsm-client`, with a certificate.'],
+  [/no cluster of its own/, 'Name a cluster with --cluster; `keyspan cluster list` shows them.'],
+  [/^(?:CloudHsmInvalidRequest|KeyspanRefused: cluster-)/, '`keyspan status` shows its next step.'],
+  [/^(?:KeyspanConnection|KeyspanDeadline|Dependency|KeyUnavail)/, 'Check `keyspan status`.'],
+  [/^(?:InternalFailure|KMSInternal)/, 'Check `keyspan logs`; KEYSPAN_DEBUG=1 adds a stack trace.'],
+];
+
+const USAGE = new Set(['KeyspanUsage', 'ValidationException']);
+
+/** Only these are capitalized, because a message may also begin with a file name or an id. */
+const OPENING = /^(?:an?|could|give|missing|no|option|required|the|there|this|too|unknown) /;
+
+function toSentence(message: string): string {
+  // this one is in the hint
+  const text = message.replace(/; start it with: keyspan up --detach$/, '').trimEnd();
+  const opened = OPENING.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text;
+  return /[.?!]$/.test(opened) ? opened : `${opened}.`;
+}
+
+/** @param command the words of the command that failed, such as `keyspan hsm kill` */
+export function formatError(
+  error: unknown,
+  { code, message }: { readonly code: string; readonly message: string },
+  command: string,
+): string {
+  const sentence = toSentence(message || (isErrorCode(code) ? ERRORS[code] : code));
+  const hint =
+    (error instanceof Object ? attached.get(error) : undefined) ??
+    HINTS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1] ??
+    findGeneralHint(code, command);
+  const name = code.startsWith('Keyspan') ? '' : ` (${code})`;
+  return `Error: ${printable(sentence + name)}\nHint: ${printable(hint)}`;
+}
+
+function findGeneralHint(code: string, command: string): string {
+  if (USAGE.has(code)) return `\`${command} --help\` shows how to use it.`;
+  if (!isErrorCode(code)) return 'KEYSPAN_DEBUG=1 adds a stack trace.';
+  return `${packageFile('docs/errors.md')} explains ${code}.`;
+}

@@ -1,0 +1,152 @@
+import {
+  closeSync,
+  fchmodSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+  type Stats,
+} from 'node:fs';
+import { basename, dirname, isAbsolute, join } from 'node:path';
+import { tryOr } from '../core/fallback.js';
+import { FileError, withFile } from '../core/text/input-file.js';
+
+/** What a path that the user gave refers to. */
+export type FileTarget =
+  /** a regular file, or none yet; `path` has no symbolic links */
+  | { readonly kind: 'file'; readonly path: string; readonly mode: number | undefined }
+  /** a file or socket that this process has open; reopening it would lose its position */
+  | { readonly kind: 'descriptor'; readonly fd: number }
+  /** a pipe, a device or another process's open file, which must not be replaced or truncated */
+  | { readonly kind: 'stream'; readonly path: string }
+  | { readonly kind: 'folder' };
+
+const DESCRIPTOR = /^(?:\/dev|\/proc\/(\d+)(?:\/task\/\d+)?)\/fd\/(\d+)$/;
+
+/**
+ * Follows symbolic links one by one, because `realpath` would go past /dev/fd/N to the file that
+ * the shell has opened, and fails for a link to a file that does not exist yet.
+ * @throws the system's error
+ */
+export function findTarget(given: string): FileTarget {
+  // this fails for a loop of links
+  const found = statSync(given, { throwIfNoEntry: false });
+  if (found?.isDirectory() || given.endsWith('/')) return { kind: 'folder' };
+  for (let next = given; ;) {
+    const folder = realpathSync.native(dirname(next));
+    const path = join(folder, basename(next));
+    const [, pid = process.pid, fd] = DESCRIPTOR.exec(path) ?? [];
+    if (fd !== undefined) {
+      return Number(pid) === process.pid ? ownDescriptor(Number(fd), path) : stream(path);
+    }
+    if (!lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
+      if (found && !found.isFile()) return stream(path);
+      return { kind: 'file', path, mode: found && found.mode & 0o777 };
+    }
+    const link = readlinkSync(path);
+    next = isAbsolute(link) ? link : `${folder}/${link}`;
+  }
+}
+
+const stream = (path: string): FileTarget => ({ kind: 'stream', path });
+
+const isSameFile = (a: Stats, b: Stats): boolean => a.dev === b.dev && a.ino === b.ino;
+
+function ownDescriptor(fd: number, path: string): FileTarget {
+  const found = fstatSync(fd);
+  // a pipe is reopened, since its descriptor may be non-blocking
+  return fd <= 2 || found.isFile() || found.isSocket() ? { kind: 'descriptor', fd } : stream(path);
+}
+
+/**
+ * Like `findTarget`, but for an output path.
+ * @throws FileError
+ */
+export function findOutput(given: string): Exclude<FileTarget, { kind: 'folder' }> {
+  const target = withFile(given, 'written', () => findTarget(given));
+  if (target.kind === 'folder') throw new FileError(given, 'written', 'EISDIR');
+  if (target.kind === 'stream' && isOwnPipe(target.path)) {
+    throw new FileError(given, 'written', 'EBADF');
+  }
+  return target;
+}
+
+/**
+ * Whether this process reads the unnamed pipe itself. If the shell did not open /dev/fd/N, it may
+ * be one of Node.js's internal pipes.
+ */
+function isOwnPipe(path: string): boolean {
+  const pipe = readLink(path);
+  if (!pipe?.startsWith('pipe:')) return false;
+  return readdirSync('/proc/self/fd')
+    .map((fd) => `/proc/self/fd/${fd}`)
+    .some((other) => readLink(other) === pipe && (lstatSync(other).mode & 0o200) === 0);
+}
+
+function readLink(path: string): string | undefined {
+  return tryOr(() => readlinkSync(path), undefined);
+}
+
+/** Whether output to `path` would get mixed with what the command prints. */
+export function reachesStandardOutput(path: string): boolean {
+  try {
+    return findTarget(path).kind !== 'file' && isSameFile(statSync(path), fstatSync(1));
+  } catch {
+    // the error is reported later, when the path is written to
+    return false;
+  }
+}
+
+/** Node.js's stream for standard output or error, which keeps the order with other messages. */
+export const standardStream = (fd: number): NodeJS.WriteStream | undefined =>
+  ({ 1: process.stdout, 2: process.stderr })[fd];
+
+/**
+ * Writes a short output. A regular file is overwritten in place; anything else is appended to.
+ * @param options.isPrivate only this user may read a regular file, even one that existed
+ * @throws FileError
+ */
+export function writeOutputFile(
+  path: string,
+  content: string | Uint8Array,
+  { isPrivate = false, mode = 0o666 }: { isPrivate?: boolean; mode?: number } = {},
+): void {
+  const target = findOutput(path);
+  withFile(path, 'written', () => {
+    if (target.kind === 'descriptor') {
+      const standard = standardStream(target.fd);
+      return standard ? void standard.write(content) : writeFileSync(target.fd, content);
+    }
+    const file = openSync(
+      target.path,
+      target.kind === 'file' ? 'w' : 'a',
+      isPrivate ? 0o600 : mode,
+    );
+    try {
+      if (isPrivate && target.kind === 'file') fchmodSync(file, 0o600);
+      writeFileSync(file, content);
+    } finally {
+      closeSync(file);
+    }
+  });
+}
+
+/**
+ * Checks in advance that an output file can be written, so that no long work is done in vain.
+ * @throws the errors of `findOutput`, FileError
+ */
+export function requireWritableOutput(path: string): void {
+  const target = findOutput(path);
+  if (target.kind !== 'file') return;
+  // only an attempt is reliable, because access(2) lets root write almost anywhere
+  const isNew = target.mode === undefined;
+  withFile(path, 'written', () => {
+    closeSync(openSync(target.path, isNew ? 'wx' : 'a'));
+    if (isNew) rmSync(target.path);
+  });
+}

@@ -1,0 +1,25 @@
+import { callOperator } from '../installation/operator-client.js';
+import type { Home } from '../core/system/home.js';
+
+/**
+ * The state that users had created at some point in time. `keyspan.restore` brings it back, any
+ * number of times.
+ */
+export class InstallationSnapshot implements AsyncDisposable {
+  readonly id: string;
+  readonly #home: Home;
+
+  constructor(home: Home, id: string) {
+    this.#home = home;
+    this.id = id;
+  }
+
+  /** Deletes the snapshot, which frees its memory in the daemon. */
+  async delete(): Promise<void> {
+    await callOperator(this.#home, 'SnapshotDelete', { id: this.id });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.delete();
+  }
+}

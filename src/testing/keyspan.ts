@@ -1,0 +1,290 @@
+import { randomInt } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { callOperator, callLongRunning } from '../installation/operator-client.js';
+import { orderEndpoints } from '../installation/cluster-client.js';
+import { credentialVariables, readVariables } from '../installation/client-variables.js';
+import type { JceClient } from '../cloudhsm-client/jce-client.js';
+import { homeModuleVariables } from '../installation/native/home-module.js';
+import { KeyspanClient, type Credentials } from '../client/client.js';
+import { KeyspanError } from '../core/errors.js';
+import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
+import type { Home } from '../core/system/home.js';
+import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
+import { buildFault, type FaultSettings } from '../faults/fault-settings.js';
+import { rememberClock, SimulatedClock } from './simulated-clock.js';
+import { InstallationSnapshot } from './installation-snapshot.js';
+import { rememberHsms, TestHsm } from './test-hsm.js';
+import { FAULTS, HSMS, TestScope, type Runner } from './test-scope.js';
+import { createToken, type TestToken } from './test-token.js';
+
+/** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
+export interface AwsAccess {
+  readonly endpoint: string;
+  readonly region: string;
+  readonly credentials: Credentials;
+}
+
+/** An AWS account, with the access key of its root. */
+export interface TestAccount {
+  /** twelve digits */
+  readonly id: string;
+  readonly aws: AwsAccess;
+  /** environment variables for programs that use this account */
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** A fault needs one of `call`, `action` and `hsm`, which is `a` for the HSM in zone a. */
+export interface TestFault extends Partial<FaultSettings> {}
+
+interface Found {
+  readonly status: InstallationStatus;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** A running installation, as `startKeyspan`, `connectKeyspan` and `beginTest` return it. */
+export class Keyspan implements AsyncDisposable {
+  /** the installation's directory, for `keyspan --home` */
+  readonly home: string;
+  /** the AWS SDK configuration for the account's root */
+  readonly aws: AwsAccess;
+  /** the installation's account, twelve digits */
+  readonly accountId: string;
+  /** where the installation listens */
+  readonly endpoints: InstallationStatus['endpoints'];
+  /**
+   * the variables for AWS clients and PKCS #11 applications, as `keyspan env` prints them. Here
+   * `KEYSPAN_PKCS11_MODULE` is a module that finds this installation without any variable
+   */
+  readonly env: Readonly<Record<string, string>>;
+  /** the installation's PKCS #11 module, and its first token */
+  readonly pkcs11: TestToken;
+  readonly clock: SimulatedClock;
+  readonly #found: Found;
+  readonly #test: TestScope | undefined;
+  readonly #home: Home;
+  readonly #end: () => Promise<void>;
+  readonly #clients: KeyspanClient[] = [];
+  #jce: Promise<JceClient> | undefined;
+
+  private constructor(home: Home, found: Found, end: () => Promise<void>, test?: TestScope) {
+    const { status, env } = found;
+    const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } =
+      env;
+    this.home = home.root;
+    this.accountId = status.account;
+    this.endpoints = status.endpoints;
+    this.env = env;
+    this.aws = {
+      endpoint: status.endpoints.aws,
+      region: status.region,
+      credentials: { accessKeyId, secretAccessKey },
+    };
+    this.pkcs11 = {
+      module: env['KEYSPAN_PKCS11_MODULE'] ?? '',
+      label: env['KEYSPAN_P11_TOKEN'] ?? '',
+      slot: Number(env['KEYSPAN_P11_SLOT'] ?? 0),
+      pin: env['KEYSPAN_P11_PIN'] ?? '',
+    };
+    this.clock = new SimulatedClock(home, () => this.#beforeClockMoves());
+    this.#found = found;
+    this.#test = test;
+    this.#home = home;
+    this.#end = end;
+  }
+
+  /**
+   * Connects to a running installation.
+   * @param end what `stop` does after it has closed the clients
+   * @param added more variables for `env`
+   * @throws the errors of `callOperator`
+   * @internal
+   */
+  static async at(
+    home: Home,
+    end = async (): Promise<void> => undefined,
+    added: Readonly<Record<string, string>> = {},
+  ): Promise<Keyspan> {
+    const { status, variables } = await readVariables(home);
+    const env = { ...variables, ...(await homeModuleVariables(home)), ...added };
+    return new Keyspan(home, { status, env }, end);
+  }
+
+  /**
+   * Returns the installation as one test sees it. Its `stop` ends the test: it clears the test's
+   * faults, brings back its HSMs, resets its clock, and deletes its tokens and snapshots. A test
+   * that disturbs the installation first waits for the tests of other processes to end.
+   */
+  async beginTest(name: string): Promise<Keyspan> {
+    return await this.beginTestOf({ pid: process.pid }, name);
+  }
+
+  /** @internal */
+  async beginTestOf(runner: Runner, name: string): Promise<Keyspan> {
+    const test = await TestScope.begin(this.#home, name, runner);
+    return new Keyspan(this.#home, this.#found, () => test.end(), test);
+  }
+
+  /** Says what was refused since `beginTest`, and why. It is empty if nothing was. */
+  async refusals(): Promise<string> {
+    return await this.#requireTest().describeRefusals();
+  }
+
+  /** Takes a snapshot, which is restored when the test of `beginTest` ends. */
+  async restoreAfterTest(): Promise<void> {
+    const test = this.#requireTest();
+    const snapshot = await this.snapshot();
+    test.defer(() => callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id }));
+  }
+
+  /** Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. */
+  async token(): Promise<TestToken> {
+    this.#test?.requireRunning();
+    const { token, remove } = await createToken(this.#home, this.pkcs11);
+    this.#test?.defer(remove);
+    return token;
+  }
+
+  /**
+   * Selects an HSM, to take it down and bring it back.
+   * @param name `a` for the HSM in zone a, or an id
+   */
+  hsm(name: string): TestHsm {
+    return new TestHsm(this.#home, name, () => this.#beforeHsmsChange());
+  }
+
+  /**
+   * Injects a fault, by default once before the next match:
+   * `fault({ call: 'C_Sign', error: 'CKR_SESSION_HANDLE_INVALID' })`,
+   * `fault({ action: 'kms:Decrypt', error: 'ThrottlingException' })` or
+   * `fault({ hsm: 'a', operation: 'encrypt', crash: true })`.
+   */
+  async fault(fault: TestFault): Promise<void> {
+    const findId = async (name: string): Promise<string> => (await this.hsm(name).status()).id;
+    const params = await buildFault({ when: 'before', nth: 1, times: 1, ...fault }, findId);
+    await this.#test?.claim();
+    if (fault.hsm !== undefined) await this.#beforeHsmsChange();
+    await callOperator(this.#home, 'FaultAdd', params).catch((error: Error) => {
+      if (!error.message.includes('up --faults')) throw error;
+      const message = 'Faults need --faults on the command that started this installation.';
+      throw Object.assign(error, { message });
+    });
+    await this.#test?.deferOnce(FAULTS, () => () => callOperator(this.#home, 'FaultClear'));
+  }
+
+  /** Lists the faults. Those of `call` and `action` stay listed, and say how often they `fired`. */
+  async faults(): Promise<OperatorResults['FaultList']['faults']> {
+    return (await callOperator(this.#home, 'FaultList')).faults;
+  }
+
+  /** Removes all faults. */
+  async clearFaults(): Promise<void> {
+    await this.#test?.claim();
+    await callOperator(this.#home, 'FaultClear');
+  }
+
+  /** Connects a client, as the account's root or with an access key. `stop` closes it. */
+  async client(credentials: Credentials = this.aws.credentials): Promise<KeyspanClient> {
+    const client = await KeyspanClient.connect({
+      endpoints: orderEndpoints(await callOperator(this.#home, 'Status')),
+      ca: readFileSync(this.#home.customerCa, 'utf8'),
+      credentials,
+    });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /**
+   * The system properties with which a JVM's JCE provider connects and logs in, until `stop`.
+   * @throws KeyspanError KeyspanUsage if there is no default cluster
+   */
+  async jceProperties(): Promise<Readonly<Record<string, string>>> {
+    const { openJceClient } = await import('../cloudhsm-client/jce-client.js');
+    return (await (this.#jce ??= openJceClient(this.#home))).properties;
+  }
+
+  /** Creates a separate account for a test or a worker. No other account can see its keys. */
+  async account(): Promise<TestAccount> {
+    const id = String(randomInt(1e11, 1e12));
+    const credentials = { accessKeyId: newAccessKeyId(), secretAccessKey: newSecretAccessKey() };
+    const accessKey = { id: credentials.accessKeyId, secret: credentials.secretAccessKey };
+    await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
+    await this.#test?.addAccount(id);
+    const env = { ...this.env, ...credentialVariables(credentials) };
+    return { id, aws: { ...this.aws, credentials }, env };
+  }
+
+  /**
+   * Applies a seed, which adds whatever does not exist yet.
+   * @param seed the path of a seed file (docs/seeds.md), or its content
+   */
+  async seed(seed: string | object): Promise<void> {
+    if (typeof seed === 'string') {
+      await callLongRunning(this.#home, 'Seed', { path: resolve(seed) });
+      return;
+    }
+    const folder = mkdtempSync(join(tmpdir(), 'keyspan-seed-'));
+    try {
+      const path = join(folder, 'seed.json');
+      writeFileSync(path, JSON.stringify(seed), { mode: 0o600 });
+      await callLongRunning(this.#home, 'Seed', { path });
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+    }
+  }
+
+  /**
+   * Takes a snapshot of keys, policies, users, HSM users with their keys, and the simulated time,
+   * for `restore`.
+   * @throws KeyspanError KeyspanRefused if there are too many snapshots
+   */
+  async snapshot(): Promise<InstallationSnapshot> {
+    // a restore would undo what other processes' tests do from now on
+    await this.#test?.claim();
+    const { id } = await callLongRunning(this.#home, 'SnapshotTake', {});
+    this.#test?.defer(async () => {
+      const { snapshots } = await callOperator(this.#home, 'SnapshotList');
+      if (snapshots.some((one) => one.id === id))
+        await callOperator(this.#home, 'SnapshotDelete', { id });
+    });
+    return new InstallationSnapshot(this.#home, id);
+  }
+
+  /** Undoes everything since a snapshot. Keys that were destroyed in the meantime work again. */
+  async restore(snapshot: Pick<InstallationSnapshot, 'id'>): Promise<void> {
+    await this.#test?.claim();
+    await callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id });
+  }
+
+  /** Closes the clients. Then it ends the test, or stops an installation that it started. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+    (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();
+    await this.#end();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+  }
+
+  async #beforeHsmsChange(): Promise<void> {
+    await this.#test?.claim();
+    await this.#test?.deferOnce(HSMS, () => rememberHsms(this.#home));
+  }
+
+  async #beforeClockMoves(): Promise<void> {
+    if (!this.#test) return;
+    const { othersWait } = await this.#test.claim();
+    await this.#test.deferOnce('clock', async () => {
+      // the keys of the waiting tests may rotate or be deleted in the meantime
+      if (othersWait) await this.restoreAfterTest();
+      return await rememberClock(this.#home);
+    });
+  }
+
+  #requireTest(): TestScope {
+    if (this.#test) return this.#test;
+    throw new KeyspanError('KeyspanUsage', 'This works only within a test.');
+  }
+}

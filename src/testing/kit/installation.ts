@@ -1,0 +1,73 @@
+// Which installation a kit gets: a surrounding one, that of its run, or one of its own.
+import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { KeyspanError } from '../../core/errors.js';
+import { readVariable } from '../../core/system/environment.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import { FLAGS } from '../../settings/flags.js';
+import { callLongRunning, findStatus } from '../../installation/operator-client.js';
+import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
+import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import { createTokens } from '../../installation/softhsm/create-tokens.js';
+import { parseTokens } from '../../installation/softhsm/token-option.js';
+import { note } from '../../terminal/output.js';
+import { Keyspan } from '../keyspan.js';
+import { startKeyspan } from '../start.js';
+import { shareInstallation } from './sharing.js';
+
+export interface KitOptions extends EphemeralOptions, RoutingOptions {
+  /** identifies the run whose workers share an installation */
+  readonly share?: string;
+  readonly separate?: boolean;
+}
+
+export interface KitInstallation {
+  readonly keyspan: Keyspan;
+  /** whether it is that of a surrounding command, whose variables this process has inherited */
+  readonly isJoined: boolean;
+}
+
+export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
+  const { share, separate, perService: _, except: _except, with: _with, ...rest } = given;
+  const options = { ...rest, ...(rest.seed !== undefined && { seed: resolve(rest.seed) }) };
+  if (!separate && readVariable('KEYSPAN_HOME')) {
+    const home = findHome();
+    const status = await findStatus(home);
+    // tests must not kill the HSMs or move the clock of an installation that someone keeps
+    if (status?.ephemeral) return { keyspan: await join(home, status, options), isJoined: true };
+  }
+  const start = (): Promise<Keyspan> => startKeyspan(options);
+  if (separate || share === undefined) return { keyspan: await start(), isJoined: false };
+  const keyspan = await shareInstallation(JSON.stringify([share, options]), start);
+  return { keyspan, isJoined: false };
+}
+
+/** Adds the seed and the tokens, and warns of options that it is too late for. */
+async function join(
+  home: Home,
+  status: InstallationStatus,
+  options: EphemeralOptions,
+): Promise<Keyspan> {
+  const tokens = parseTokens(options);
+  if (tokens.length > 0 && !status.tokens) {
+    const message =
+      '--token needs the softhsm profile. Add --pkcs11-profile softhsm to the surrounding ' +
+      'keyspan command.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  const unmet = FLAGS.filter(({ name, option, type, default: standard }) => {
+    const value = options[option];
+    const isGiven = value !== undefined && !(type.kind === 'switch' && value === standard);
+    return isGiven && name !== 'seed' && !isDeepStrictEqual(value, status.settings?.[name]);
+  }).map(({ long }) => `--${long}`);
+  if (options.cloudhsmClient && !readVariable('KEYSPAN_CLOUDHSM_PREFIX'))
+    unmet.push('--cloudhsm-client');
+  if (unmet.length > 0) {
+    const what = `the tests use the installation of the surrounding keyspan command`;
+    note(`Warning: ${what}. Give ${unmet.join(', ')} to that command, or add --separate.`);
+  }
+  if (options.seed !== undefined) await callLongRunning(home, 'Seed', { path: options.seed });
+  await createTokens(tokens, home);
+  return await Keyspan.at(home);
+}

@@ -1,0 +1,199 @@
+// The requests of a kit. Each is one call of `keyspan/testing`, which has all the logic.
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { line } from '../../core/text/printable-text.js';
+import {
+  anything,
+  flag,
+  int,
+  object,
+  oneOf,
+  open,
+  optional,
+  SchemaError,
+  text,
+  type Schema,
+} from '../../protocol/schema.js';
+import { LEFTOVER_VARIABLES } from '../../installation/client-variables.js';
+import {
+  routeServices,
+  toJavaProperties,
+  type RoutingOptions,
+} from '../../installation/service-endpoints.js';
+import type { Keyspan, TestAccount, TestFault } from '../keyspan.js';
+import type { Runner } from '../test-scope.js';
+import type { KitInstallation } from './installation.js';
+
+const name = text({ max: 64 });
+const count = optional(int({ min: 1, max: 999_999_999 }));
+const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
+const FAULT = {
+  call: optional(name),
+  action: optional(name),
+  hsm: optional(name),
+  operation: optional(name),
+  when: optional(oneOf('before', 'after')),
+  nth: count,
+  times: count,
+  delay: optional(int({ min: 1, max: LIMITS.fault_delay_max_ms })),
+  error: optional(text({ max: 128 })),
+  drop: optional(flag),
+  crash: optional(flag),
+};
+
+type Method = (keyspan: Keyspan, params: unknown) => Promise<object | void>;
+
+const method =
+  <P>(schema: Schema<P>, run: (keyspan: Keyspan, params: P) => Promise<object | void>): Method =>
+  async (keyspan, params) =>
+    await run(keyspan, schema(params));
+
+const none = object({});
+const toTime = (date: Date): object => ({ time: date.getTime() });
+
+/** The methods that act on the installation, or on one test if the request names it. */
+const METHODS: Readonly<Record<string, Method>> = {
+  token: method(none, (keyspan) => keyspan.token()),
+  seed: method(object({ seed: anything }), (keyspan, { seed }) => keyspan.seed(seed ?? {})),
+  snapshot: method(none, async (keyspan) => ({ snapshot: (await keyspan.snapshot()).id })),
+  restore: method(object({ snapshot: name }), (keyspan, { snapshot: id }) =>
+    keyspan.restore({ id }),
+  ),
+  restoreAfterTest: method(none, (keyspan) => keyspan.restoreAfterTest()),
+  hsm: method(
+    object({ name, action: optional(oneOf('kill', 'stop', 'pause', 'crash', 'start')) }),
+    async (keyspan, { name: wanted, action }) => {
+      const hsm = keyspan.hsm(wanted);
+      if (action) await hsm[action]();
+      return { state: (await hsm.status()).state };
+    },
+  ),
+  now: method(none, async ({ clock }) => toTime(await clock.now())),
+  advance: method(
+    object({ by: (by: unknown) => (typeof by === 'string' ? name(by) : offset(by)) }),
+    async ({ clock }, { by }) => toTime(await clock.advance(by)),
+  ),
+  setClock: method(object({ time: int({ min: 0, max: 8e15 }) }), async ({ clock }, { time }) =>
+    toTime(await clock.set(new Date(time))),
+  ),
+  resetClock: method(none, async ({ clock }) => toTime(await clock.reset())),
+  fault: method(object(FAULT), (keyspan, fault) => {
+    const given = Object.entries(fault).filter(([, value]) => value !== undefined);
+    return keyspan.fault(Object.fromEntries(given) as TestFault);
+  }),
+  faults: method(none, async (keyspan) => {
+    const faults = (await keyspan.faults()).map((fault) => {
+      const { operation, seen } = fault;
+      return { operation, seen, fired: 'fired' in fault ? fault.fired : 0 };
+    });
+    return { faults };
+  }),
+  clearFaults: method(none, (keyspan) => keyspan.clearFaults()),
+  refusals: method(none, async (keyspan) => ({ text: await keyspan.refusals() })),
+};
+
+const target = open({ test: optional(int({ min: 1 })) });
+
+/** One kit's installation, and its tests that have begun. */
+export class KitMethods {
+  readonly #installation: KitInstallation;
+  readonly #runner: Runner;
+  readonly #routing: RoutingOptions;
+  readonly #tests = new Map<number, Keyspan>();
+  #lastTest = 0;
+  #closing: Promise<void> | undefined;
+
+  constructor(installation: KitInstallation, kit: { runner: Runner; routing: RoutingOptions }) {
+    this.#installation = installation;
+    this.#runner = kit.runner;
+    this.#routing = kit.routing;
+  }
+
+  /** The result of the start. */
+  describe(): object {
+    const { home, accountId: id, aws, env, pkcs11 } = this.#installation.keyspan;
+    return { home, pkcs11, account: this.#describeAccount({ id, aws, env }) };
+  }
+
+  async call(wanted: unknown, given: unknown): Promise<object | void> {
+    const methods = { ...METHODS, ...this.#ownMethods() };
+    if (typeof wanted !== 'string' || !Object.hasOwn(methods, wanted)) {
+      const known = Object.keys(methods).join(', ');
+      const message = `A request must be a JSON object whose "method" is one of ${known}, close.`;
+      throw new KeyspanError('KeyspanUsage', message);
+    }
+    try {
+      const { test } = target(given);
+      const { test: _, ...params } = given as { test?: unknown };
+      const keyspan = test === undefined ? this.#installation.keyspan : this.#tests.get(test);
+      if (!keyspan) throw new KeyspanError('KeyspanUsage', 'The test has ended.');
+      return await methods[wanted]?.(keyspan, params);
+    } catch (error) {
+      if (!(error instanceof SchemaError)) throw error;
+      throw new KeyspanError('KeyspanUsage', line`${wanted}: ${error.message}`);
+    }
+  }
+
+  /** Ends the tests that are left, and leaves the installation. */
+  async close(): Promise<void> {
+    await (this.#closing ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    for (const test of [...this.#tests.values()].reverse())
+      await test.stop().catch(() => undefined);
+    await this.#installation.keyspan.stop();
+  }
+
+  #ownMethods(): Record<string, Method> {
+    return {
+      begin: method(object({ name: text({ min: 0, max: 1 << 20 }) }), async (keyspan, test) => {
+        const begun = await keyspan.beginTestOf(this.#runner, test.name);
+        this.#lastTest += 1;
+        this.#tests.set(this.#lastTest, begun);
+        return { test: this.#lastTest };
+      }),
+      end: method(none, async (keyspan) => {
+        const [id] = [...this.#tests].find(([, test]) => test === keyspan) ?? [];
+        if (id === undefined) throw new KeyspanError('KeyspanUsage', 'end needs a "test".');
+        this.#tests.delete(id);
+        await keyspan.stop();
+      }),
+      account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
+      java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
+        properties: {
+          ...toJavaProperties(this.#route(keyspan.env).variables),
+          ...(jce && (await findJceProperties(this.#installation.keyspan))),
+        },
+      })),
+    };
+  }
+
+  #describeAccount({ id, aws: { credentials, ...aws }, env }: TestAccount): object {
+    const { variables, unset } = this.#route(env);
+    const all = [...LEFTOVER_VARIABLES, ...unset].filter((one) => !(one in variables));
+    return { id, aws: { ...aws, ...credentials }, env: variables, unset: all };
+  }
+
+  #route(env: TestAccount['env']): ReturnType<typeof routeServices> {
+    if (!this.#installation.isJoined) return routeServices(env, this.#routing, process.env);
+    // the surrounding command has decided which services go to Keyspan
+    const { AWS_ENDPOINT_URL: url, ...others } = env;
+    const endpoints = Object.entries(process.env).filter(
+      ([one, value]) => one.startsWith('AWS_ENDPOINT_URL') && value === url,
+    );
+    if (endpoints.length === 0) return routeServices(env, this.#routing, process.env);
+    const variables = { ...others, ...(Object.fromEntries(endpoints) as typeof others) };
+    return { variables, unset: [] };
+  }
+}
+
+/** A project may have the provider on its class path, and yet run a test without a cluster. */
+async function findJceProperties(keyspan: Keyspan): Promise<object> {
+  try {
+    return await keyspan.jceProperties();
+  } catch (error) {
+    if (isKeyspanError(error, 'KeyspanUsage')) return {};
+    throw error;
+  }
+}

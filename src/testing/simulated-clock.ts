@@ -1,0 +1,62 @@
+import { durationMs } from '../core/text/duration.js';
+import { callOperator, callLongRunning } from '../installation/operator-client.js';
+import type { Home } from '../core/system/home.js';
+import type { ClockStatus } from '../protocol/keyspan/operator.js';
+
+/**
+ * The installation's simulated clock, which governs key deletion, rotation and dates in policies.
+ * Signatures and certificates use the machine's clock.
+ */
+export class SimulatedClock {
+  readonly #home: Home;
+  readonly #beforeChange: () => Promise<void>;
+
+  constructor(home: Home, beforeChange = async (): Promise<void> => undefined) {
+    this.#beforeChange = beforeChange;
+    this.#home = home;
+  }
+
+  /** Returns the simulated time. */
+  async now(): Promise<Date> {
+    return new Date((await callOperator(this.#home, 'ClockShow')).civil);
+  }
+
+  /**
+   * Advances the clock, and returns when everything that became due has been processed.
+   * @param by a duration such as `30d`, `12h` or `1w2d`, or milliseconds; `-1d` moves it back
+   * @throws KeyspanError KeyspanUsage for an invalid duration
+   */
+  async advance(by: string | number): Promise<Date> {
+    const ms = typeof by === 'number' ? by : durationMs(by);
+    await this.#beforeChange();
+    return await this.#move(ms);
+  }
+
+  /** Like `advance`, but moves the clock to a given date. */
+  async set(date: Date): Promise<Date> {
+    await this.#beforeChange();
+    return await this.#move(date.getTime() - (await this.now()).getTime());
+  }
+
+  /** Resets the clock to the machine's time. */
+  async reset(): Promise<Date> {
+    await this.#beforeChange();
+    return toDate(await callLongRunning(this.#home, 'ClockReset', { force: true }));
+  }
+
+  async #move(ms: number): Promise<Date> {
+    const params = { byMs: Math.round(ms), force: ms < 0 };
+    return toDate(await callLongRunning(this.#home, 'ClockAdvance', params));
+  }
+}
+
+const toDate = ({ civil }: ClockStatus): Date => new Date(civil);
+
+/** @returns a function that gives the clock the offset that it has now */
+export async function rememberClock(home: Home): Promise<() => Promise<void>> {
+  const { offsetMs } = await callOperator(home, 'ClockShow');
+  return async () => {
+    const byMs = offsetMs - (await callOperator(home, 'ClockShow')).offsetMs;
+    if (byMs !== 0) await callLongRunning(home, 'ClockAdvance', { byMs, force: true });
+  };
+}

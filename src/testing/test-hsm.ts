@@ -1,0 +1,91 @@
+import { callOperator } from '../installation/operator-client.js';
+import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { KeyspanError } from '../core/errors.js';
+import type { Home } from '../core/system/home.js';
+import { LIMITS } from '../core/limits.js';
+import type { HsmState, HsmStatus } from '../protocol/keyspan/operator.js';
+
+const POLL_MS = 20;
+
+/** One HSM of the cluster, which a test can take down and bring back. */
+export class TestHsm {
+  readonly #home: Home;
+  readonly #name: string;
+  readonly #beforeChange: () => Promise<void>;
+
+  constructor(home: Home, name: string, beforeChange = async (): Promise<void> => undefined) {
+    this.#beforeChange = beforeChange;
+    this.#home = home;
+    this.#name = name;
+  }
+
+  /** @throws KeyspanError KeyspanUsage when there is no such HSM */
+  async status(): Promise<HsmStatus> {
+    const { cluster } = await callOperator(this.#home, 'Status');
+    const hsms = cluster?.hsms ?? [];
+    const name = this.#name;
+    const found =
+      hsms.find(({ id }) => id === name) ??
+      hsms.find(({ az }) => az === name || az === `${cluster?.region}${name}`);
+    if (found) return found;
+    const known = hsms.map(({ id, az }) => `${az.slice(-1)} (${id})`).join(', ');
+    throw new KeyspanError('KeyspanUsage', `There is no HSM ${name}. The HSMs are ${known}.`);
+  }
+
+  /** Kills its process. It stays down until `start`. */
+  async kill(): Promise<void> {
+    await this.#change('HsmKill', 'KILLED');
+  }
+
+  /** Stops it cleanly. It stays down until `start`. */
+  async stop(): Promise<void> {
+    await this.#change('HsmStop', 'STOPPED');
+  }
+
+  /** Suspends it until `start`, to simulate a machine that hangs. */
+  async pause(): Promise<void> {
+    await this.#change('HsmPause', 'PAUSED');
+  }
+
+  /** Kills its process, which then restarts automatically. */
+  async crash(): Promise<void> {
+    const { id } = await this.status();
+    await this.#beforeChange();
+    await callOperator(this.#home, 'HsmCrash', { id });
+  }
+
+  /** Starts or resumes it, and returns when it is back in service. */
+  async start(): Promise<void> {
+    await this.#change('HsmStart', 'ACTIVE');
+  }
+
+  async #change(
+    action: 'HsmKill' | 'HsmStop' | 'HsmPause' | 'HsmStart',
+    wanted: HsmState,
+  ): Promise<void> {
+    const { id } = await this.status();
+    await this.#beforeChange();
+    await callOperator(this.#home, action, { id });
+    const deadline = deadlineIn(LIMITS.work_timeout_ms);
+    for (let state: HsmState | undefined; state !== wanted;) {
+      if (hasPassed(deadline)) {
+        throw new KeyspanError('KeyspanDeadlineExceeded', `${id} is ${state}, not ${wanted}`);
+      }
+      if (state !== undefined) await pause(POLL_MS);
+      ({ state } = await this.status());
+    }
+  }
+}
+
+/** @returns a function that brings back the HSMs that are in service now */
+export async function rememberHsms(home: Home): Promise<() => Promise<void>> {
+  const list = async (): Promise<readonly HsmStatus[]> =>
+    (await callOperator(home, 'Status')).cluster?.hsms ?? [];
+  const active = new Set((await list()).filter(isActive).map(({ id }) => id));
+  return async () => {
+    const down = (await list()).filter((hsm) => active.has(hsm.id) && !isActive(hsm));
+    await Promise.all(down.map(({ id }) => new TestHsm(home, id).start()));
+  };
+}
+
+const isActive = ({ state }: HsmStatus): boolean => state === 'ACTIVE';

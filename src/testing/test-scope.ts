@@ -1,0 +1,132 @@
+import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { Home } from '../core/system/home.js';
+import { line } from '../core/text/printable-text.js';
+import type { Waiting } from '../protocol/keyspan/test-actions.js';
+import { formatAuditLine } from '../reports/audit-line.js';
+import { explainEntry, type DeniedEntry } from '../reports/denials.js';
+import { callOperator } from '../installation/operator-client.js';
+import { formatCall, formatCaller, formatOutcome } from '../reports/trace-text.js';
+
+const POLL_MS = 20;
+
+/** The process whose tests these are, if it is not this one. */
+export interface Runner {
+  readonly pid: number;
+  /** aborted when it is gone */
+  readonly gone?: AbortSignal;
+}
+
+type Undo = () => Promise<unknown>;
+
+/** One test: what must be undone when it ends, and what was refused while it ran. */
+export class TestScope {
+  readonly #home: Home;
+  readonly #runner: Runner;
+  readonly #id: number;
+  readonly #began = new Date().toISOString();
+  readonly #undo = new Map<unknown, Undo>();
+  #claim: Promise<{ othersWait: boolean }> | undefined;
+  #hasEnded = false;
+
+  private constructor(home: Home, runner: Runner, id: number) {
+    this.#home = home;
+    this.#runner = runner;
+    this.#id = id;
+  }
+
+  /** Waits while a test of another process has claimed the installation. */
+  static async begin(home: Home, name: string, runner: Runner): Promise<TestScope> {
+    const { pid } = runner;
+    const params = { name: name.slice(0, LIMITS.test_name_max_chars), pid, owner: process.pid };
+    const { id } = await awaitTurn<{ id: number }>(
+      () => callOperator(home, 'TestBegin', params),
+      runner,
+    );
+    return new TestScope(home, runner, id);
+  }
+
+  /** Waits until no test of another process runs. Call it before a change that all clients see. */
+  async claim(): Promise<{ othersWait: boolean }> {
+    this.requireRunning();
+    return await (this.#claim ??= awaitTurn<{ othersWait: boolean }>(
+      () => callOperator(this.#home, 'TestClaim', { id: this.#id }),
+      this.#runner,
+    ));
+  }
+
+  /** @throws KeyspanError KeyspanUsage, because nothing would undo a later change */
+  requireRunning(): void {
+    if (this.#hasEnded) throw new KeyspanError('KeyspanUsage', 'The test has ended.');
+  }
+
+  /** Runs `undo` when the test ends, before those that were added earlier. */
+  defer(undo: Undo): void {
+    this.#undo.set(undo, undo);
+  }
+
+  /** Like `defer`, but only for the first change to a subject. */
+  async deferOnce(subject: string, prepare: () => Undo | Promise<Undo>): Promise<void> {
+    if (!this.#undo.has(subject)) this.#undo.set(subject, await prepare());
+  }
+
+  async addAccount(account: string): Promise<void> {
+    await callOperator(this.#home, 'TestAccount', { id: this.#id, account });
+  }
+
+  /** The requests and calls that have failed since the test began, with reasons; or nothing. */
+  async describeRefusals(): Promise<string> {
+    const [{ records, omitted, otherPids }, { calls }] = await Promise.all([
+      callOperator(this.#home, 'TestRefusals', { id: this.#id }),
+      callOperator(this.#home, 'Pkcs11Refusals'),
+    ]);
+    const requests = records.map((record) => [
+      formatAuditLine(record),
+      ...explainEntry(JSON.parse(record) as DeniedEntry),
+    ]);
+    const own = calls
+      .filter(({ time, pid }) => time >= this.#began && !otherPids.includes(pid ?? -1))
+      .map((call) => [`${formatCaller(call)} ${formatCall(call)}`, formatOutcome(call)]);
+    const entries = [...requests, ...own].map((lines) => `  ${lines.join('\n    ')}`);
+    if (entries.length === 0) return '';
+    const earlier = omitted > 0 ? [`  (${omitted} earlier requests are left out)`] : [];
+    return ['Keyspan refused during this test:', ...earlier, ...new Set(entries)].join('\n');
+  }
+
+  /** @throws the first error, after it has undone all that it can */
+  async end(): Promise<void> {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    const errors: unknown[] = [];
+    const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.#id });
+    // a fault, or an HSM that is down, would make the other steps fail
+    const steps = [...this.#undo].reverse().sort(([a], [b]) => rank(a) - rank(b));
+    for (const undo of [...steps.map(([, step]) => step), finish]) {
+      await undo().catch((error: unknown) => errors.push(error));
+    }
+    if (errors.length > 0) throw errors[0];
+  }
+}
+
+export const FAULTS = 'faults';
+export const HSMS = 'hsms';
+const rank = (subject: unknown): number => (subject === FAULTS ? 0 : subject === HSMS ? 1 : 2);
+
+async function awaitTurn<T extends object>(
+  ask: () => Promise<T | Waiting>,
+  { gone }: Runner,
+): Promise<T> {
+  const deadline = deadlineIn(LIMITS.work_timeout_ms);
+  for (;;) {
+    const answer = await ask();
+    if (!('waitsFor' in answer)) return answer;
+    if (hasPassed(deadline) || gone?.aborted) {
+      const message =
+        line`Gave up waiting for ${answer.waitsFor}, a test of another process, to end. ` +
+        'With --separate, each process gets an installation of its own.';
+      throw new KeyspanError('KeyspanDeadlineExceeded', message);
+    }
+    await pause(POLL_MS);
+  }
+}

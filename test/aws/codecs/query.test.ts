@@ -1,0 +1,116 @@
+import { describe, expect, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { queryFields, readQuery } from '../../../src/aws/codecs/query.js';
+import { formatXml, QUERY_XML } from '../../../src/aws/codecs/xml.js';
+import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
+import { serviceModel } from '../../support/aws/botocore-model.js';
+import { IAM_REQUESTS, STS_REQUESTS } from '../../support/aws/declared-actions.js';
+
+const body = (text: string): Uint8Array => Buffer.from(text);
+
+test('parameters are read from the query and the body, except for signature parameters', () => {
+  const query = 'Action=A&X-Amz-Signature=x';
+  expect([...readQuery(query, body('Name=a%20b%2B+c&%C3%A4=%C3%B6'))]).toEqual([
+    ['Action', 'A'],
+    ['Name', 'a b+ c'],
+    ['ä', 'ö'],
+  ]);
+  const refused = { code: 'SerializationException' };
+  expect(() => readQuery('a=1', body('a=2'))).toThrow(expect.objectContaining(refused));
+  expect(() => readQuery('', Buffer.from([0x61, 0xff]))).toThrow(expect.objectContaining(refused));
+  const many = Array.from({ length: LIMITS.query_parameters_max + 1 }, (_, at) => `a${at}=1`);
+  expect(() => readQuery('', body(many.join('&')))).toThrow(expect.objectContaining(refused));
+});
+
+describe('fields', () => {
+  const members = {
+    Name: string(),
+    Count: integer(),
+    Flag: BOOLEAN,
+    Tags: list(structure({ Key: string(), Value: string() })),
+    Names: list(string()),
+    Inner: structure({ A: string() }),
+  };
+  const read = (text: string) => queryFields(members, readQuery('', body(text)));
+
+  test('are converted by their shapes', () => {
+    const tags = 'Tags.member.1.Key=k&Tags.member.1.Value=&Tags.member.2.Key=l';
+    expect(read(`Name=n&Count=7&Flag=true&${tags}&Names.member.1=x&Inner.A=a&Other=1`)).toEqual({
+      Name: 'n',
+      Count: 7,
+      Flag: true,
+      Tags: [{ Key: 'k', Value: '' }, { Key: 'l' }],
+      Names: ['x'],
+      Inner: { A: 'a' },
+    });
+    expect(read('Names=&Names.member.2=x')).toEqual({ Names: [] });
+  });
+
+  test.each(['Count=x', 'Count=1.5', 'Count=', 'Flag=yes'])('%s is refused', (text) => {
+    expect(() => read(text)).toThrow(expect.objectContaining({ code: 'SerializationException' }));
+  });
+});
+
+test('a response is valid XML with any content', () => {
+  const Text = '<a href="x">&amp;</a>\u0000\ud800\r\n';
+  expect(
+    formatXml(
+      { Text, None: undefined, List: ['a', 1, true], At: new Date(0), Inner: { Empty: [] } },
+      QUERY_XML,
+    ),
+  ).toBe(
+    '<Text>&lt;a href=&quot;x&quot;&gt;&amp;amp;&lt;/a&gt;\ufffd\ufffd&#xD;\n</Text>' +
+      '<List><member>a</member><member>1</member><member>true</member></List>' +
+      '<At>1970-01-01T00:00:00Z</At><Inner><Empty></Empty></Inner>',
+  );
+});
+
+interface Bounds {
+  readonly min?: number;
+  readonly max?: number;
+  readonly required?: true;
+  readonly pattern?: { readonly text: string };
+}
+
+/**
+ * Patterns that have changed since the model that Debian ships. The new ones are as in botocore
+ * 1.43.
+ */
+const NEWER: Readonly<Record<string, string>> = {
+  '(\\u002F)|(\\u002F[\\u0021-\\u007F]+\\u002F)': '(\\u002F)|(\\u002F[\\u0021-\\u007E]+\\u002F)',
+  '[\\p{L}\\p{M}\\p{Z}\\p{S}\\p{N}\\p{P}]*':
+    '[\\u0009\\u000A\\u000D\\u0020-\\u007E\\u00A1-\\u00FF]*',
+};
+/** These actions no longer require a user name. */
+const OWN_LOGIN = /^(Delete|Get)LoginProfile$/;
+
+/**
+ * AWS's pattern uses \u escapes beyond the Basic Multilingual Plane, which JavaScript does not
+ * support.
+ */
+const comparable = (pattern: string | undefined): string | undefined =>
+  pattern && (NEWER[pattern] ?? pattern.replace('\\u10000-\\u10FFFF', ''));
+
+describe.each([
+  ['iam', '2010-05-08', IAM_REQUESTS],
+  ['sts', '2011-06-15', STS_REQUESTS],
+])("the fields of %s match AWS's model", (service, version, table) => {
+  const { operations, shapes } = serviceModel(service, version);
+  test.each(Object.entries(table))('%s', (action, members) => {
+    const input = shapes[operations[action]?.input.shape ?? ''];
+    const needed = OWN_LOGIN.test(action) ? [] : (input?.required ?? []);
+    for (const [name, member] of Object.entries(members as Record<string, Bounds>)) {
+      const model = shapes[input?.members?.[name]?.shape ?? ''];
+      expect(model, name).toBeDefined();
+      const { min, max, required = false, pattern } = member;
+      expect([min ?? 0, max, pattern?.text, required], name).toEqual([
+        model?.min ?? 0,
+        model?.max,
+        comparable(model?.pattern),
+        needed.includes(name),
+      ]);
+    }
+    const missing = needed.filter((name) => !Object.hasOwn(members, name));
+    expect(missing).toEqual([]);
+  });
+});
