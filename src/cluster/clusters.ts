@@ -1,3 +1,4 @@
+import type { EventEmitter } from 'node:events';
 import { KeyspanError } from '../core/errors.js';
 import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
@@ -184,3 +185,21 @@ export const toClusterView = ({ record, members }: RunningCluster): ClusterView 
     isNew,
   })),
 });
+
+/** What the endpoints need of the clusters to read and compute. */
+export interface ServedClusters {
+  readonly block: Block;
+  /** those of the default cluster, or else the configured ones */
+  readonly account: string;
+  readonly region: string;
+  readonly changes: EventEmitter<{
+    /** an HSM changed its state, which is undefined if it left the cluster */
+    hsm: [cluster: ClusterId, hsm: HsmId, state: HsmState | undefined];
+    /** a cluster received its certificate */
+    claimed: [cluster: ClusterId];
+    /** CreateHsm added an HSM, which has no state yet */
+    added: [];
+  }>;
+  readonly clusters: ClusterSet;
+  readonly control: { present(): ServedCluster[] };
+}

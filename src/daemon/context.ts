@@ -1,5 +1,6 @@
 import type { Events } from '../audit/events.js';
 import type { LogHost, LogHosts } from '../aws/logs/log-host.js';
+import type { EniLocation } from '../cluster/records/eni-addresses.js';
 import type { Member } from '../cluster/records/member.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { HsmHost } from '../cluster/startup/hsm-host.js';
@@ -30,13 +31,6 @@ export const describeEndpoint = (
     return server.inflight;
   },
 });
-
-export interface EniLocation {
-  /** where clients reach it */
-  readonly host: string;
-  /** the address that this daemon listens on; undefined if the ENI is on another machine */
-  readonly listen: string | undefined;
-}
 
 export type DaemonState = 'STARTING' | 'READY' | 'STOPPING';
 

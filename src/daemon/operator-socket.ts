@@ -1,3 +1,4 @@
+import type { ServedClusters } from '../cluster/clusters.js';
 import { KeyspanError } from '../core/errors.js';
 import type { DataPlane } from '../hsm-users/data-plane.js';
 import { OperatorServer, type OperatorHandlers } from '../operator/server.js';
@@ -17,7 +18,7 @@ import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
-import type { HsmServices, ServedClusters } from './clusters/startup.js';
+import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
 import { drillHandlers } from '../faults/server/drill-actions.js';
 import type { LeaderServices } from './kms/kms-services.js';

@@ -4,6 +4,7 @@ import type { LoginSessions } from '../hsm-users/login-sessions.js';
 import type { OperatorServer } from '../operator/server.js';
 import { rootCredentialHandlers } from '../operator/credential-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { createCloudHsmService } from './aws/services.js';
 import { openOperatorSocket, serviceHandlers } from './operator-socket.js';
 import { openAwsEndpoint } from './aws/endpoint.js';
 import {
@@ -22,7 +23,7 @@ import { openPkcs11Port } from './pkcs11/port.js';
 import { createTracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from './seed/apply-seed.js';
 import type { Seed } from './seed/seed-file.js';
-import { collectStatus, type KeyStoreSource } from './status.js';
+import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status.js';
 import { XksEndpoint } from './xks/endpoint.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */
@@ -90,7 +91,11 @@ export async function startServices(
   await others;
   const parts = { ...context, ...served, hsms, operator, dataPlane, status };
   const loadViews = async (): Promise<ServiceViews> =>
-    (await import('./console/views.js')).createViews(parts);
+    (await import('./console/views.js')).createViews({
+      ...parts,
+      cloudHsm: createCloudHsmService(parts),
+      listKeyStores: () => summarizeKeyStores(served.kms, hsms, context.simulated()),
+    });
   if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, loadViews };
 }

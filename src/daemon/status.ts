@@ -1,5 +1,6 @@
 import type { Kms } from '../aws/kms/kms.js';
 import { connectionState } from '../aws/kms/records/key-store-records.js';
+import type { ServedClusters } from '../cluster/clusters.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { listTokens } from '../operator/token-actions.js';
@@ -7,7 +8,6 @@ import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/k
 import type { KeyStoreSummary } from '../protocol/keyspan/key-stores.js';
 import { findNextStep } from '../cluster/steps/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
-import type { ServedClusters } from './clusters/startup.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 

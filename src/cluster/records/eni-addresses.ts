@@ -135,3 +135,10 @@ function candidate(options: { mode: 'addresses' | 'ports'; bind: string }, numbe
   const second = 64 + ((number >> 8) % 48);
   return { mode: 'addresses', prefix: `127.${second}.${number % 256}` };
 }
+
+export interface EniLocation {
+  /** where clients reach it */
+  readonly host: string;
+  /** the address that this daemon listens on; undefined if the ENI is on another machine */
+  readonly listen: string | undefined;
+}

@@ -42,7 +42,7 @@ export function createKmsService(kms: Kms): AwsService {
   };
 }
 
-function createCloudHsmService(options: AwsOptions): AwsService {
+export function createCloudHsmService(options: AwsOptions): AwsService {
   const { store, callers, simulated, events, log } = options;
   const { control, backups } = options.hsms;
   const open = async (): Promise<AwsOperations> => {

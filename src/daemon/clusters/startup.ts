@@ -1,9 +1,8 @@
 import { EventEmitter } from 'node:events';
-import type { Clusters, ClusterSet } from '../../cluster/clusters.js';
+import type { Clusters, ServedClusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { pause } from '../../core/deadline.js';
-import type { ClusterId, HsmId } from '../../core/ids.js';
+import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { isLoopback } from '../../core/system/server.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
@@ -11,28 +10,8 @@ import type { DaemonContext } from '../context.js';
 import { openClusterServices, type ClusterServices } from './cluster-services.js';
 
 /** The clusters and their services, as the other parts of the daemon use them. */
-export interface HsmServices extends ClusterServices {
-  /** those of the default cluster, or else the configured ones */
-  readonly account: string;
-  readonly region: string;
-  readonly changes: EventEmitter<{
-    /** an HSM changed its state, which is undefined if it left the cluster */
-    hsm: [cluster: ClusterId, hsm: HsmId, state: HsmState | undefined];
-    /** a cluster received its certificate */
-    claimed: [cluster: ClusterId];
-    /** CreateHsm added an HSM, which has no state yet */
-    added: [];
-  }>;
-}
-
-/** What the endpoints need of the clusters to read and compute. */
-export interface ServedClusters extends Pick<
-  HsmServices,
-  'block' | 'changes' | 'account' | 'region'
-> {
-  readonly clusters: ClusterSet;
-  readonly control: { present(): ServedCluster[] };
-}
+export interface HsmServices
+  extends ClusterServices, Omit<ServedClusters, 'clusters' | 'control'> {}
 
 /** Opens the clusters without starting them, and records their changes in the audit log. */
 export async function openClusters(context: DaemonContext): Promise<HsmServices> {

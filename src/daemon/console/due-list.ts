@@ -6,10 +6,10 @@ import type { Kms } from '../../aws/kms/kms.js';
 import type { DueKey } from '../../aws/kms/records/due-keys.js';
 import { simulatedMs } from '../../aws/kms/records/records.js';
 import type { DueItem } from '../../protocol/keyspan/console-api.js';
-import type { AwsOptions } from '../aws/services.js';
+import type { ViewParts } from './console-parts.js';
 
 /** Lists what the simulated clock will bring about next, earliest first. */
-export function listDue({ kms, hsms, simulated }: AwsOptions): DueItem[] {
+export function listDue({ kms, hsms, simulated }: ViewParts): DueItem[] {
   const clusters = hsms.control.present();
   const backups = hsms.backups.present();
   const nextBackups = clusters.flatMap(({ id, members }): DueItem[] => {

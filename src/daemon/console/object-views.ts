@@ -1,3 +1,4 @@
+import type { S3 } from '../../aws/s3/s3.js';
 import { formatBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -14,14 +15,13 @@ import type { Infer } from '../../protocol/schema.js';
 import type { S3Context } from '../../aws/s3/context.js';
 import type { Content } from '../../aws/s3/records/schemas.js';
 import type { Target } from '../../aws/s3/records/versions.js';
-import type { S3Service } from '../s3/s3-service.js';
 
 type ObjectQuery = Infer<typeof OBJECT_VIEWS.ObjectList>;
 type ListAliases = (keyArn: string) => readonly string[];
 
 /** The views behind the console's page of S3 objects. */
 export const objectViews = (
-  s3: S3Service,
+  s3: { load(): Promise<S3> },
   listAliases: ListAliases,
 ): Pick<ViewHandlers, keyof typeof OBJECT_VIEWS> => ({
   BucketList: async () => {

@@ -1,23 +1,15 @@
 import { rootArn } from '../../core/arn.js';
-import { assert } from '../../core/assert.js';
 import { newCall } from '../../core/call.js';
 import { within } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { inspectClaim, verifyHsmIdentity } from '../../console/server/certificate-report.js';
 import type { ViewHandlers } from '../../console/server/page-actions.js';
-import type { DataPlane } from '../../hsm-users/data-plane.js';
 import { parsePrincipal } from '../../auth/principal.js';
-import { createAwsServices, type AwsOptions } from '../aws/services.js';
-import { summarizeKeyStores } from '../status.js';
 import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
 import { userViews } from './user-views.js';
-import type { ServiceViews } from './console-parts.js';
-
-interface ViewParts extends AwsOptions {
-  readonly dataPlane: DataPlane;
-}
+import type { ServiceViews, ViewParts } from './console-parts.js';
 
 /** The console's own actions (src/protocol/keyspan/console-api.ts). */
 export const createViews = (parts: ViewParts): ServiceViews => ({
@@ -26,9 +18,7 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
   ...userViews(parts.hsms.control),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),
-  KeyStoreList: async () => ({
-    stores: summarizeKeyStores(parts.kms, parts.hsms, parts.simulated()),
-  }),
+  KeyStoreList: async () => ({ stores: parts.listKeyStores() }),
   PrincipalList: async ({ account }) => {
     const { directory } = parts.callers;
     const arns = [...directory.users(account), ...directory.roles(account)].map(({ arn }) => arn);
@@ -48,15 +38,13 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
 });
 
 function callCloudHsm(parts: ViewParts): ViewHandlers['CloudHsmCall'] {
-  const service = createAwsServices(parts).services.find((one) => one.signingName === 'cloudhsm');
-  assert(service, 'the AWS endpoint serves CloudHSM');
   return async (
     { action, params, account = parts.hsms.account, region = parts.hsms.region },
     sourceIp,
   ) => {
     const origin = { sourceIp, isSecure: false, userAgent: 'keyspan-console' };
     const caller = { principal: parsePrincipal(rootArn(account)), region, origin };
-    const [operations, call] = [await service.load(), newCall()];
+    const [operations, call] = [await parts.cloudHsm.load(), newCall()];
     return await within(operations.perform(action, params, caller, call), call.deadline, action);
   };
 }

@@ -1,4 +1,5 @@
 import type { Events } from '../../audit/events.js';
+import type { EniLocation } from '../../cluster/records/eni-addresses.js';
 import { isExpected } from '../../cluster/sessions/wait-for-hsm.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { HsmId } from '../../core/ids.js';
@@ -17,7 +18,7 @@ import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';
 import type { ClientServices } from '../kms/kms-services.js';
 import { computeState } from '../status.js';
-import type { DaemonContext, EniLocation } from '../context.js';
+import type { DaemonContext } from '../context.js';
 import type { Member } from '../../cluster/records/member.js';
 
 export interface ClusterEnisOptions {

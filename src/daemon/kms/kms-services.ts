@@ -1,4 +1,4 @@
-import type { ClusterSet } from '../../cluster/clusters.js';
+import type { ClusterSet, ServedClusters } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
@@ -7,7 +7,7 @@ import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { CompletedRequests } from '../../websocket/idempotency.js';
 import type { KmsForwarder } from '../../aws/kms/following.js';
 import { Kms } from '../../aws/kms/kms.js';
-import type { HsmServices, ServedClusters } from '../clusters/startup.js';
+import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
 import { S3Service } from '../s3/s3-service.js';

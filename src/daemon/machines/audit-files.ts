@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/system/home.js';
+import type { Machine } from '../../machines/machine.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { Method } from '../../machines/peers/messages.js';
 import type { AuditChunk, AuditPosition } from '../../protocol/keyspan/machines.js';
-import type { Machine } from './machine.js';
 
 type Chunk = Omit<AuditChunk, 'machine'>;
 

@@ -1,3 +1,5 @@
+import type { Events } from '../../audit/events.js';
+import type { ServedClusters } from '../../cluster/clusters.js';
 import { fetchHsmStatus } from '../../cluster/records/member.js';
 import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
@@ -6,19 +8,17 @@ import {
   TrafficMeter,
   type TrafficReading,
 } from '../../console/server/traffic-meter.js';
+import type { Machine } from '../../machines/machine.js';
 import type { Method } from '../../machines/peers/messages.js';
 import { CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
-import type { ServedClusters } from '../clusters/startup.js';
 import type { ConsoleParts, ServiceViews } from '../console/console-parts.js';
-import type { DaemonContext } from '../context.js';
 import { VIEW } from './calls.js';
-import type { Machine } from './machine.js';
 
 const READ_TRAFFIC: Method<undefined, TrafficReading> = { name: 'read-traffic' };
 
 /** Lets this machine's console show the whole installation, and the others show this machine. */
 export function connectConsole(
-  { events }: DaemonContext,
+  { events }: { events: Events },
   machine: Machine,
   { clusters }: ServedClusters,
 ): Pick<ConsoleParts, 'loadViews' | 'readTraffic'> {

@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import type { ServedClusters } from '../../cluster/clusters.js';
 import { CloudHsmOpener } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { shownState } from '../../cluster/records/cluster-states.js';
 import { Secrets } from '../../cluster/records/secrets.js';
@@ -7,6 +8,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { FollowedClusters } from '../../machines/hsms/followed-clusters.js';
 import { forwardChanges } from '../../machines/hsms/forwarded-changes.js';
 import { faultHandlers } from '../../faults/server/fault-actions.js';
+import type { Machine } from '../../machines/machine.js';
 import { OperatorServer } from '../../operator/server.js';
 import { listTokens } from '../../operator/token-actions.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -15,7 +17,6 @@ import type { Store } from '../../store/store.js';
 import { daemonHandlers, listenForOperator } from '../operator-socket.js';
 import { createAwsServer, listenForAws } from '../aws/endpoint.js';
 import { createKmsService } from '../aws/services.js';
-import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import { prepareConsole } from '../console/startup.js';
 import type { DaemonContext } from '../context.js';
@@ -37,7 +38,6 @@ import { forwardOperator } from './forward-operator.js';
 import { serveHsmUsers } from './hsm-users.js';
 import { locateEni } from './locate-eni.js';
 import { serveLogs } from './log-hosts.js';
-import type { Machine } from './machine.js';
 import { completeStatus, machineMetrics } from './status.js';
 import { createStreamRelay } from './stream-relay.js';
 
@@ -74,7 +74,7 @@ export async function startFollower(
   const operator = new OperatorServer({ handlers, metrics: events.metrics, log });
   operator.add(faultHandlers(context.faults));
   operator.add(auditHandlers(config.home, machine));
-  serveLogs(context, machine);
+  serveLogs(context.config.home, context.events, machine);
   events.metrics.addSource(() => machineMetrics(machine));
   await listenForOperator(context, operator, clusters);
   const pkcs11 = await serveApplications(context, hsms, operator);
@@ -128,7 +128,7 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
     secrets: new Secrets(store, daemon.sealer),
     clock,
     simulated: () => clock.simulated(),
-    locateEni: (member) => locateEni(member, machine, daemon),
+    locateEni: (member) => locateEni(member, machine, daemon.config.bind),
     streamRelay: createStreamRelay(machine),
   };
 }

@@ -4,9 +4,9 @@ import { remainingMs } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
+import type { Machine } from '../../machines/machine.js';
 import { translateFor } from '../../machines/peers/leader-link.js';
 import { KMS, type Answer, type SentCall } from './calls.js';
-import type { Machine } from './machine.js';
 
 export function sendCall({ requestId, deadline, entry, identity }: Call): SentCall {
   return { requestId, timeoutMs: remainingMs(deadline), entry, identity };

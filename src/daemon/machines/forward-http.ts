@@ -12,8 +12,8 @@ import { readHead, type RequestHead } from '../../aws/endpoint/request-head.js';
 import { askToRetry } from '../../aws/endpoint/retry-later.js';
 import { isS3Request } from '../../aws/endpoint/s3-requests.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
+import type { Machine } from '../../machines/machine.js';
 import { AWS, CONFIRM } from './calls.js';
-import type { Machine } from './machine.js';
 
 /** The requests that a follower answers itself. KMS forwards its own changes. */
 const isOwn = (head: RequestHead): boolean =>

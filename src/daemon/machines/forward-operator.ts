@@ -4,6 +4,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { toFileError } from '../../core/text/input-file.js';
+import type { Machine } from '../../machines/machine.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import {
   OPERATOR_ACTIONS,
@@ -12,7 +13,6 @@ import {
 } from '../../protocol/keyspan/operator.js';
 import type { Seed } from '../seed/seed-file.js';
 import { OPERATOR, SEED } from './calls.js';
-import type { Machine } from './machine.js';
 
 /** Joining an HSM takes as long as its keys need, and the command has its own timeout. */
 const eventually = (): number => deadlineIn(LIMITS.operator_long_timeout_ms);

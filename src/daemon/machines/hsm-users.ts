@@ -1,19 +1,22 @@
 // HSM users on several machines (src/machines/DESIGN.md, "Logins").
+import type { Events } from '../../audit/events.js';
+import type { ServedClusters } from '../../cluster/clusters.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import type { Logger } from '../../core/system/log.js';
 import { ActionRunner, type EniDataPlane } from '../../hsm-users/data-plane.js';
 import { cryptography, type Cryptography } from '../../hsm-users/key-actions.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';
 import { CUT_OFF } from '../../machines/leases/read-lease.js';
 import { StoredLogins } from '../../machines/logins/stored-logins.js';
+import type { Machine } from '../../machines/machine.js';
 import { translateFor } from '../../machines/peers/leader-link.js';
-import type { ServedClusters } from '../clusters/startup.js';
-import type { DaemonContext } from '../context.js';
+import type { Store } from '../../store/store.js';
+import type { Cleanup } from '../cleanup.js';
 import { HSM_USER, sendChain } from './calls.js';
 import { receiveAnswer, sendCall } from './forward-calls.js';
-import type { Machine } from './machine.js';
 
 type Request = Parameters<EniDataPlane['perform']>;
 
@@ -21,7 +24,7 @@ const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'];
 
 /** The follower's data plane, which does cryptography itself and forwards all else. */
 export async function serveHsmUsers(
-  { store, events, cleanup }: DaemonContext,
+  { store, events, cleanup }: { store: Store; events: Events; cleanup: Cleanup },
   machine: Machine,
   { clusters }: ServedClusters,
 ): Promise<EniDataPlane> {
@@ -80,7 +83,7 @@ function forwardHsmUsers({ leader }: Machine): EniDataPlane {
 
 /** The leader's part: it withdraws the logins that are idle, or whose user has changed. */
 export function tendLogins(
-  { log, cleanup }: DaemonContext,
+  { log, cleanup }: { log: Logger; cleanup: Cleanup },
   stored: StoredLogins,
   { clusters, changes }: ServedClusters,
 ): void {

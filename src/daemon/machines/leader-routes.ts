@@ -5,6 +5,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CHANGE_CLUSTER, makeChange } from '../../machines/hsms/forwarded-changes.js';
 import { JOIN } from '../../machines/joining/admission.js';
+import type { Machine } from '../../machines/machine.js';
 import type { Method, Tunnel } from '../../machines/peers/messages.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { InstallationKey } from '../../store/sealed.js';
@@ -12,7 +13,6 @@ import type { DaemonContext } from '../context.js';
 import { applySeed } from '../seed/apply-seed.js';
 import * as calls from './calls.js';
 import type { Leadership } from './leader.js';
-import type { Machine } from './machine.js';
 
 /** Everything that the followers forward arrives here, and is confirmed before it is answered. */
 export class LeaderRoutes {

@@ -3,6 +3,7 @@ import { Secrets } from '../../cluster/records/secrets.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';
+import type { Machine } from '../../machines/machine.js';
 import { snapshotHandlers } from '../../operator/snapshot-actions.js';
 import { LeadingHost } from '../../machines/hsms/leading-host.js';
 import { removeMachine } from '../../machines/hsms/machine-removal.js';
@@ -21,7 +22,6 @@ import { WRITE_USAGE } from './calls.js';
 import { tendLogins } from './hsm-users.js';
 import { locateEni } from './locate-eni.js';
 import { listLogHosts } from './log-hosts.js';
-import type { Machine } from './machine.js';
 import { describeMachines } from './status.js';
 
 /** The leader's services during one term. */
@@ -93,7 +93,10 @@ async function createContext(
     ending,
     endpoints: [],
     isUnlisted: true,
-    locateEni: (member) => ({ ...locateEni(member, machine, daemon), listen: undefined }),
+    locateEni: (member) => ({
+      ...locateEni(member, machine, daemon.config.bind),
+      listen: undefined,
+    }),
     host: new LeadingHost(term, machine.roster, machine.access),
     listLogHosts: (local) => listLogHosts(machine, local),
     collectUsage: () => collectUsage(machine),

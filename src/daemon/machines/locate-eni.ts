@@ -1,7 +1,7 @@
+import type { EniLocation } from '../../cluster/records/eni-addresses.js';
 import type { Member } from '../../cluster/records/member.js';
 import { isLoopback } from '../../core/system/server.js';
-import type { DaemonContext, EniLocation } from '../context.js';
-import type { Machine } from './machine.js';
+import type { Machine } from '../../machines/machine.js';
 
 /**
  * An ENI listens on its HSM's machine. One with a loopback address could not be reached there, so
@@ -11,7 +11,7 @@ import type { Machine } from './machine.js';
 export function locateEni(
   { id, record: { eniIp } }: Member,
   { roster, record }: Machine,
-  { config: { bind } }: DaemonContext,
+  bind: string,
 ): EniLocation {
   const machine = roster.placement(id);
   const isHere = machine === record.id;

@@ -1,21 +1,22 @@
 // Each machine searches its own audit logs for the leader's CloudWatch Logs and CloudTrail.
+import type { Events } from '../../audit/events.js';
 import type { LogHost, LogHosts } from '../../aws/logs/log-host.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Home } from '../../core/system/home.js';
+import type { Machine } from '../../machines/machine.js';
 import type { Method } from '../../machines/peers/messages.js';
 import type { MachineRecord } from '../../machines/records/records.js';
-import type { DaemonContext } from '../context.js';
-import type { Machine } from './machine.js';
 
 const READ_LOGS: Method<{ operation: keyof LogHost; params: unknown }, unknown> = {
   name: 'read-logs',
 };
 
-export function serveLogs({ config, events }: DaemonContext, { server }: Machine): void {
+export function serveLogs(home: Home, events: Events, { server }: Machine): void {
   server.handle(READ_LOGS, async ({ operation, params }) => {
     const { createLocalHost } = await import('../../aws/logs/log-host.js');
-    return await createLocalHost(config.home, events)[operation](params as never);
+    return await createLocalHost(home, events)[operation](params as never);
   });
 }
 

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import type { KeyAndCertificate } from '../../cluster/trust/certificates.js';
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
@@ -19,39 +18,19 @@ import { REACH } from '../../machines/leases/barrier.js';
 import { CLOCK } from '../../machines/leases/fitness.js';
 import { alreadyRunning, ReadLease } from '../../machines/leases/read-lease.js';
 import { withCommit } from '../../machines/leases/stores.js';
+import type { Machine } from '../../machines/machine.js';
 import { issueCredentials } from '../../machines/peers/certificates.js';
 import { LeaderLink } from '../../machines/peers/leader-link.js';
 import { PeerServer } from '../../machines/peers/peer-server.js';
 import { Peers } from '../../machines/peers/peers.js';
-import { saveIdentity, type MachineIdentity } from '../../machines/records/identity.js';
+import { saveIdentity } from '../../machines/records/identity.js';
 import type { MachineRecord, PresenceRecord } from '../../machines/records/records.js';
 import { Roster } from '../../machines/records/roster.js';
-import type { Store } from '../../store/store.js';
 import { waitForAllCaches } from '../../store/watch-cache.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
 import { COMMIT } from './calls.js';
 import { readMachineOptions, type MachineOptions } from './options.js';
-
-/** The parts that make a daemon one of several machines. They last as long as the process. */
-export interface Machine {
-  readonly record: MachineRecord;
-  readonly identity: MachineIdentity;
-  readonly authority: KeyAndCertificate;
-  readonly shared: SharedDirectory | undefined;
-  /** for everything that the follower serves from; the leader makes its commits */
-  readonly store: Store;
-  readonly roster: Roster;
-  readonly catalog: ClusterCatalog;
-  readonly server: PeerServer;
-  readonly peers: Peers;
-  readonly leader: LeaderLink;
-  readonly lease: ReadLease;
-  readonly access: HsmAccess;
-  /** work that follows from the store's changes, which must be done before they count as applied */
-  readonly catchUps: (() => Promise<void>)[];
-  readonly reach: (revision: number) => Promise<void>;
-}
 
 /** The settings that change what clients see, whichever machine they ask. */
 const COMMON_SETTINGS = [

@@ -1,20 +1,21 @@
+import type { ServedClusters } from '../../cluster/clusters.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { TIMEOUT_ADVICE } from '../../core/timeouts.js';
 import { Election } from '../../machines/leases/election.js';
 import type { Term } from '../../machines/leases/term.js';
+import type { Machine } from '../../machines/machine.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { InstallationKey } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
-import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { Seed } from '../seed/seed-file.js';
 import { CONFIRM } from './calls.js';
 import { forwardSeed } from './forward-operator.js';
 import { lead } from './leader.js';
 import { LeaderRoutes } from './leader-routes.js';
-import { openMachine, stop, type Machine } from './machine.js';
+import { openMachine, stop } from './machine.js';
 import { startFollower } from './follower.js';
 
 const NO_CERTIFICATE =

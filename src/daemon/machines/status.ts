@@ -1,11 +1,11 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetricReading } from '../../audit/metrics.js';
+import type { Machine } from '../../machines/machine.js';
 import type { Roster } from '../../machines/records/roster.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { MachineStatus } from '../../protocol/keyspan/machines.js';
 import { OPERATOR } from './calls.js';
-import type { Machine } from './machine.js';
 
 /**
  * Adds the machines to a status, and warns of what keeps the promises from holding.

@@ -1,9 +1,9 @@
 import type { Duplex } from 'node:stream';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import type { Machine } from '../../machines/machine.js';
 import type { FindStream, Resumption, StreamRelay } from '../../websocket/application-streams.js';
 import type { Tunnel } from '../../machines/peers/messages.js';
 import { splice } from '../../machines/peers/tunnel-socket.js';
-import type { Machine } from './machine.js';
 
 const RESUME: Tunnel<Resumption> = { tunnel: 'resume-application' };
 

@@ -1,25 +1,33 @@
+import type { Events } from '../../audit/events.js';
 import type { ClusterSet } from '../../cluster/clusters.js';
 import type { Partition } from '../../cluster/partitions/partition.js';
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import type { Logger } from '../../core/system/log.js';
 import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { createToken } from '../../operator/token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import type { DaemonContext } from '../context.js';
+
+interface TokenParts {
+  readonly config: { readonly pkcs11Profile: string };
+  readonly ending: AbortController;
+  readonly events: Events;
+  readonly log: Logger;
+}
 
 /**
  * Creates the tokens that seeds and `--token` request, and remembers one of them for `keyspan env`.
  */
 export class SeededTokens {
-  readonly #context: DaemonContext;
+  readonly #context: TokenParts;
   readonly #clusters: ClusterSet;
   /** prevents concurrent requests from creating two tokens with the same label */
   readonly #lock = new ReadWriteLock();
   /** the first token of the most recent request; its PIN is kept only in memory */
   #named: { readonly serial: string; readonly pin: string } | undefined;
 
-  constructor(context: DaemonContext, clusters: ClusterSet) {
+  constructor(context: TokenParts, clusters: ClusterSet) {
     this.#context = context;
     this.#clusters = clusters;
   }

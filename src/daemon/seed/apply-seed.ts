@@ -1,4 +1,5 @@
 import type { Events } from '../../audit/events.js';
+import type { S3 } from '../../aws/s3/s3.js';
 import { wipe } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
@@ -13,7 +14,6 @@ import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { Callers } from '../kms/callers.js';
 import type { SeededTokens } from '../pkcs11/seeded-tokens.js';
-import type { S3Service } from '../s3/s3-service.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './seed-accounts.js';
 import type { SeededKey } from './seed-keys.js';
@@ -30,7 +30,7 @@ export interface SeedTarget {
   readonly served: {
     readonly kms: Pick<Kms, 'seedKey'>;
     readonly callers: Pick<Callers, 'directory'>;
-    readonly s3: Pick<S3Service, 'load'>;
+    readonly s3: { load(): Promise<S3> };
   };
   readonly tokens: Pick<SeededTokens, 'apply'>;
   /** the cluster that backs KMS, if there is one */
