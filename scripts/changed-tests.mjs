@@ -28,7 +28,7 @@ const TESTED_IN = [
   [/^src\/pkcs11\/[^/]+$|^src\/cluster\/objects\//, 'pkcs11/server/'],
   [/^src\/store\/etcd\//, 'conformance/store-etcd.'],
   [/^src\/faults\/(?!drill)/, 'faults/application-'],
-  [/^src\/daemon\/console\//, 'console/'],
+  [/^src\/machines\/(?:forwarding\/|machine\.)/, 'daemon/machines/follower.'],
   [/^src\/console\/pages\/audit\//, 'console/pages/access.'],
   [/^src\/console\/pages\/(?:cluster|initialization)\//, 'console/pages/clusters.'],
   [/^src\/console\/pages\/(?:connect|tokens|trace)\//, 'console/pages/applications.'],

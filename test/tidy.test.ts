@@ -106,6 +106,16 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   ),
   'console/server': rule('core protocol audit cluster operator'),
   'console/pages': rule('core protocol cluster/steps', 'preact @preact/signals'),
+  console: rule(
+    'core protocol settings auth audit cluster aws/endpoint aws/kms aws/s3 hsm-users operator ' +
+      'pkcs11/server pkcs11/trace pkcs11/check console/server installation/native',
+  ),
+  seeds: rule('core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator'),
+  snapshots: rule('core protocol store audit cluster aws/kms aws/s3 operator'),
+  'machines/forwarding': rule(
+    'core protocol store audit cluster aws/endpoint aws/kms aws/logs hsm-users operator ' +
+      'websocket console console/server seeds machines',
+  ),
   machines: rule('core protocol store hsm/supervision cluster'),
   settings: rule('core protocol'),
   daemon: rule(
@@ -113,6 +123,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
       `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
       `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch ` +
       'hsm-users operator websocket console/server faults/server testing/server ' +
+      'console seeds snapshots machines/forwarding ' +
       'cluster/steps installation/home installation/native',
   ),
   client: rule('core protocol', 'ws'),

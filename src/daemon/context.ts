@@ -9,7 +9,7 @@ import type { StreamRelay } from '../websocket/application-streams.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
-import type { Cleanup } from './cleanup.js';
+import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { CallFaults } from '../faults/server/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';

@@ -13,7 +13,7 @@ import { openAudit } from './home/audit-log.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
-import { warnOfSeed } from './seed/seed-warnings.js';
+import { warnOfSeed } from '../seeds/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
 
 export interface Daemon {

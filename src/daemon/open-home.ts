@@ -5,9 +5,9 @@ import { readVariable } from '../core/system/environment.js';
 import { removeHome } from '../installation/home/home-contents.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
-import { Cleanup } from './cleanup.js';
+import { Cleanup } from '../core/tasks/cleanup.js';
 import { invalidAccount, type DaemonConfig } from './config.js';
-import type { Seed } from './seed/seed-file.js';
+import type { Seed } from '../seeds/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
 import { locatePkcs11Port } from './pkcs11/port.js';
 import { openHomeStore, openLocalStore } from './home/home-store.js';
@@ -67,7 +67,7 @@ export const loadKey = ({ home }: DaemonConfig): Promise<InstallationKey> =>
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
 async function loadSeed(path: string, { arnAccount }: DaemonConfig): Promise<Seed> {
-  const seed = await (await import('./seed/seed-file.js')).readSeed(path);
+  const seed = await (await import('../seeds/seed-file.js')).readSeed(path);
   if (arnAccount === undefined) return seed;
   if (!seed.isOfLocalKms) throw invalidAccount();
   return { ...seed, keys: seed.keys.map((key) => ({ ...key, arnAccount })) };

@@ -13,7 +13,7 @@ import { hsmHandlers } from '../operator/hsm-actions.js';
 import { keyHandlers } from '../operator/key-actions.js';
 import { MetricsServer } from '../operator/metrics.js';
 import { policyHandlers } from '../operator/policy-actions.js';
-import { snapshotHandlers, type SnapshotAction } from '../operator/snapshot-actions.js';
+import { snapshotHandlers, type SnapshotAction } from '../snapshots/snapshot-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import type { MachineResults } from '../protocol/keyspan/machines.js';
@@ -23,8 +23,8 @@ import type { DaemonContext } from './context.js';
 import { drillHandlers } from '../faults/server/drill-actions.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
-import { seedHandlers, type SeedTarget } from './seed/apply-seed.js';
-import { InstallationSnapshots } from './snapshots/installation-snapshots.js';
+import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
+import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */

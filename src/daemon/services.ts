@@ -13,16 +13,16 @@ import {
   waitForOtherClusters,
   type HsmServices,
 } from './clusters/startup.js';
-import type { ServiceViews } from './console/console-parts.js';
-import { prepareConsole } from './console/startup.js';
+import type { ServiceViews } from '../console/views/console-parts.js';
+import { prepareConsole } from '../console/startup.js';
 import type { DaemonContext } from './context.js';
 import { prepareEnis } from './enis/enis.js';
 import { openKmsServices, type LeaderServices } from './kms/kms-services.js';
 import { openPkcs11 } from './pkcs11/endpoint.js';
 import { openPkcs11Port } from './pkcs11/port.js';
 import { createTracing } from './pkcs11/tracing.js';
-import { applySeed, type SeedTarget } from './seed/apply-seed.js';
-import type { Seed } from './seed/seed-file.js';
+import { applySeed, type SeedTarget } from '../seeds/apply-seed.js';
+import type { Seed } from '../seeds/seed-file.js';
 import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status.js';
 import { XksEndpoint } from './xks/endpoint.js';
 
@@ -91,7 +91,7 @@ export async function startServices(
   await others;
   const parts = { ...context, ...served, hsms, operator, dataPlane, status };
   const loadViews = async (): Promise<ServiceViews> =>
-    (await import('./console/views.js')).createViews({
+    (await import('../console/views/views.js')).createViews({
       ...parts,
       cloudHsm: createCloudHsmService(parts),
       listKeyStores: () => summarizeKeyStores(served.kms, hsms, context.simulated()),

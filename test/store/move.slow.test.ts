@@ -1,6 +1,6 @@
 import { cpSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Cleanup } from '../../src/daemon/cleanup.js';
+import { Cleanup } from '../../src/core/tasks/cleanup.js';
 import type { DaemonConfig } from '../../src/daemon/config.js';
 import { openHomeStore } from '../../src/daemon/home/home-store.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';

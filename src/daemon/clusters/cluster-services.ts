@@ -13,7 +13,7 @@ import type { ClusterId } from '../../core/ids.js';
 import type { Logger } from '../../core/system/log.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
-import type { Cleanup } from '../cleanup.js';
+import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
 import { loadAddressBlock, ensureAuthorities } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';

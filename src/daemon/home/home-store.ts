@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { decodeLocation, encodeLocation, LOCATION_KEY } from '../../store/location.js';
 import { openStore } from '../../store/open.js';
 import type { Store } from '../../store/store.js';
-import type { Cleanup } from '../cleanup.js';
+import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
 
 function refuse(message: string): never {

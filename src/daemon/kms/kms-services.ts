@@ -12,7 +12,7 @@ import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
 import { S3Service } from '../s3/s3-service.js';
 import { readAttestationRoots } from './attestation-roots.js';
-import { Callers } from './callers.js';
+import { Callers } from '../../auth/callers.js';
 import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 

@@ -11,7 +11,7 @@ import { LOCATION_KEY } from '../../store/location.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { saveInstallationKey } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
-import type { Cleanup } from '../cleanup.js';
+import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
 import { openHomeStore } from '../home/home-store.js';
 import { readMachineOptions, type MachineOptions } from './options.js';

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';
 import type { Machine } from '../../machines/machine.js';
-import { snapshotHandlers } from '../../operator/snapshot-actions.js';
+import { snapshotHandlers } from '../../snapshots/snapshot-actions.js';
 import { LeadingHost } from '../../machines/hsms/leading-host.js';
 import { removeMachine } from '../../machines/hsms/machine-removal.js';
 import { tendMachines } from '../../machines/hsms/placement.js';
@@ -14,15 +14,15 @@ import { Barrier } from '../../machines/leases/barrier.js';
 import { Fitness } from '../../machines/leases/fitness.js';
 import type { Term } from '../../machines/leases/term.js';
 import { StoredLogins } from '../../machines/logins/stored-logins.js';
-import { Cleanup } from '../cleanup.js';
+import { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonContext, DaemonState } from '../context.js';
 import { OperatorClock } from '../operator-clock.js';
 import { startJobs, startServices, type Services } from '../services.js';
-import { WRITE_USAGE } from './calls.js';
-import { tendLogins } from './hsm-users.js';
-import { locateEni } from './locate-eni.js';
-import { listLogHosts } from './log-hosts.js';
-import { describeMachines } from './status.js';
+import { WRITE_USAGE } from '../../machines/forwarding/calls.js';
+import { tendLogins } from '../../machines/forwarding/hsm-users.js';
+import { locateEni } from '../../machines/hsms/locate-eni.js';
+import { listLogHosts } from '../../machines/forwarding/log-hosts.js';
+import { describeMachines } from '../../machines/forwarding/status.js';
 
 /** The leader's services during one term. */
 export interface Leadership extends Services {

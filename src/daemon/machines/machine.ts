@@ -29,7 +29,7 @@ import { Roster } from '../../machines/records/roster.js';
 import { waitForAllCaches } from '../../store/watch-cache.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
-import { COMMIT } from './calls.js';
+import { COMMIT } from '../../machines/forwarding/calls.js';
 import { readMachineOptions, type MachineOptions } from './options.js';
 
 /** The settings that change what clients see, whichever machine they ask. */

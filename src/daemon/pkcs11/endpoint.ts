@@ -10,7 +10,7 @@ import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { DefaultToken } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
-import { SeededTokens } from './seeded-tokens.js';
+import { SeededTokens } from '../../seeds/seeded-tokens.js';
 import { showToken } from './show-token.js';
 import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
 

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { forwardHttp } from '../../../src/daemon/machines/forward-http.js';
+import { forwardHttp } from '../../../src/machines/forwarding/forward-http.js';
 import { awsRequest, wire } from '../../support/aws/aws-request.js';
 import { signedHeaders, type SigningOptions } from '../../support/aws/sigv4-signer.js';
 import { keyspan } from '../../support/daemon/command.js';

@@ -5,7 +5,7 @@ import { connect, type AddressInfo, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { forwardHttp } from '../../../src/daemon/machines/forward-http.js';
+import { forwardHttp } from '../../../src/machines/forwarding/forward-http.js';
 import { wire, type AwsResponse } from '../../support/aws/aws-request.js';
 import { ACCOUNT, allow, policy } from '../../support/aws/s3-scene.js';
 import { presigned, signedHeaders, type SigningOptions } from '../../support/aws/sigv4-signer.js';

@@ -7,7 +7,7 @@ import { Secrets } from '../../../src/cluster/records/secrets.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newRequestId } from '../../../src/core/ids.js';
-import { Cleanup } from '../../../src/daemon/cleanup.js';
+import { Cleanup } from '../../../src/core/tasks/cleanup.js';
 import {
   openClusterServices,
   type ClusterServices,

@@ -1,0 +1,69 @@
+import { StoredAccessKeys, type AccessKeyPair } from './callers/access-keys.js';
+import { PermissiveKeys, CallerKeys } from './callers/caller-keys.js';
+import { Directory } from './directory/directory.js';
+import { Sessions } from './callers/sessions.js';
+import type { Sealer } from '../store/sealed.js';
+import type { Store } from '../store/store.js';
+
+export interface CallersOptions {
+  readonly store: Store;
+  readonly sealer: Sealer;
+  /** the account whose root initially has an access key */
+  readonly account: string;
+  /** the region assumed for unsigned requests when `auth` is `any` */
+  readonly region: string;
+  /** the root's access key, if configured */
+  readonly accessKey?: AccessKeyPair | undefined;
+  /**
+   * with `any`, unknown access keys and unsigned requests are treated as root without verification
+   */
+  readonly auth: 'verify' | 'any';
+  /** real time in milliseconds since 1970 */
+  readonly real: () => number;
+}
+
+/** The credentials that callers can sign with, and the policies of their principals. */
+export class Callers implements AsyncDisposable {
+  readonly keys: CallerKeys;
+  readonly directory: Directory;
+  readonly sessions: Sessions;
+  readonly acceptsAny: boolean;
+  readonly real: () => number;
+
+  private constructor(directory: Directory, options: CallersOptions) {
+    const { sealer, account, region, auth, real } = options;
+    this.directory = directory;
+    this.acceptsAny = auth === 'any';
+    this.real = real;
+    this.sessions = new Sessions({
+      sealer,
+      real,
+      findId: (principal) => directory.findId(principal),
+    });
+    const { keys } = directory;
+    this.keys = this.acceptsAny
+      ? new PermissiveKeys(keys, this.sessions, { account, region })
+      : new CallerKeys(keys, this.sessions);
+  }
+
+  /** @throws StoreClosed, StoreFailed */
+  static async open(options: CallersOptions): Promise<Callers> {
+    const { store, sealer, account, accessKey: configured } = options;
+    const keys = await StoredAccessKeys.open({ store, sealer, account, configured });
+    try {
+      return new Callers(await Directory.open(store, keys), options);
+    } catch (error) {
+      await keys[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  rootAccessKey(): AccessKeyPair {
+    return this.directory.keys.root();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.directory[Symbol.asyncDispose]();
+    await this.directory.keys[Symbol.asyncDispose]();
+  }
+}

@@ -1,0 +1,29 @@
+// Forwards the requests that a follower has already authenticated.
+import type { Call } from '../../core/call.js';
+import { remainingMs } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { needsLeader, type KmsForwarder } from '../../aws/kms/following.js';
+import { CUT_OFF } from '../leases/read-lease.js';
+import type { Machine } from '../machine.js';
+import { translateFor } from '../peers/leader-link.js';
+import { KMS, type Answer, type SentCall } from './calls.js';
+
+export function sendCall({ requestId, deadline, entry, identity }: Call): SentCall {
+  return { requestId, timeoutMs: remainingMs(deadline), entry, identity };
+}
+
+export function receiveAnswer({ result, servedBy }: Answer, call: Call): Answer['result'] {
+  if (servedBy !== undefined) call.servedBy = servedBy;
+  return result;
+}
+
+export const forwardKms =
+  ({ leader, lease }: Machine): KmsForwarder =>
+  (request) => {
+    if (!lease.isHeld) return Promise.reject(new KeyspanError('KMSInternalException', CUT_OFF));
+    if (!needsLeader(request)) return undefined;
+    const { call } = request;
+    return leader
+      .call(KMS, { ...request, call: sendCall(call) }, call.deadline)
+      .then((answer) => receiveAnswer(answer, call), translateFor('kms'));
+  };

@@ -1,0 +1,174 @@
+import type { Events } from '../audit/events.js';
+import type { S3 } from '../aws/s3/s3.js';
+import { wipe } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
+import { deadlineIn, pause } from '../core/deadline.js';
+import { KeyspanError, isKeyspanError } from '../core/errors.js';
+import { newRequestId } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import type { Logger } from '../core/system/log.js';
+import type { OperatorHandlers } from '../operator/server.js';
+import { seedPrincipals } from '../auth/directory/seed.js';
+import type { Kms } from '../aws/kms/kms.js';
+import { simulatedSeconds } from '../aws/kms/records/records.js';
+import type { SeedResult } from '../protocol/keyspan/operator.js';
+import type { Callers } from '../auth/callers.js';
+import type { SeededTokens } from './seeded-tokens.js';
+import type { Seed } from './seed-file.js';
+import type { SeededAccounts } from './seed-accounts.js';
+import type { SeededKey } from './seed-keys.js';
+import { warnOfSeed } from './seed-warnings.js';
+
+/** The default account and region. */
+interface AccountRegion {
+  readonly account: string;
+  readonly region: string;
+}
+
+/** The installation that receives a seed. */
+export interface SeedTarget {
+  readonly served: {
+    readonly kms: Pick<Kms, 'seedKey'>;
+    readonly callers: Pick<Callers, 'directory'>;
+    readonly s3: { load(): Promise<S3> };
+  };
+  readonly tokens: Pick<SeededTokens, 'apply'>;
+  /** the cluster that backs KMS, if there is one */
+  readonly own: AccountRegion | undefined;
+  readonly config: AccountRegion;
+  readonly clock: Clock;
+  /** when aborted, seeding stops after the keys in progress */
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+  readonly events: Pick<Events, 'operatorEvent'>;
+}
+
+/** The operator handlers that apply a seed, or only tokens, to a running daemon. */
+export const seedHandlers = (target: SeedTarget): Pick<OperatorHandlers, 'Seed' | 'TokenSeed'> => ({
+  TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
+  Seed: async ({ path }) => {
+    const seed = await (await import('./seed-file.js')).readSeed(path);
+    const warning = warnOfSeed(seed).join('\n');
+    return { ...(await applySeed(seed, target)), ...(warning && { warning }) };
+  },
+});
+
+/**
+ * Creates whatever in a seed is missing, with many keys in parallel, and then wipes the key
+ * material. It is idempotent even after an interruption, because each key is created in one commit.
+ * @throws KeyspanError the error of the first key that fails, identifying that key
+ */
+export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedResult> {
+  try {
+    if (seed.keys.length > 0 && !target.own) {
+      const message = 'The seed has keys, but this installation has no cluster of its own.';
+      throw new KeyspanError('KeyspanConfig', message);
+    }
+    // tokens come first, because the profile may refuse them
+    const tokens = seed.tokens?.length ? await target.tokens.apply(seed.tokens) : undefined;
+    await seedAccounts(seed.accounts, target);
+    const result = { ...(await seedKeys(seed.keys, target)), ...(tokens && { tokens }) };
+    await createBuckets(seed, target);
+    // the daemon is stopping, so the seed may be incomplete
+    if (target.signal.aborted) return result;
+    target.log.info(result, 'applied the seed');
+    target.events.operatorEvent({ action: 'seed' });
+    return result;
+  } catch (error) {
+    // some principals and keys may have been created before the failure
+    const code = isKeyspanError(error) ? error.code : 'InternalFailure';
+    target.events.operatorEvent({ action: 'seed', code });
+    throw error;
+  } finally {
+    for (const { materials } of seed.keys) wipe(...materials);
+  }
+}
+
+async function seedAccounts(
+  accounts: SeededAccounts,
+  { served, clock }: SeedTarget,
+): Promise<void> {
+  if (Object.values(accounts).every((kind) => kind.length === 0)) return;
+  try {
+    await seedPrincipals(served.callers.directory, accounts, simulatedSeconds(clock));
+  } catch (error) {
+    throw withPath(error, 'accounts');
+  }
+}
+
+async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promise<void> {
+  if (buckets.length === 0) return;
+  const { account, region } = target.own ?? target.config;
+  const { context } = await target.served.s3.load();
+  const { seedBuckets } = await import('./seed-buckets.js');
+  const usual = { account, region, createdAt: context.simulated() };
+  await seedBuckets(context.buckets, buckets, usual, target.log);
+}
+
+async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise<SeedResult> {
+  const result = { made: 0, present: 0 };
+  let next = 0;
+  let failure: unknown;
+  const work = async (): Promise<void> => {
+    while (next < keys.length && failure === undefined && !target.signal.aborted) {
+      const at = next;
+      next += 1;
+      try {
+        result[await seedKeyWithRetries(keys[at] as SeededKey, target)] += 1;
+      } catch (error) {
+        failure ??= withPath(error, keys[at]?.place ?? `keys[${at}]`);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: LIMITS.seed_keys_concurrent_max }, work));
+  if (failure !== undefined) throw failure;
+  return result;
+}
+
+/** Transient errors: HSMs may be briefly unavailable while they create thousands of keys. */
+const TRANSIENT: ReadonlySet<string> = new Set([
+  'DependencyTimeoutException',
+  'KeyUnavailableException',
+  'KMSInternalException',
+  'ThrottlingException',
+]);
+
+async function seedKeyWithRetries(key: SeededKey, target: SeedTarget): Promise<'made' | 'present'> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await seedKey(key, target);
+    } catch (error) {
+      const isTransient =
+        isKeyspanError(error) && TRANSIENT.has(error.code) && !target.signal.aborted;
+      if (!isTransient || attempt >= LIMITS.seed_attempts_max) throw error;
+      await pause(LIMITS.seed_retry_ms);
+    }
+  }
+}
+
+/** Creates a key, then its replicas. */
+async function seedKey(
+  { replicaRegions = [], ...key }: SeededKey,
+  { served, own, config }: SeedTarget,
+): Promise<'made' | 'present'> {
+  const { account, region } = own ?? config;
+  const primary = { account, region, ...key };
+  const replicas = replicaRegions.map((one) => ({
+    ...primary,
+    region: one,
+    primaryRegion: primary.region,
+  }));
+  let outcome: 'made' | 'present' = 'present';
+  for (const seed of [primary, ...replicas]) {
+    const deadline = deadlineIn(LIMITS.work_timeout_ms);
+    const made = await served.kms.seedKey(seed, { requestId: newRequestId(), deadline });
+    if (made === 'made') outcome = made;
+  }
+  return outcome;
+}
+
+function withPath(error: unknown, at: string): unknown {
+  if (!isKeyspanError(error)) return error;
+  const message = `The seed cannot be used: ${at}: ${error.message}`;
+  return new KeyspanError(error.code, message, { cause: error });
+}

@@ -1,0 +1,95 @@
+import { KeyspanError } from '../core/errors.js';
+import { FileError, readInputBytes } from '../core/text/input-file.js';
+import { decodeText, InputError } from '../core/text/input-text.js';
+import { LIMITS } from '../core/limits.js';
+import { strictObject } from '../protocol/file-schemas.js';
+import { tokenSpecs, type TokenSpec } from '../protocol/keyspan/token-specs.js';
+import { SchemaError, optional, orElse } from '../protocol/schema.js';
+import { parseInputYaml } from '../core/text/input-yaml.js';
+import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
+import { readAccounts, type SeededAccounts } from './seed-accounts.js';
+import type { SeededBucket } from './seed-buckets.js';
+import { readKeys, type SeededKey } from './seed-keys.js';
+
+/**
+ * The contents of a seed file; docs/seeds.md describes the format. Errors name fields but never
+ * quote values, which may be secret.
+ */
+export interface Seed {
+  readonly accounts: SeededAccounts;
+  readonly keys: readonly SeededKey[];
+  readonly tokens?: readonly TokenSpec[];
+  readonly buckets?: readonly SeededBucket[];
+  readonly isOfLocalKms?: true;
+}
+
+const SECTIONS = {
+  accounts: orElse(readAccounts, readAccounts({})),
+  keys: orElse(readKeys, []),
+  tokens: optional(tokenSpecs),
+};
+
+/** S3's code is loaded only for a seed that has buckets. */
+async function readSections(value: unknown): Promise<Seed> {
+  const hasBuckets = Object.hasOwn(Object(value) as object, 'buckets');
+  const buckets = hasBuckets ? (await import('./seed-buckets.js')).readBuckets : () => [];
+  return strictObject({ ...SECTIONS, buckets: optional(buckets) })(value);
+}
+
+/**
+ * Reads a seed file. The caller wipes the key material.
+ * @throws KeyspanConfig with the location of the error
+ */
+export async function readSeed(path: string): Promise<Seed> {
+  try {
+    return await parseSeed(decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes)));
+  } catch (cause) {
+    const message = cause instanceof FileError ? cause.reason : (cause as Error).message;
+    throw new KeyspanError('KeyspanConfig', `The seed ${path} cannot be used: ${message}`, {
+      cause,
+    });
+  }
+}
+
+/** @throws KeyspanConfig with the location of the error */
+export async function parseSeed(content: string): Promise<Seed> {
+  try {
+    const value = (await parseInputYaml(content)) ?? {};
+    if (isLocalKmsSeed(value)) return await parseLocalKmsSeed(content);
+    return await readSections(dropIgnoredSections(value));
+  } catch (error) {
+    if (error instanceof InputError) throw refused(error.message);
+    if (!(error instanceof SchemaError)) throw error;
+    const { path, what } = error;
+    const hint = what === 'must be a string' ? ': numbers, true and false need quotes' : '';
+    throw refused(path.length === 0 ? `it ${what}` : `${formatPath(path)}: ${what}${hint}`);
+  }
+}
+
+async function parseLocalKmsSeed(content: string): Promise<Seed> {
+  const value = dropIgnoredSections(await parseInputYaml(content, 'failsafe'));
+  return { accounts: readAccounts({}), keys: readLocalKmsSeed(value), isOfLocalKms: true };
+}
+
+/** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */
+function dropIgnoredSections(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  const fields = Object.entries(value);
+  return Object.fromEntries(fields.filter(([name, one]) => one !== null && !name.startsWith('x-')));
+}
+
+const refused = (message: string): KeyspanError => new KeyspanError('KeyspanConfig', message);
+
+const INDEX = /^\d{1,5}$/;
+const NAME_MAX_CHARS = 64;
+
+/** Formats a path, for example as `keys[2].material`. */
+function formatPath(path: readonly string[]): string {
+  return path
+    .map((field, at) => {
+      if (at > 0 && INDEX.test(field)) return `[${field}]`;
+      const name = field.replaceAll(/[^\w:/@+=.-]/g, '?').slice(0, NAME_MAX_CHARS);
+      return at === 0 ? name : `.${name}`;
+    })
+    .join('');
+}

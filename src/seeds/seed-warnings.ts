@@ -1,0 +1,29 @@
+import { isKmsKeyId } from '../core/ids.js';
+import type { Seed } from './seed-file.js';
+
+const IDS_SHOWN_MAX = 5;
+
+/** What is probably a mistake in a seed, or would not work on AWS. */
+export function warnOfSeed({ accounts, keys, tokens = [], buckets = [] }: Seed): string[] {
+  // an empty seed is usually the wrong file, or the output of a script that failed
+  if ([...Object.values(accounts), keys, tokens, buckets].every((part) => part.length === 0)) {
+    return ['Warning: the seed is empty. It has no accounts, keys, tokens or buckets to create.'];
+  }
+  const warnings: string[] = [];
+  const free = keys.map(({ id }) => id).filter((id): boolean => !isKmsKeyId(id));
+  if (free.length > 0) {
+    const more = free.length > IDS_SHOWN_MAX ? ` and ${free.length - IDS_SHOWN_MAX} more` : '';
+    const shown = free.slice(0, IDS_SHOWN_MAX).join(', ');
+    warnings.push(
+      `Warning: AWS's key ids are UUIDs in lower case, unlike the seed's ${shown}${more}.`,
+    );
+  }
+  const arnAccount = keys[0]?.arnAccount;
+  if (arnAccount !== undefined) {
+    warnings.push(
+      `Warning: AWS's accounts have twelve digits, so ${arnAccount} appears only in the ARNs of ` +
+        "the seed's keys. They belong to the installation's account, like everything else.",
+    );
+  }
+  return warnings;
+}

@@ -1,0 +1,26 @@
+import type { OperatorResults } from '../protocol/keyspan/operator.js';
+import type { OperatorHandlers } from '../operator/server.js';
+
+export type SnapshotAction = 'SnapshotTake' | 'SnapshotList' | 'SnapshotRestore' | 'SnapshotDelete';
+
+interface Snapshots {
+  take(): Promise<OperatorResults['SnapshotTake']>;
+  list(): OperatorResults['SnapshotList']['snapshots'];
+  restore(id: string): Promise<OperatorResults['SnapshotRestore']>;
+  delete(id: string): void;
+}
+
+/** The operator's actions on snapshots. */
+export function snapshotHandlers(
+  snapshots: () => Snapshots,
+): Pick<OperatorHandlers, SnapshotAction> {
+  return {
+    SnapshotTake: () => snapshots().take(),
+    SnapshotList: async () => ({ snapshots: snapshots().list() }),
+    SnapshotRestore: ({ id }) => snapshots().restore(id),
+    SnapshotDelete: async ({ id }) => {
+      snapshots().delete(id);
+      return { id };
+    },
+  };
+}
