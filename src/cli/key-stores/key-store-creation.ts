@@ -1,3 +1,4 @@
+import { createCloudHsmStore, describeExternalStore } from '../../cluster/steps/key-store-steps.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
@@ -64,9 +65,7 @@ async function createExternal(
   const { endpoint, uriPath, accessKeyId, secretAccessKey } = readProxyAccess({ url, credential });
   const steps = new AwsSteps(options, status, { account: status.account, region });
   const created = await steps.kms('CreateCustomKeyStore', {
-    CustomKeyStoreName: name,
-    CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
-    XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+    ...describeExternalStore(name),
     XksProxyUriEndpoint: endpoint,
     XksProxyUriPath: uriPath,
     XksProxyAuthenticationCredential: new ShownAs(
@@ -97,24 +96,18 @@ async function createOnCluster(
   const isUserReady = hasUser && options.passwordFile !== undefined && !namesAdmin;
   using passwords = new Passwords();
   await using admin = isUserReady ? undefined : await logInAdmin(onCluster, passwords);
-  // the store comes first: KMS refuses a cluster whose kmsuser another store depends on
-  const created = await steps.kms('CreateCustomKeyStore', {
-    CustomKeyStoreName: options.name,
-    CloudHsmClusterId: cluster.id,
-    TrustAnchorCertificate: new ShownAs(shellWord(`file://${caFile}`), trustAnchor),
-    KeyStorePassword: hidePassword(password),
+  const id = await createCloudHsmStore(steps, {
+    name: options.name,
+    cluster: cluster.id,
+    trustAnchor: new ShownAs(shellWord(`file://${caFile}`), trustAnchor),
+    password: hidePassword(password),
+    existing: status.keyStores ?? [],
+    setUpUser: async (store) => {
+      const finish = `keyspan key-store connect ${store} --reset-password`;
+      using _ = explainInterrupt(`${store} was created. To finish it, run: ${finish}`);
+      if (admin) await setUpKmsUser(steps, admin, password);
+    },
   });
-  const id = created['CustomKeyStoreId'] as string;
-  try {
-    const finish = `keyspan key-store connect ${id} --reset-password`;
-    using _ = explainInterrupt(`${id} was created. To finish it, run: ${finish}`);
-    if (admin) await setUpKmsUser(steps, admin, password);
-  } catch (error) {
-    // a store that cannot connect would keep the name and the cluster from a second attempt
-    const isNew = !status.keyStores?.some((store) => store.id === id);
-    if (isNew) await steps.kms('DeleteCustomKeyStore', { CustomKeyStoreId: id });
-    throw error;
-  }
   return { steps, id };
 }
 

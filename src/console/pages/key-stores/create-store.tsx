@@ -8,7 +8,7 @@ import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { AdminHint } from '../users/admin-hint.js';
 import { useProxyFields } from './proxy-fields.js';
-import { createCloudHsmStore, createExternalStore } from './store-actions.js';
+import { createExternalStore, createStoreOnCluster } from './store-actions.js';
 
 const KINDS = [
   ['cloudhsm', 'CloudHSM: your own cluster'],
@@ -57,7 +57,7 @@ function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: rea
   return (
     <ActionForm
       submit="Create the key store"
-      action={createCloudHsmStore(cluster, name, passwords)}
+      action={createStoreOnCluster(cluster, name, passwords)}
       blocked={findObstacle(cluster)}
       onDone={onDone}
     >

@@ -1,3 +1,8 @@
+import {
+  createCloudHsmStore,
+  describeExternalStore,
+  type KeyStoreSteps,
+} from '../../../cluster/steps/key-store-steps.js';
 import { toCliName } from '../../../protocol/aws/cli-names.js';
 import { KMS_USER, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { waitFor, type Action } from '../state/actions.js';
@@ -114,33 +119,27 @@ export const changeKmsUser = (
  * @param passwords.admin if given, `kmsuser` is created too
  * @returns an action whose result is the store's id
  */
-export function createCloudHsmStore(
+export function createStoreOnCluster(
   cluster: Cluster,
   name: string,
   passwords: { admin: string | undefined; kmsuser: string },
 ): Action<string> {
   const { admin, kmsuser } = passwords;
-  const create = async (): Promise<string> => {
+  const steps: KeyStoreSteps = {
+    kms: (action, params) => call('KmsCall', { action, params, ...callerAt(cluster) }),
+  };
+  const create = async (session?: string): Promise<string> => {
     const { certificates } = await call('InspectClaim', { cluster: cluster.id });
     const anchors = certificates.slice(1).map(({ pem }) => pem);
-    const settings = plain({
-      CustomKeyStoreName: name,
-      CloudHsmClusterId: cluster.id,
-      TrustAnchorCertificate: anchors.join(''),
+    return await createCloudHsmStore(steps, {
+      name,
+      cluster: cluster.id,
+      trustAnchor: anchors.join(''),
+      password: kmsuser,
+      existing: (await call('KeyStoreList', {})).stores,
+      setUpUser: async () =>
+        session && (await call('UserCreate', { session, ...KMS_USER, password: kmsuser })),
     });
-    const created = await storeAction(cluster, 'Create', settings, password(kmsuser)).run();
-    return created['CustomKeyStoreId'] as string;
-  };
-  // as in the command, a failure leaves neither the store nor the user behind
-  const createWithUser = async (session: string): Promise<string> => {
-    const CustomKeyStoreId = await create();
-    try {
-      await call('UserCreate', { session, ...KMS_USER, password: kmsuser });
-    } catch (error) {
-      await storeAction(cluster, 'Delete', plain({ CustomKeyStoreId })).run();
-      throw error;
-    }
-    return CustomKeyStoreId;
   };
   const flags =
     sh`--cluster ${cluster.id} --no-connect --password-file <(echo "$KMSUSER_PASSWORD")` +
@@ -148,17 +147,13 @@ export function createCloudHsmStore(
   const login = { cluster: cluster.id, username: 'admin', role: 'admin' } as const;
   return {
     command: `keyspan key-store create ${withOperand(name || 'NAME', flags)}`,
-    run: admin === undefined ? create : () => withLogin(login, admin, createWithUser),
+    run: () => (admin === undefined ? create() : withLogin(login, admin, create)),
   };
 }
 
 /** @returns an action whose result is the store's id */
 export function createExternalStore(name: string, proxy: Proxy): Action<string> {
-  const kind = plain({
-    CustomKeyStoreName: name,
-    CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
-    XksProxyConnectivity: 'PUBLIC_ENDPOINT',
-  });
+  const kind = plain(describeExternalStore(name));
   const place = installation.value as Place;
   const { command, run } = storeAction(place, 'Create', kind, address(proxy), credential(proxy));
   return { command, run: async () => (await run())['CustomKeyStoreId'] as string };
