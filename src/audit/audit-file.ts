@@ -1,5 +1,4 @@
 import { open, readFile, rename, stat, type FileHandle } from 'node:fs/promises';
-import { join } from 'node:path';
 import {
   CHAIN_BEGIN,
   readContinued,
@@ -10,6 +9,7 @@ import {
   type ChainHead,
 } from '../core/audit-seal.js';
 import { LIMITS } from '../core/limits.js';
+import { auditPath } from '../core/system/log-paths.js';
 
 const NEWLINE = 0x0a;
 /**
@@ -30,10 +30,6 @@ export interface FileTail {
   /** the last line is incomplete */
   readonly isTorn: boolean;
 }
-
-/** The path of the audit file that was current `age` rotations ago. */
-export const auditPath = (directory: string, age: number): string =>
-  join(directory, age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
 /** The current file of an audit log. Each append is all or nothing. */
 export class AuditFile {

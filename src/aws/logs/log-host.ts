@@ -1,10 +1,8 @@
-import { auditPath } from '../../audit/audit-file.js';
 import type { Events } from '../../audit/events.js';
-import { LogFiles } from '../../audit/log-files.js';
+import { LogFiles } from '../../core/system/log-files.js';
 import type { HsmId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
 import { hsmAuditPath, type Home } from '../../core/system/home.js';
-import { auditFile } from '../../protocol/hsm/audit.js';
+import { listAuditPaths, listHsmAuditPaths } from '../../core/system/log-paths.js';
 import { searchHistory, type HistoryEvent, type HistoryQuery } from './event-history.js';
 import {
   searchStream,
@@ -29,12 +27,9 @@ export interface LogHost {
 /** The machines of an installation, by their ids. */
 export type LogHosts = ReadonlyMap<string, LogHost>;
 
-const openFiles = (count: number, getPath: (age: number) => string): Promise<LogFiles> =>
-  LogFiles.open(Array.from({ length: count }, (_, age) => getPath(age)));
-
 export function createLocalHost(home: Home, events: Pick<Events, 'flushed'>): LogHost {
   const openStream = (hsm: HsmId): Promise<LogFiles> =>
-    openFiles(LIMITS.hsm_audit_files_max, (age) => auditFile(hsmAuditPath(home, hsm), age));
+    LogFiles.open(listHsmAuditPaths(hsmAuditPath(home, hsm)));
   return {
     async summarize(hsms) {
       const summaries: (StreamSummary | undefined)[] = [];
@@ -51,9 +46,7 @@ export function createLocalHost(home: Home, events: Pick<Events, 'flushed'>): Lo
     async searchHistory(query) {
       // so that a test finds the request that it has just made
       if (query.from === undefined) await events.flushed();
-      await using log = await openFiles(LIMITS.audit_files_max, (age) =>
-        auditPath(home.audit, age),
-      );
+      await using log = await LogFiles.open(listAuditPaths(home.audit));
       return await searchHistory(log, query);
     },
   };

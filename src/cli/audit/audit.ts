@@ -1,28 +1,25 @@
-import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
-import { open, stat, type FileHandle } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename } from 'node:path';
 import { SEAL_START, type ChainHead } from '../../core/audit-seal.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { unlessMissing } from '../../core/text/input-file.js';
+import { LogFiles } from '../../core/system/log-files.js';
+import { LogFollower } from '../../core/system/log-follower.js';
+import { listAuditPaths } from '../../core/system/log-paths.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
-import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
+import { verifyChain, type ChainReport } from './audit-chain.js';
 import { type Entry, parseEntry, formatAuditLine } from '../../reports/audit-line.js';
 import { explainEntry, isDenied, isFailure, mentionsDenial } from '../../reports/denials.js';
 import { OtherMachines } from './other-machines.js';
 
 const POLL_MS = 200;
-const READ_BYTES = 64 * 1024;
 /** Spares parsing the lines that cannot be failures. */
 const ERROR_FIELD = /"(?:errorCode|code)":/;
-
-const formatFileName = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
 export function define(program: Command): void {
   const audit = program.add('audit', "the daemon's audit log");
@@ -51,9 +48,10 @@ async function verifyAudit(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
   // fetch the seal before reading the files, so that an intact log is sure to contain it
   const anchor = await fetchChainHead(home);
-  const files = readFiles(home).reverse();
+  await using log = await LogFiles.open(listAuditPaths(home.audit));
   // with an anchor, the check itself reports missing files
-  if (!anchor) requireSome(files, home);
+  if (!anchor && !log.exists) throw noLog(home);
+  const files = (await log.readWhole()).map(({ path, bytes }) => ({ name: basename(path), bytes }));
   const report = verifyChain(files, anchor);
   if (options.json) printJson(report);
   else print(describe(report, anchor));
@@ -70,38 +68,8 @@ async function fetchChainHead(home: Home): Promise<ChainHead | undefined> {
   }
 }
 
-interface ReadFile extends AuditText {
-  /** identifies the file after a rotation */
-  readonly ino: number;
-}
-
-/**
- * Reads the files newest first, so that a concurrent rotation makes a file appear twice (it is then
- * skipped) instead of being missed.
- */
-function readFiles({ audit }: Home): ReadFile[] {
-  const known = new Set<number>();
-  const files: ReadFile[] = [];
-  for (let age = 0; age < LIMITS.audit_files_max; age += 1) {
-    const name = formatFileName(age);
-    const file = unlessMissing(() => openSync(join(audit, name), 'r'));
-    if (file === undefined) continue;
-    try {
-      const { ino } = fstatSync(file);
-      if (!known.has(ino)) files.push({ name, ino, bytes: readFileSync(file) });
-      known.add(ino);
-    } finally {
-      closeSync(file);
-    }
-  }
-  return files;
-}
-
-/** @throws KeyspanError KeyspanUsage */
-function requireSome(files: readonly ReadFile[], { audit }: Home): void {
-  if (files.length > 0) return;
-  throw new KeyspanError('KeyspanUsage', `there is no audit log in ${audit}`);
-}
+const noLog = ({ audit }: Home): Error =>
+  new KeyspanError('KeyspanUsage', `there is no audit log in ${audit}`);
 
 const lines = (count: number): string => `${count} ${count === 1 ? 'line' : 'lines'}`;
 
@@ -147,25 +115,36 @@ export interface TailOptions extends SharedOptions {
  */
 async function tailAudit(options: TailOptions): Promise<number> {
   const home = findHome(options.home);
-  const files = readFiles(home);
-  requireSome(files, home);
-  const follower = options.follow ? await Follower.open(home, files[0]) : undefined;
-  try {
-    const others = new OtherMachines(home);
-    const last = await addOthers(lastLines(files, options), others, options);
-    for (const line of last) show(line, options);
-    const wanted = options.denied ? 'denied' : options.errors && 'failed';
-    if (wanted && last.length === 0 && !options.json) note(`No ${wanted} request was found.`);
-    for (;;) {
-      if (!follower) return EXIT.ok;
-      const own = (await follower.read()).filter((line) => isWanted(line, options));
-      for (const line of await addOthers(own, others, { ...options, lines: Infinity }))
-        show(line, options);
-      await pause(POLL_MS);
-    }
-  } finally {
-    await follower?.close();
+  const { own, follower } = await readEnd(home, options);
+  const others = new OtherMachines(home);
+  const last = await addOthers(own, others, options);
+  for (const line of last) show(line, options);
+  const wanted = options.denied ? 'denied' : options.errors && 'failed';
+  if (wanted && last.length === 0 && !options.json) note(`No ${wanted} request was found.`);
+  if (!options.follow) return EXIT.ok;
+  for (; ; await pause(POLL_MS)) {
+    const added: string[] = [];
+    for await (const line of follower.read()) if (isWanted(line, options)) added.push(line);
+    const all = await addOthers(added, others, { ...options, lines: Infinity });
+    for (const line of all) show(line, options);
   }
+}
+
+/** Reads backward until it has enough lines. The follower continues after the last of them. */
+async function readEnd(
+  home: Home,
+  options: TailOptions,
+): Promise<{ own: string[]; follower: LogFollower }> {
+  const paths = listAuditPaths(home.audit);
+  await using log = await LogFiles.open(paths);
+  if (!log.exists) throw noLog(home);
+  const own: string[] = [];
+  for await (const { lines: batch } of log.read(log.size, 'backward')) {
+    own.push(...batch.map(({ bytes }) => bytes.toString()).filter((one) => isWanted(one, options)));
+    if (own.length >= options.lines) break;
+  }
+  const follower = new LogFollower(paths, log.toPosition(log.size));
+  return { own: own.slice(0, options.lines).reverse(), follower };
 }
 
 /** Merges this machine's lines with those that the other machines have written. */
@@ -175,24 +154,14 @@ async function addOthers(
   options: TailOptions,
 ): Promise<string[]> {
   const found = (await others.read()).map((chunk) => {
-    const lines = lastLines([{ name: chunk.machine, bytes: Buffer.from(chunk.text) }], options);
+    const lines = chunk.text
+      .split('\n')
+      .filter((line) => isWanted(line, options))
+      .slice(-options.lines);
     if (chunk.isCut && lines.length < options.lines) others.noteCut(chunk);
     return [chunk.machine, lines] as const;
   });
   return others.merge(own, found).slice(-options.lines);
-}
-
-function lastLines(files: readonly AuditText[], options: TailOptions): string[] {
-  const found: string[] = [];
-  for (const { bytes } of files) {
-    for (let end = bytes.lastIndexOf(0x0a); end >= 0 && found.length < options.lines;) {
-      const before = end === 0 ? -1 : bytes.lastIndexOf(0x0a, end - 1);
-      const line = bytes.toString('utf8', before + 1, end);
-      if (isWanted(line, options)) found.push(line);
-      end = before;
-    }
-  }
-  return found.reverse();
 }
 
 /** Whether a line passes the filters. Seals are shown only if requested by event name. */
@@ -227,60 +196,4 @@ function show(line: string, { json, denied, errors }: TailOptions): void {
   if (json || !(denied || errors)) return;
   const explanation = explainEntry(parseEntry(line) ?? {}).map((text) => `  ${text}\n`);
   print(explanation.join(''));
-}
-
-/** Reads new lines of the current file, and continues with the next file after a rotation. */
-class Follower {
-  readonly #path: string;
-  #file: FileHandle;
-  #at: number;
-  #rest = Buffer.alloc(0);
-
-  private constructor(path: string, file: FileHandle, at: number) {
-    this.#path = path;
-    this.#file = file;
-    this.#at = at;
-  }
-
-  /** @param read the part of the current file that was already read */
-  static async open({ audit }: Home, read: ReadFile | undefined): Promise<Follower> {
-    const path = join(audit, formatFileName(0));
-    const file = await open(path, 'r');
-    const isSame = (await file.stat()).ino === read?.ino;
-    return new Follower(path, file, isSame ? read.bytes.lastIndexOf(0x0a) + 1 : 0);
-  }
-
-  async read(): Promise<string[]> {
-    const { ino, size } = await this.#file.stat();
-    // the file was truncated
-    if (size < this.#at) this.#at = 0;
-    const found = await this.#readOn();
-    const now = await stat(this.#path).catch(() => undefined);
-    if (now === undefined || now.ino === ino) return found;
-    // the file was rotated: finish reading the old one first
-    found.push(...(await this.#readOn()));
-    await this.close();
-    this.#file = await open(this.#path, 'r');
-    this.#at = 0;
-    this.#rest = Buffer.alloc(0);
-    return [...found, ...(await this.#readOn())];
-  }
-
-  async #readOn(): Promise<string[]> {
-    const found: string[] = [];
-    const buffer = Buffer.alloc(READ_BYTES);
-    for (;;) {
-      const { bytesRead } = await this.#file.read(buffer, 0, READ_BYTES, this.#at);
-      if (bytesRead === 0) return found;
-      this.#at += bytesRead;
-      const all = Buffer.concat([this.#rest, buffer.subarray(0, bytesRead)]);
-      const end = all.lastIndexOf(0x0a) + 1;
-      this.#rest = all.subarray(end);
-      found.push(...all.toString('utf8', 0, end).split('\n').slice(0, -1));
-    }
-  }
-
-  async close(): Promise<void> {
-    await this.#file.close();
-  }
 }

@@ -1,15 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, hsmAuditPath } from '../../core/system/home.js';
 import { isHsmId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
-import { unlessMissing } from '../../core/text/input-file.js';
-import {
-  auditFile,
-  formatAuditEntry,
-  readAuditLine,
-  type HsmAuditEntry,
-} from '../../protocol/hsm/audit.js';
+import { LogFiles } from '../../core/system/log-files.js';
+import { listHsmAuditPaths } from '../../core/system/log-paths.js';
+import { formatAuditEntry, readAuditLine, type HsmAuditEntry } from '../../protocol/hsm/audit.js';
 import { OtherMachines } from '../audit/other-machines.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
@@ -29,7 +24,7 @@ export async function printHsmAudit(
   const others = new OtherMachines(home);
   const chunk = existsSync(path) ? undefined : (await others.read(id)).find(({ text }) => text);
   if (chunk?.isCut) others.noteCut(chunk);
-  const { entries, damaged } = readAuditLog(path, chunk?.text);
+  const { entries, damaged } = await readAuditLog(path, chunk?.text);
   if (options.json) printJson(entries);
   else if (entries.length > 0) print(entries.map(formatAuditEntry).join('\n\n'));
   if (damaged === 0) return EXIT.ok;
@@ -46,19 +41,13 @@ interface Read {
  * @param remote the log, if it is on another machine
  * @throws KeyspanError KeyspanUsage when there is no such log
  */
-function readAuditLog(path: string, remote: string | undefined): Read {
-  // read newest first, so that a concurrent rotation makes a file appear twice instead of being
-  // missed
-  const ages = Array.from({ length: LIMITS.hsm_audit_files_max }, (_, age) => age);
-  const texts = ages.map((age) => unlessMissing(() => readFileSync(auditFile(path, age), 'utf8')));
-  texts.push(remote);
-  if (texts.every((text) => text === undefined)) {
+async function readAuditLog(path: string, remote: string | undefined): Promise<Read> {
+  await using log = await LogFiles.open(listHsmAuditPaths(path));
+  if (!log.exists && remote === undefined) {
     throw new KeyspanError('KeyspanUsage', `there is no audit log ${path}`);
   }
-  const lines = new Set(texts.reverse().flatMap((text) => wholeLines(text ?? '')));
+  const lines = new Set(remote?.split('\n').slice(0, -1));
+  for await (const line of log.readText(0, 'forward')) lines.add(line);
   const entries = [...lines].map(readAuditLine).filter((entry) => entry !== undefined);
   return { entries, damaged: lines.size - entries.length };
 }
-
-/** Splits text into lines, dropping the incomplete text after the last newline. */
-const wholeLines = (text: string): string[] => text.split('\n').slice(0, -1);

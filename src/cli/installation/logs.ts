@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import { LogReader } from '../../core/system/log-reader.js';
+import { LogFollower } from '../../core/system/log-follower.js';
+import { archivePaths } from '../../core/system/log-paths.js';
 import { printable } from '../../core/text/printable-text.js';
 import { resolveHsm } from '../../installation/cluster-selection.js';
 import type { Command } from '../command.js';
@@ -34,7 +35,7 @@ async function logs(options: LogsOptions): Promise<number> {
   const home = findHome(options.home);
   if (existsSync(home.machine)) note(ONE_MACHINE);
   const filter = { ...options, ...(await findHsm(options)) };
-  const files = new LogFiles(home);
+  const files = new HomeLogs(home);
   for (;;) {
     files.open();
     for await (const line of merge(files.read(options.follow ?? false))) {
@@ -68,7 +69,7 @@ function isWanted({ text, file }: Line, { hsm, request }: LogsOptions): boolean 
 }
 
 /** Reads the log files of a home incrementally. */
-class LogFiles {
+class HomeLogs {
   readonly #home: Home;
   readonly #open = new Map<string, LogFile>();
 
@@ -101,32 +102,24 @@ class LogFiles {
 }
 
 class LogFile {
-  readonly #reader: LogReader;
+  readonly #follower: LogFollower;
   readonly #name: string;
-  #rest = Buffer.alloc(0);
   #time = '';
 
   constructor(folder: string, name: string) {
-    this.#reader = new LogReader(join(folder, name));
+    const path = join(folder, name);
+    this.#follower = new LogFollower([path, ...archivePaths(path)]);
     this.#name = name;
   }
 
   /** @param options.more whether an incomplete last line may still be completed */
   async *lines(options: { more: boolean }): AsyncGenerator<Line> {
-    for await (const chunk of this.#reader.read()) {
-      let rest = Buffer.concat([this.#rest, chunk]);
-      for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
-        const line = rest.subarray(0, end);
-        rest = rest.subarray(end + 1);
-        yield this.#line(line);
-      }
-      this.#rest = rest;
-    }
-    if (this.#rest.length > 0 && !options.more) yield this.#line(this.#rest);
+    for await (const text of this.#follower.read()) yield this.#line(text);
+    const { unfinished } = this.#follower;
+    if (unfinished !== '' && !options.more) yield this.#line(unfinished);
   }
 
-  #line(bytes: Buffer): Line {
-    const text = bytes.toString('utf8');
+  #line(text: string): Line {
     this.#time = /"time":"([^"]+)"/.exec(text)?.[1] ?? this.#time;
     return { text, time: this.#time, file: this.#name };
   }

@@ -1,8 +1,8 @@
-import { auditPath } from '../../audit/audit-file.js';
-import { LogFiles } from '../../audit/log-files.js';
+import { LogFiles } from '../../core/system/log-files.js';
 import { SEAL_START } from '../../core/audit-seal.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
+import { listAuditPaths } from '../../core/system/log-paths.js';
 import { matchWords } from '../../core/text/list-order.js';
 import type { AuditPage, CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
 import type { Infer } from '../../protocol/schema.js';
@@ -83,8 +83,7 @@ function parseIfWanted(
 
 /** Yields the complete lines of all files in batches, newest first. */
 async function* readBackward(directory: string, maxBytes: number): AsyncGenerator<string[]> {
-  const ages = Array.from({ length: LIMITS.audit_files_max }, (_, age) => age);
-  await using log = await LogFiles.open(ages.map((age) => auditPath(directory, age)));
+  await using log = await LogFiles.open(listAuditPaths(directory));
   for await (const { lines, next } of log.read(log.size, 'backward')) {
     yield lines.map(({ bytes }) => bytes.toString());
     if (log.size - next >= maxBytes) return;

@@ -11,10 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { LIMITS } from '../limits.js';
-
-/** The older files of a log, the newest first. They never change, except for their names. */
-export const archivePaths = (path: string): string[] =>
-  Array.from({ length: LIMITS.log_files_max - 1 }, (_, at) => `${path}.${at + 1}`);
+import { archivePaths } from './log-paths.js';
 
 /**
  * Limits the size of a log. A full file is copied and emptied, not renamed: `daemon.log` is also

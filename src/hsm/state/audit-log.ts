@@ -10,12 +10,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
-import {
-  HSM_AUDIT_VERSION,
-  auditFile,
-  readAuditLine,
-  type HsmAuditEntry,
-} from '../../protocol/hsm/audit.js';
+import { auditFile } from '../../core/system/log-paths.js';
+import { HSM_AUDIT_VERSION, readAuditLine, type HsmAuditEntry } from '../../protocol/hsm/audit.js';
 import type { HsmLog } from './deferred-log.js';
 
 /** An entry without the fields that the log adds. */

@@ -113,10 +113,6 @@ export function readAuditLine(line: string): HsmAuditEntry | undefined {
   return tryOr(() => accept(hsmAuditEntry, JSON.parse(line)), undefined);
 }
 
-/** The path of a file of the audit log: 0 is the current one, higher numbers are older. */
-export const auditFile = (path: string, age: number): string =>
-  age === 0 ? path : `${path}.${age}`;
-
 const NO_SUCH_USER = "user isn't initialized or user with this name doesn't exist";
 
 /** The response field of an entry, with the guide's error numbers, or 1 for all other errors. */

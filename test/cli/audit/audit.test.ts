@@ -1,5 +1,12 @@
 import { spawn } from 'node:child_process';
-import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -66,6 +73,16 @@ describe('audit tail', () => {
     expect(started).toEqual([expect.stringContaining('daemon.step  step="started"')]);
     expect(splitLines(await tail('-n', '1000')).join('\n')).not.toContain('audit.seal');
     expect((await tail('-n', '0')).code).toBe(252);
+  });
+
+  test('reads only the end of the log', async () => {
+    const { home, path } = copyOfLog();
+    appendFileSync(path, login('last'));
+    // sparse, and larger than a buffer that Node.js reads a file into
+    writeFileSync(join(home.audit, 'audit.1.jsonl'), '');
+    truncateSync(join(home.audit, 'audit.1.jsonl'), 3 * 2 ** 30);
+    const shown = await quickKeyspan(['audit', 'tail', '-n', '1'], { home: home.root });
+    expect(splitLines(shown)).toEqual([expect.stringContaining('user="last"')]);
   });
 
   test('--errors shows failures with their messages, and -n counts only those', async () => {

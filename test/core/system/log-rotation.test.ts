@@ -10,7 +10,8 @@ import {
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { LogReader } from '../../../src/core/system/log-reader.js';
+import { LogFollower } from '../../../src/core/system/log-follower.js';
+import { archivePaths } from '../../../src/core/system/log-paths.js';
 import { openLog, type Logger } from '../../../src/core/system/log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -26,14 +27,12 @@ function openFile(): { path: string; log: Logger; fill: (files?: number) => void
   return { path, log: openLog({ name: 'daemon', level: 'info', fd, path }), fill };
 }
 
-async function messages(reader: LogReader): Promise<string[]> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of reader.read()) chunks.push(chunk);
-  return (
-    Buffer.concat(chunks)
-      .toString()
-      .match(/(?<="msg":")\w+/g) ?? []
-  );
+const follow = (path: string): LogFollower => new LogFollower([path, ...archivePaths(path)]);
+
+async function messages(lines: AsyncIterable<string>): Promise<string[]> {
+  const found: string[] = [];
+  for await (const line of lines) found.push(...(line.match(/(?<="msg":")\w+/) ?? []));
+  return found;
 }
 
 test('a full log is rotated, the oldest file is deleted, and a reader gets the rest', async () => {
@@ -47,12 +46,12 @@ test('a full log is rotated, the oldest file is deleted, and a reader gets the r
   expect(readdirSync(dirname(path)).sort()).toEqual(names);
   expect(statSync(`${path}.1`).mode & 0o777).toBe(0o600);
   expect(JSON.parse(readFileSync(path, 'utf8'))).toMatchObject({ msg: 'five' });
-  expect(await messages(new LogReader(path))).toEqual(['two', 'three', 'four', 'five']);
+  expect(await messages(follow(path).read())).toEqual(['two', 'three', 'four', 'five']);
 });
 
 test('a reader that follows gets each line once, however many rotations it missed', async () => {
   const { path, log, fill } = openFile();
-  const reader = new LogReader(path);
+  const reader = follow(path);
   let count = 0;
   for (const rotations of [0, 1, 0, 2, 3]) {
     const written = Array.from({ length: rotations + 1 }, () => `line${(count += 1)}`);
@@ -60,9 +59,21 @@ test('a reader that follows gets each line once, however many rotations it misse
       if (at > 0) fill();
       log.info(message);
     }
-    expect(await messages(reader)).toEqual(written);
+    expect(await messages(reader.read())).toEqual(written);
   }
-  expect(await messages(reader)).toEqual([]);
+  expect(await messages(reader.read())).toEqual([]);
+});
+
+test('a rotation in the middle of a read loses no line', async () => {
+  const { path, log, fill } = openFile();
+  log.info('one');
+  fill(0.5);
+  log.info('two');
+  fill(0.5);
+  const lines = follow(path).read();
+  await lines.next();
+  log.info('three');
+  expect(await messages(lines)).toEqual(['two', 'three']);
 });
 
 test('only the last whole lines of a huge log of an earlier release are kept', () => {
@@ -80,5 +91,5 @@ test('a rotation that fails loses no line', async () => {
   log.info('one');
   fill();
   log.info('two');
-  expect(await messages(new LogReader(path))).toEqual(['one', 'two']);
+  expect(await messages(follow(path).read())).toEqual(['one', 'two']);
 });

@@ -30,10 +30,13 @@ const PROBE_BYTES = 4 << 10;
 
 /** The complete lines that a rotating log had when it was opened, as one sequence. */
 export class LogFiles implements AsyncDisposable {
-  readonly #handles: FileHandle[] = [];
+  /** by path, newest first */
+  readonly #handles = new Map<string, FileHandle>();
   /** oldest first */
   readonly #files: LogFile[] = [];
   readonly #buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
+  /** what follows the last complete line */
+  unfinished = '';
 
   /**
    * @param paths newest first, so that a concurrent rotation shows a file twice and hides none
@@ -43,7 +46,7 @@ export class LogFiles implements AsyncDisposable {
     const log = new LogFiles();
     try {
       for (const path of paths) await log.#open(path);
-      for (const handle of log.#handles.toReversed()) await log.#add(handle);
+      for (const handle of [...log.#handles.values()].reverse()) await log.#add(handle);
       return log;
     } catch (error) {
       await log[Symbol.asyncDispose]();
@@ -53,7 +56,7 @@ export class LogFiles implements AsyncDisposable {
 
   async #open(path: string): Promise<void> {
     try {
-      this.#handles.push(await open(path));
+      this.#handles.set(path, await open(path));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
@@ -61,14 +64,19 @@ export class LogFiles implements AsyncDisposable {
 
   async #add(handle: FileHandle): Promise<void> {
     const { size } = await handle.stat();
-    const head = await this.#fill(handle, 0, Math.min(size, PROBE_BYTES));
-    const first = head.subarray(0, head.indexOf(NEWLINE) + 1 || PROBE_BYTES);
-    const id = createHash('sha256').update(first).digest('hex').slice(0, 12);
-    // the last line may still be incomplete
     const from = Math.max(0, size - CHUNK_BYTES);
-    const bytes = from + (await this.#fill(handle, from, size - from)).lastIndexOf(NEWLINE) + 1;
+    const tail = await this.#fill(handle, from, size - from);
+    const bytes = from + tail.lastIndexOf(NEWLINE) + 1;
+    this.unfinished = tail.toString('utf8', bytes - from);
+    const id = await this.#identify(handle);
     if (bytes === 0 || this.#files.some((file) => file.id === id)) return;
     this.#files.push({ handle, id, start: this.size, end: this.size + bytes });
+  }
+
+  async #identify(handle: FileHandle): Promise<string> {
+    const head = await this.#fill(handle, 0, PROBE_BYTES);
+    const first = head.subarray(0, head.indexOf(NEWLINE) + 1 || PROBE_BYTES);
+    return createHash('sha256').update(first).digest('hex').slice(0, 12);
   }
 
   async #fill(handle: FileHandle, position: number, length: number): Promise<Buffer> {
@@ -78,6 +86,31 @@ export class LogFiles implements AsyncDisposable {
 
   get size(): number {
     return this.#files.at(-1)?.end ?? 0;
+  }
+
+  /** whether any of its files exists, even an empty one */
+  get exists(): boolean {
+    return this.#handles.size > 0;
+  }
+
+  /** Whether a rotation by copying has emptied the newest file, so that reads of it are wrong. */
+  async wasEmptied(): Promise<boolean> {
+    const newest = this.#files.at(-1);
+    return newest !== undefined && newest.id !== (await this.#identify(newest.handle));
+  }
+
+  /** Every byte of each file, oldest first, for a check that must also see what is not a line. */
+  async readWhole(): Promise<{ path: string; bytes: Buffer }[]> {
+    const files = new Map<number, { path: string; bytes: Buffer }>();
+    for (const [path, handle] of this.#handles) {
+      const { ino } = await handle.stat();
+      if (!files.has(ino)) files.set(ino, { path, bytes: await handle.readFile() });
+    }
+    return [...files.values()].reverse();
+  }
+
+  has(position: LogPosition): boolean {
+    return this.#files.some(({ id }) => position.startsWith(id));
   }
 
   /** @returns undefined if the log is empty */
@@ -103,6 +136,13 @@ export class LogFiles implements AsyncDisposable {
       const batch = await (isForward ? this.#readAfter(at, CHUNK_BYTES) : this.#readBefore(at));
       yield batch;
       at = batch.next;
+    }
+  }
+
+  /** Yields the same lines as text. */
+  async *readText(from: number, direction: Direction): AsyncGenerator<string> {
+    for await (const { lines } of this.read(from, direction)) {
+      yield* lines.map(({ bytes }) => bytes.toString());
     }
   }
 
@@ -144,7 +184,7 @@ export class LogFiles implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#handles.map((handle) => handle.close()));
+    await Promise.all([...this.#handles.values()].map((handle) => handle.close()));
   }
 }
 
