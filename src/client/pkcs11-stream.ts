@@ -2,9 +2,10 @@ import { randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
 import { WebSocket } from 'ws';
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { deadlineIn, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { retry } from '../core/tasks/retry.js';
 import {
   P11_RESUMABLE_SUBPROTOCOL,
   P11_RESUME_HEADER,
@@ -90,19 +91,16 @@ class StreamConnection {
 
   /** Keeps reconnecting until an ENI responds or the daemon no longer has the stream. */
   async #resume(): Promise<void> {
-    const deadline = deadlineIn(LIMITS.p11_resume_timeout_ms);
-    for (let retries = 0; !this.stream.destroyed; retries += 1) {
-      try {
-        return await this.connect();
-      } catch (error) {
-        if (this.#state === 'refused' || hasPassed(deadline)) {
-          this.stream.destroy(error as Error);
-          return;
-        }
-      }
-      await pause(reconnectMs(retries));
-    }
+    const connect = async (): Promise<void> => {
+      if (!this.stream.destroyed) await this.connect();
+    };
+    await retry(connect, {
+      when: () => this.#state !== 'refused',
+      deadline: deadlineIn(LIMITS.p11_resume_timeout_ms),
+      beforeRetry: (retries) => pause(reconnectMs(retries)),
+    }).catch((error: Error) => this.stream.destroy(error));
   }
+
   async #open(url: URL): Promise<void> {
     const { ca, certificate, privateKey, cloudHsm } = this.#options;
     const settings = {

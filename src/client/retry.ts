@@ -1,20 +1,9 @@
+import type { ErrorCode } from '../core/errors.js';
+import { TRANSIENT } from '../core/errors/retryable.js';
 import { isChange, isHsmSessionAction } from '../protocol/hsm/session.js';
 
-/** Errors after which the same request may succeed a moment later. */
-const TRANSIENT = new Set([
-  'DependencyTimeoutException',
-  'KeyUnavailableException',
-  'KMSInternalException',
-  'ThrottlingException',
-  // data plane errors
-  'HsmBusy',
-  'VaultBusy',
-  'VaultTimeout',
-  'VaultUnavailable',
-]);
-
 /** Whether a request with this error should be retried. */
-export const isTransient = (code: string): boolean => TRANSIENT.has(code);
+export const isTransient = (code: string): boolean => TRANSIENT.includes(code as ErrorCode);
 
 /** Whether an error means that the credentials of a connection are no longer valid. */
 export const areCredentialsRejected = (code: string): boolean =>

@@ -1,8 +1,9 @@
 import { isIP } from 'node:net';
 import type { FoundCluster } from '../client/address-lookup.js';
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { deadlineIn, pause } from '../core/deadline.js';
 import { KeyspanError, type ErrorCode } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { retry } from '../core/tasks/retry.js';
 import { FileError, readInputFile } from '../core/text/input-file.js';
 import { readCertificatesPem, readPrivateKeyPem } from '../core/text/input-keys.js';
 import { adviseOnPath } from '../core/text/typed-paths.js';
@@ -107,15 +108,12 @@ export class ConfiguredCluster {
   /** ENIs begin to listen a moment after their cluster is initialized or their HSM restarts. */
   async #keepTrying<T>(open: () => Promise<T>): Promise<T> {
     const deadline = deadlineIn(this.settings.retries ? LIMITS.client_eni_wait_ms : 0);
-    for (;;) {
-      try {
-        return await open();
-      } catch (error) {
-        const isFinal = !isNotListening(error) || hasPassed(deadline);
-        if (isFinal) throw this.#fail(...explainFailure(error, this.#config.hsm_ca_file));
-      }
-      await pause(LIMITS.client_backoff_first_ms);
-    }
+    const beforeRetry = (): Promise<void> => pause(LIMITS.client_backoff_first_ms);
+    return await retry(open, { when: isNotListening, deadline, beforeRetry }).catch(
+      (error: unknown) => {
+        throw this.#fail(...explainFailure(error, this.#config.hsm_ca_file));
+      },
+    );
   }
 
   #readAddresses(): string[] {

@@ -4,9 +4,11 @@ import { wipe } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import { deadlineIn, pause } from '../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../core/errors.js';
+import { hasCode, TRANSIENT } from '../core/errors/retryable.js';
 import { newRequestId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
+import { retry } from '../core/tasks/retry.js';
 import type { OperatorHandlers } from '../operator/server.js';
 import { seedPrincipals } from '../auth/directory/seed.js';
 import type { Kms } from '../aws/kms/kms.js';
@@ -125,26 +127,13 @@ async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise
   return result;
 }
 
-/** Transient errors: HSMs may be briefly unavailable while they create thousands of keys. */
-const TRANSIENT: ReadonlySet<string> = new Set([
-  'DependencyTimeoutException',
-  'KeyUnavailableException',
-  'KMSInternalException',
-  'ThrottlingException',
-]);
-
-async function seedKeyWithRetries(key: SeededKey, target: SeedTarget): Promise<'made' | 'present'> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await seedKey(key, target);
-    } catch (error) {
-      const isTransient =
-        isKeyspanError(error) && TRANSIENT.has(error.code) && !target.signal.aborted;
-      if (!isTransient || attempt >= LIMITS.seed_attempts_max) throw error;
-      await pause(LIMITS.seed_retry_ms);
-    }
-  }
-}
+/** HSMs may be briefly unavailable while they create thousands of keys. */
+const seedKeyWithRetries = (key: SeededKey, target: SeedTarget): Promise<'made' | 'present'> =>
+  retry(() => seedKey(key, target), {
+    when: (error) => hasCode(...TRANSIENT)(error) && !target.signal.aborted,
+    attempts: LIMITS.seed_attempts_max,
+    beforeRetry: () => pause(LIMITS.seed_retry_ms),
+  });
 
 /** Creates a key, then its replicas. */
 async function seedKey(

@@ -1,9 +1,11 @@
 import type { Call } from '../core/call.js';
 import type { CommitPart } from '../core/commit.js';
-import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
+import { deadlineIn, pause } from '../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../core/errors.js';
+import { wasNotStored } from '../core/errors/retryable.js';
 import type { HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
+import { retry } from '../core/tasks/retry.js';
 import type { PreparedKey } from '../core/vault.js';
 import { requestFromAnyHsm } from '../cluster/records/member.js';
 import type { RestoredKey } from '../cluster/keys/replicator.js';
@@ -20,8 +22,6 @@ export interface KeyDifferences {
 
 const CONCURRENCY = 8;
 const RETRY_MS = 20;
-/** Errors after which another attempt may succeed. */
-const TRANSIENT: ReadonlySet<string> = new Set(['StoreConflict', 'VaultBusy', 'VaultNotDurable']);
 
 /**
  * Processes several items concurrently. It waits for all running work to finish, even after an
@@ -77,23 +77,17 @@ export class KeyRestore implements Disposable {
   async #restoreBatch(ids: readonly HsmKeyId[]): Promise<void> {
     const { replicator, ledger } = this.#cluster;
     const deadline = deadlineIn(2 * LIMITS.request_timeout_ms);
-    for (;;) {
-      try {
-        const call: Call = { requestId: 'restore', deadline };
-        const returning = await Promise.all(ids.map((id) => this.#prepareKey(id)));
-        const { keys } = await replicator.restoreKeys(returning, call);
-        for (const [at, key] of keys.entries()) {
-          const revision = returning[at]?.entry.revision ?? 1;
-          this.#prepared.set(key.id, { key, revision });
-        }
-        return;
-      } catch (error) {
-        const isTransient = isKeyspanError(error) && TRANSIENT.has(error.code);
-        if (!isTransient || hasPassed(deadline)) throw error;
+    const restore = async (): Promise<void> => {
+      const call: Call = { requestId: 'restore', deadline };
+      const returning = await Promise.all(ids.map((id) => this.#prepareKey(id)));
+      const { keys } = await replicator.restoreKeys(returning, call);
+      for (const [at, key] of keys.entries()) {
+        const revision = returning[at]?.entry.revision ?? 1;
+        this.#prepared.set(key.id, { key, revision });
       }
-      await pause(RETRY_MS);
-      await ledger.refresh();
-    }
+    };
+    const beforeRetry = (): Promise<unknown> => pause(RETRY_MS).then(() => ledger.refresh());
+    await retry(restore, { when: wasNotStored, deadline, beforeRetry });
   }
 
   /**

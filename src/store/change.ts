@@ -1,6 +1,8 @@
 import { isKeyspanError } from '../core/errors.js';
+import { hasCode } from '../core/errors/retryable.js';
 import { LIMITS } from '../core/limits.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
+import { retry } from '../core/tasks/retry.js';
 import type { Entry, Store } from './store.js';
 
 /** Serializes this daemon's changes of a value, so that they do not conflict with each other. */
@@ -43,18 +45,9 @@ export async function tryCommit(commit: Promise<unknown>): Promise<boolean> {
  * Runs `work` again after each StoreConflict, up to `attempts` times in all.
  * @param beforeRetry catches up with the change that caused the conflict
  */
-export async function retryOnConflict<T>(
+export const retryOnConflict = <T>(
   work: () => Promise<T>,
   beforeRetry?: () => Promise<void>,
   attempts: number = LIMITS.commit_attempts_max,
-): Promise<T> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await work();
-    } catch (error) {
-      const isConflict = isKeyspanError(error, 'StoreConflict');
-      if (!isConflict || attempt >= attempts) throw error;
-      await beforeRetry?.();
-    }
-  }
-}
+): Promise<T> =>
+  retry(work, { when: hasCode('StoreConflict'), attempts, beforeRetry: () => beforeRetry?.() });

@@ -1,6 +1,8 @@
 import { pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { hasCode } from '../core/errors/retryable.js';
 import { LIMITS } from '../core/limits.js';
+import { retry } from '../core/tasks/retry.js';
 import { SortedKeys } from './key-order.js';
 import type { Entry, Range, StoreReader, Watch, WatchBatch, WatchEvent } from './store.js';
 
@@ -257,15 +259,9 @@ export class WatchCache<T> implements AsyncDisposable {
   }
 
   /** Retries if a compaction happens between reading and watching. */
-  async #loadFirst(): Promise<Watch> {
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        return await this.#load();
-      } catch (error) {
-        const isCompacted = isKeyspanError(error, 'StoreCompacted');
-        if (!isCompacted || attempt >= LIMITS.commit_attempts_max) throw error;
-      }
-    }
+  #loadFirst(): Promise<Watch> {
+    const attempts = LIMITS.commit_attempts_max;
+    return retry(() => this.#load(), { when: hasCode('StoreCompacted'), attempts });
   }
 
   #cache(entry: Entry): CachedEntry<T> {

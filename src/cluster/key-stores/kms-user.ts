@@ -1,11 +1,13 @@
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { deadlineIn, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { hasCode } from '../../core/errors/retryable.js';
 import {
   ConnectionFailure,
   type ConnectionErrorCode,
 } from '../../core/key-stores/connection-failure.js';
 import type { KeyStoreSecrets } from '../../core/key-stores/connector.js';
 import { LIMITS } from '../../core/limits.js';
+import { retry } from '../../core/tasks/retry.js';
 import type { HsmUser } from '../../protocol/hsm/frames.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import { Member } from '../records/member.js';
@@ -53,21 +55,31 @@ export async function takeOverKmsUser(
   cluster: RunningCluster,
   secrets: KeyStoreSecrets,
 ): Promise<ClusterSession> {
+  return await keepTrying(hasCode('KeyspanConnection'), async (deadline) => {
+    await waitWhileExpected(
+      () => cluster.members,
+      () => !cluster.members.some(isExpected),
+      Math.min(deadline, deadlineIn(LIMITS.request_timeout_ms)),
+    );
+    await checkUser(cluster);
+    return await logIn(cluster, secrets);
+  });
+}
+
+/** @throws ConnectionFailure */
+async function keepTrying<T>(
+  when: (error: unknown) => boolean,
+  work: (deadline: Deadline) => Promise<T>,
+): Promise<T> {
   const deadline = deadlineIn(LIMITS.key_store_connect_timeout_ms);
-  for (;;) {
-    try {
-      await waitWhileExpected(
-        () => cluster.members,
-        () => !cluster.members.some(isExpected),
-        Math.min(deadline, deadlineIn(LIMITS.request_timeout_ms)),
-      );
-      await checkUser(cluster);
-      return await logIn(cluster, secrets);
-    } catch (error) {
-      const shouldGiveUp = !isKeyspanError(error, 'KeyspanConnection') || hasPassed(deadline);
-      if (shouldGiveUp) throw connectionFailure(error);
-      await pause(RETRY_MS);
-    }
+  try {
+    return await retry(() => work(deadline), {
+      when,
+      deadline,
+      beforeRetry: () => pause(RETRY_MS),
+    });
+  } catch (error) {
+    throw connectionFailure(error);
   }
 }
 
@@ -190,18 +202,11 @@ async function renewPassword(
 ): Promise<void> {
   const password = newPassword();
   await secrets.replace(Buffer.from(password));
-  const deadline = deadlineIn(LIMITS.key_store_connect_timeout_ms);
-  for (;;) {
-    try {
-      await setPassword(cluster, session, password);
-      break;
-    } catch (error) {
-      const shouldGiveUp = isKeyspanError(error, 'VaultUnavailable') || hasPassed(deadline);
-      // the HSMs may already have the new password, so do not try the old one again
-      if (shouldGiveUp) throw connectionFailure(error);
-      await pause(RETRY_MS);
-    }
-  }
+  // the HSMs may already have the new password, so a failure must not lead to the old one
+  await keepTrying(
+    (error) => !isKeyspanError(error, 'VaultUnavailable'),
+    () => setPassword(cluster, session, password),
+  );
   keepPassword(cluster, session, password);
 }
 

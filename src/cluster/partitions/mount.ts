@@ -1,7 +1,9 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { hasCode } from '../../core/errors/retryable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { retry } from '../../core/tasks/retry.js';
 import { describeTimeout } from '../../core/timeouts.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
 import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
@@ -112,14 +114,14 @@ export class Mount {
   /** A file is committed when two HSMs have it, so this one's copy may still be on its way. */
   async #send(written: readonly [string, HsmKeyId][], removed: string[]): Promise<boolean> {
     const fields = { mount: this.id, keyIds: written.map(([, id]) => id), removed };
-    for (const deadline = deadlineIn(LIMITS.partition_copy_wait_ms); ; await pause(POLL_MS)) {
-      try {
-        await this.ask('partition-update', fields);
-        return true;
-      } catch (error) {
-        if (!isKeyspanError(error, 'HsmKeyNotFound') || hasPassed(deadline)) return false;
-      }
-    }
+    return await retry(() => this.ask('partition-update', fields), {
+      when: hasCode('HsmKeyNotFound'),
+      deadline: deadlineIn(LIMITS.partition_copy_wait_ms),
+      beforeRetry: () => pause(POLL_MS),
+    }).then(
+      () => true,
+      () => false,
+    );
   }
 
   readonly seal: SealFile = (fields) => this.ask('partition-seal', { mount: this.id, ...fields });

@@ -2,6 +2,7 @@ import { noteAttempt, type Call } from '../../core/call.js';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { maySucceedElsewhere } from '../../core/errors/retryable.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -13,7 +14,7 @@ import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
 import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome, UserTable } from './user-table.js';
-import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
+import { isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 
@@ -346,7 +347,7 @@ export class ClusterSession extends SessionLogins {
   }
 
   #canRetryElsewhere(error: unknown, login: MemberLogin, call: Call): boolean {
-    if (!isKeyspanError(error) || !RETRYABLE.has(error.code)) return false;
+    if (!isKeyspanError(error) || !maySucceedElsewhere(error)) return false;
     if (REPORTED.has(error.code)) {
       this.#options.report?.(login.member, error.code, call.requestId);
     }

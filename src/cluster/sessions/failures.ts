@@ -1,16 +1,5 @@
 import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
 
-/** Errors after which another HSM may succeed. */
-export const RETRYABLE: ReadonlySet<string> = new Set<ErrorCode>([
-  'KeyspanConnection',
-  'HsmBusy',
-  'HsmDeviceError',
-  'HsmKeyNotFound',
-  'HsmKeyUnproven',
-  'HsmNotLoggedIn',
-  'HsmPhase',
-]);
-
 /** Errors, sorted from inconclusive to decisive. */
 const ORDER: readonly (readonly ErrorCode[])[] = [
   ['VaultUnavailable'],

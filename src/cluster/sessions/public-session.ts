@@ -1,12 +1,13 @@
 import type { Call } from '../../core/call.js';
 import { hasPassed } from '../../core/deadline.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
+import { maySucceedElsewhere } from '../../core/errors/retryable.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { ClusterSession, ClusterSessionOptions } from './cluster-session.js';
 import { waitForAnyHsm } from './wait-for-hsm.js';
 import type { Member } from '../records/member.js';
-import { RETRYABLE, moreDecisive, isRefusal } from './failures.js';
+import { moreDecisive, isRefusal } from './failures.js';
 
 /** Runs operations on a cluster's HSMs as some user. */
 export type OperationRunner = Pick<ClusterSession, 'run' | 'runOn'> &
@@ -52,7 +53,7 @@ export class PublicSession implements OperationRunner {
         return result;
       } catch (error) {
         failure = moreDecisive(failure, error);
-        if (!isKeyspanError(error) || !RETRYABLE.has(error.code)) throw failure;
+        if (!maySucceedElsewhere(error)) throw failure;
         if (hasPassed(call.deadline)) {
           throw isRefusal(failure) ? failure : new KeyspanError('VaultTimeout');
         }

@@ -1,5 +1,6 @@
 import { deadlineIn } from '../../core/deadline.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
+import { isInconclusive } from '../../core/errors/retryable.js';
 import type { BootId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
@@ -35,13 +36,6 @@ export interface LoginReference {
   readonly boot: BootId | undefined;
   readonly session: number;
 }
-
-/** Login errors that do not depend on the password. */
-const INCONCLUSIVE: ReadonlySet<string> = new Set([
-  'KeyspanConnection',
-  'HsmBusy',
-  'HsmDeadlineExceeded',
-]);
 
 /** A user's logins, one on each HSM of a cluster. `ClusterSession` runs operations on them. */
 export class SessionLogins {
@@ -129,8 +123,7 @@ export class SessionLogins {
       this.#isRepeated = true;
     } catch (error) {
       // an inconclusive login may be retried
-      if (!isKeyspanError(error) || !INCONCLUSIVE.has(error.code))
-        this.#refused.set(member.id, boot);
+      if (!isInconclusive(error)) this.#refused.set(member.id, boot);
       throw error;
     } finally {
       this.attaching -= 1;

@@ -10,10 +10,11 @@ import {
 import { Partitions } from '../../cluster/partitions/partitions.js';
 import type { ServedState } from '../../cluster/keys/cluster-state.js';
 import { newCall, type Call } from '../../core/call.js';
-import { isKeyspanError } from '../../core/errors.js';
+import { isUncertain } from '../../core/errors/retryable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKR } from '../../core/pkcs11.js';
+import { retry } from '../../core/tasks/retry.js';
 import { translateFor } from '../peers/leader-link.js';
 import type { ClusterLeader } from './forwarded-changes.js';
 
@@ -21,9 +22,6 @@ interface Following {
   readonly leader: ClusterLeader;
   readonly requireCurrent: () => void;
 }
-
-/** After these errors, the leader may or may not have made the change. */
-const UNCERTAIN = ['KeyspanConnection', 'StoreFenced', 'StoreOutcomeUnknown'] as const;
 
 // it may have to wait for an election first
 const patiently = (): Call => newCall(2 * LIMITS.request_timeout_ms);
@@ -84,15 +82,16 @@ export async function forwardCommit(
     sealed.set(fields.file, fields.keyId);
     return sealFile(fields).catch((error: unknown) => Promise.reject((sealFailure = error)));
   };
-  for (let attempt = 1; ; attempt += 1) {
+  const attempt = (): Promise<readonly HsmKeyId[]> => {
     const earlier = commit.written.files.flatMap((file) => sealed.get(file) ?? []);
-    try {
-      return await leader.attempt('commitFiles', patiently(), { ...commit, earlier }, seal);
-    } catch (error) {
-      // nothing was committed, so the call may be repeated on another HSM
-      if (sealFailure !== undefined) throw error;
-      const isUncertain = UNCERTAIN.some((code) => isKeyspanError(error, code));
-      if (!isUncertain || attempt >= LIMITS.partition_attempts_max) translateFor('pkcs11')(error);
-    }
+    return leader.attempt('commitFiles', patiently(), { ...commit, earlier }, seal);
+  };
+  const when = (error: unknown): boolean => sealFailure === undefined && isUncertain(error);
+  try {
+    return await retry(attempt, { when, attempts: LIMITS.partition_attempts_max });
+  } catch (error) {
+    // nothing was committed, so the call may be repeated on another HSM
+    if (sealFailure !== undefined) throw error;
+    return translateFor('pkcs11')(error);
   }
 }

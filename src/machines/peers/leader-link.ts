@@ -1,7 +1,9 @@
 import type { Duplex } from 'node:stream';
-import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
+import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { hasCode } from '../../core/errors/retryable.js';
 import { LIMITS } from '../../core/limits.js';
+import { retry } from '../../core/tasks/retry.js';
 import type { Roster } from '../records/roster.js';
 import type { Method, Tunnel } from './messages.js';
 import type { Peers } from './peers.js';
@@ -58,16 +60,15 @@ export class LeaderLink {
 
   async #retry<T>(deadline: Deadline, attempt: (leader: string) => Promise<T>): Promise<T> {
     const until = Math.min(deadline, deadlineIn(LIMITS.request_timeout_ms));
-    for (;;) {
-      try {
-        const { leader } = this.#roster;
-        if (leader) return await attempt(leader.machine);
-        throw new KeyspanError('KeyspanUnavailable', 'No machine is the leader at the moment.');
-      } catch (error) {
-        const isLast = hasPassed(until - 2 * LIMITS.machine_retry_ms);
-        if (!isKeyspanError(error, 'KeyspanUnavailable') || isLast) throw error;
-      }
-      await this.#roster.changes.wait(LIMITS.machine_retry_ms);
-    }
+    const onLeader = async (): Promise<T> => {
+      const { leader } = this.#roster;
+      if (leader) return await attempt(leader.machine);
+      throw new KeyspanError('KeyspanUnavailable', 'No machine is the leader at the moment.');
+    };
+    return await retry(onLeader, {
+      when: hasCode('KeyspanUnavailable'),
+      deadline: until - 2 * LIMITS.machine_retry_ms,
+      beforeRetry: () => this.#roster.changes.wait(LIMITS.machine_retry_ms),
+    });
   }
 }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { LIMITS } from '../../../core/limits.js';
 import { CHUNK_BYTES } from '../../../core/streams/chunked-gcm.js';
+import { retry } from '../../../core/tasks/retry.js';
 import type { S3Context } from '../context.js';
 import type { SecretKey } from '../encryption/secret-key.js';
 import { S3Error, s3Error } from '../errors.js';
@@ -152,12 +153,8 @@ async function* readRange(
 }
 
 /** Repeats a read if its object was replaced between the reading of the record and of the data. */
-export async function retryIfReplaced<T>(read: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await read();
-    } catch (error) {
-      if (!(error instanceof MissingData) || attempt >= LIMITS.commit_attempts_max) throw error;
-    }
-  }
-}
+export const retryIfReplaced = <T>(read: () => Promise<T>): Promise<T> =>
+  retry(read, {
+    when: (error) => error instanceof MissingData,
+    attempts: LIMITS.commit_attempts_max,
+  });

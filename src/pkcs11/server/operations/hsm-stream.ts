@@ -1,9 +1,10 @@
 import type { OperationRunner } from '../../../cluster/sessions/public-session.js';
 import type { Call } from '../../../core/call.js';
-import { deadlineIn, hasPassed } from '../../../core/deadline.js';
-import { isKeyspanError } from '../../../core/errors.js';
+import { deadlineIn } from '../../../core/deadline.js';
+import { isStreamLost } from '../../../core/errors/retryable.js';
 import type { HsmId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
+import { retry } from '../../../core/tasks/retry.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { fail } from '../failure.js';
 
@@ -22,16 +23,6 @@ export class InputBudget {
     this.#used -= bytes;
   }
 }
-
-/** Errors after which the operation can be restarted on another HSM. */
-const RETRYABLE: ReadonlySet<string> = new Set([
-  'KeyspanConnection',
-  'VaultKeyMissing',
-  'HsmNotLoggedIn',
-  'HsmBusy',
-  'HsmDeviceError',
-  'HsmPhase',
-]);
 
 type Open = HsmFields<'stream-open'>;
 
@@ -140,21 +131,21 @@ export class HsmStream {
   }
 
   async #withFailover<T>(work: () => Promise<T>, call: Call): Promise<T> {
-    for (let attempt = 0; ; attempt += 1) {
-      try {
-        return await work();
-      } catch (error) {
-        if (!isKeyspanError(error) || !RETRYABLE.has(error.code)) throw error;
-        const isSpent = attempt + 1 >= LIMITS.attempts_max || hasPassed(call.deadline);
-        if (!this.#isKept || isSpent)
-          throw fail(
-            'DEVICE_REMOVED',
-            'the HSM was lost, and the operation could not be repeated on another',
-          );
-        this.#at = undefined;
-        this.#unsent = [...this.#kept];
-        this.#unsentBytes = this.#keptBytes;
-      }
+    try {
+      return await retry(work, {
+        when: (error) => this.#isKept && isStreamLost(error),
+        attempts: LIMITS.attempts_max,
+        deadline: call.deadline,
+        beforeRetry: () => {
+          this.#at = undefined;
+          this.#unsent = [...this.#kept];
+          this.#unsentBytes = this.#keptBytes;
+        },
+      });
+    } catch (error) {
+      if (!isStreamLost(error)) throw error;
+      const reason = 'the HSM was lost, and the operation could not be repeated on another';
+      throw fail('DEVICE_REMOVED', reason);
     }
   }
 }

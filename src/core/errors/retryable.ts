@@ -1,0 +1,43 @@
+// Which errors deserve another attempt. It depends on what would be different the next time.
+import { isKeyspanError, type ErrorCode } from '../errors.js';
+
+export const hasCode =
+  (...codes: readonly ErrorCode[]) =>
+  (error: unknown): boolean =>
+    isKeyspanError(error) && codes.includes(error.code);
+
+/** A client's request may succeed a moment later. */
+export const TRANSIENT: readonly ErrorCode[] = [
+  'DependencyTimeoutException',
+  'KeyUnavailableException',
+  'KMSInternalException',
+  'ThrottlingException',
+  // data plane errors
+  'HsmBusy',
+  'VaultBusy',
+  'VaultTimeout',
+  'VaultUnavailable',
+];
+
+const HSM_FAILED: readonly ErrorCode[] = [
+  'KeyspanConnection',
+  'HsmBusy',
+  'HsmDeviceError',
+  'HsmNotLoggedIn',
+  'HsmPhase',
+];
+
+/** Another HSM may succeed. */
+export const maySucceedElsewhere = hasCode(...HSM_FAILED, 'HsmKeyNotFound', 'HsmKeyUnproven');
+
+/** A multi-part operation can start over on another HSM. */
+export const isStreamLost = hasCode(...HSM_FAILED, 'VaultKeyMissing');
+
+/** A login failed for a reason other than its password. */
+export const isInconclusive = hasCode('KeyspanConnection', 'HsmBusy', 'HsmDeadlineExceeded');
+
+/** Keys were not stored, because of other changes or too few HSMs. */
+export const wasNotStored = hasCode('StoreConflict', 'VaultBusy', 'VaultNotDurable');
+
+/** The leader may or may not have made a commit. */
+export const isUncertain = hasCode('KeyspanConnection', 'StoreFenced', 'StoreOutcomeUnknown');
