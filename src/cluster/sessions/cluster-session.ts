@@ -7,6 +7,7 @@ import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
+import { FailedAttempts } from './failed-attempts.js';
 import { waitWhileExpected } from './wait-for-hsm.js';
 import { sendToCurrentFirst } from './outdated-hsms.js';
 import { Member } from '../records/member.js';
@@ -14,7 +15,7 @@ import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
 import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome, UserTable } from './user-table.js';
-import { isRefusal, isUnanswered, moreDecisive } from './failures.js';
+import { isRefusal, isUnanswered } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 
@@ -119,31 +120,22 @@ export class ClusterSession extends SessionLogins {
     key?: HsmKeyId,
     second?: HsmKeyId,
   ): Promise<HsmResults[Op]> {
-    let failure: unknown;
-    let without: MemberLogin | undefined;
-    let ended: MemberLogin | undefined;
-    let avoid = operation === 'key-find' ? this.#hsmsBehind() : this.#hsmsWithout(key, second);
-    let failed: MemberLogin[] | undefined;
     const only = this.#pinned(operation, key, second);
     const isFree = usesLeastBusyHsm(operation, fields, this.sessionKeys.size > 0);
-    for (let attempt = 0; attempt < LIMITS.attempts_max; attempt += 1) {
-      let login = this.#selectLogin(isFree, only, call, avoid);
-      if (!login && ended) [login, ended] = [await this.renew(ended), undefined];
-      if (!login && only === undefined && !this.isLoggedOut && isUnanswered(failure)) {
-        const left = (): ReadonlySet<HsmId> | undefined =>
-          union(this.#hsmsWithout(key, second), getActiveIds(failed));
-        login = await this.#waitForLogin(call, left);
-        avoid = left();
-      }
+    const failed = new FailedAttempts(
+      operation === 'key-find' ? this.#hsmsBehind() : this.#hsmsWithout(key, second),
+    );
+    while (failed.count < LIMITS.attempts_max) {
+      const login =
+        this.#selectLogin(isFree, only, call, failed.avoid) ??
+        (await this.#recoverLogin(failed, call, () => this.#hsmsWithout(key, second)));
       if (!login) break;
       const begin = monotonic();
       call.vaultAskedAt ??= begin;
       try {
         const result = await login.request(operation, fields, call);
         call.servedBy = login.id;
-        if (failed) noteAttempt(call, login.id, begin);
-        // this HSM had the key, so the one that could not find it needs repair
-        if (without) this.#options.report?.(without.member, 'HsmKeyNotFound', call.requestId);
+        if (failed.count > 0) this.#noteFailover(failed, login, call, begin);
         // check before awaiting, because an extra promise would slow down every request
         if (isApproved(fields)) await this.#deleteTokens(fields);
         return result;
@@ -151,19 +143,47 @@ export class ClusterSession extends SessionLogins {
         call.refusedBy = login.id;
         noteAttempt(call, login.id, begin, error);
         if (only !== undefined) throw error;
-        failure = this.#options.ownsKeys ? error : moreDecisive(failure, error);
-        if (!this.#canRetryElsewhere(error, login, call)) throw failure;
-        if (isKeyspanError(error, 'HsmKeyNotFound')) without ??= login;
-        if (isKeyspanError(error, 'HsmNotLoggedIn')) void this.renew((ended = login));
-        avoid = new Set([...(avoid ?? []), login.id]);
-        (failed ??= []).push(login);
+        failed.add(login, error);
+        if (!this.#canRetryElsewhere(error, login, call)) throw this.#selectError(failed);
+        if (isKeyspanError(error, 'HsmNotLoggedIn')) void this.renew(login);
       } finally {
         call.hsmMs = (call.hsmMs ?? 0) + monotonic() - begin;
       }
     }
+    const failure = this.#selectError(failed);
     if (hasPassed(call.deadline) && !isRefusal(failure)) throw new KeyspanError('VaultTimeout');
     if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
     throw failure ?? new KeyspanError('VaultUnavailable');
+  }
+
+  #selectError(failed: FailedAttempts): unknown {
+    return this.#options.ownsKeys ? failed.lastError : failed.decisiveError;
+  }
+
+  #noteFailover(failed: FailedAttempts, login: MemberLogin, call: Call, begin: number): void {
+    noteAttempt(call, login.id, begin);
+    // this HSM had the key, so the one that could not find it needs repair
+    const member = failed.withoutKey?.member;
+    if (member) this.#options.report?.(member, 'HsmKeyNotFound', call.requestId);
+  }
+
+  /**
+   * When no login is left to try, renews one that has ended, or waits for a starting HSM.
+   * @param findLacking returns the HSMs that may lack the operation's keys
+   */
+  async #recoverLogin(
+    failed: FailedAttempts,
+    call: Call,
+    findLacking: () => ReadonlySet<HsmId> | undefined,
+  ): Promise<MemberLogin | undefined> {
+    const ended = failed.takeEnded();
+    let login = ended && (await this.renew(ended));
+    if (login || this.isLoggedOut || !isUnanswered(this.#selectError(failed))) return login;
+    const hasLogin = (): boolean =>
+      (login = selectHsm(this.order, call.entry, failed.reconsider(findLacking()))) !== undefined;
+    const isLoggingIn = (): boolean => this.attaching > 0;
+    await waitWhileExpected(this.#options.members, hasLogin, call.deadline, isLoggingIn);
+    return login;
   }
 
   /**
@@ -195,19 +215,6 @@ export class ClusterSession extends SessionLogins {
   #hsmsBehind(): ReadonlySet<HsmId> | undefined {
     const behind = this.#options.hsmsBehind?.();
     return this.serving().some(({ id }) => !behind?.has(id)) ? behind : undefined;
-  }
-
-  /** Waits for a starting HSM or a login, if no other HSM can run the operation. */
-  async #waitForLogin(
-    call: Call,
-    avoid: () => ReadonlySet<HsmId> | undefined,
-  ): Promise<MemberLogin | undefined> {
-    let login: MemberLogin | undefined;
-    const hasLogin = (): boolean =>
-      (login = selectHsm(this.order, call.entry, avoid())) !== undefined;
-    const isLoggingIn = (): boolean => this.attaching > 0;
-    await waitWhileExpected(this.#options.members, hasLogin, call.deadline, isLoggingIn);
-    return login;
   }
 
   /** Whether another daemon is changing a user on behalf of this session. */
@@ -357,10 +364,3 @@ export class ClusterSession extends SessionLogins {
 
 const sessionKeysLost = (id: HsmId): KeyspanError =>
   new KeyspanError('VaultKeyMissing', `the session keys were lost with ${id}`);
-
-/**
- * Returns the ids of the failed HSMs that are still active. One that has gone down since may
- * succeed after it restarts.
- */
-const getActiveIds = (failed: readonly MemberLogin[] | undefined): ReadonlySet<HsmId> | undefined =>
-  failed && new Set(failed.filter(({ isActive }) => isActive).map(({ id }) => id));
