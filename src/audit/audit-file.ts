@@ -9,7 +9,7 @@ import {
   type ChainHead,
 } from '../core/audit-seal.js';
 import { LIMITS } from '../core/limits.js';
-import { auditPath } from '../core/system/log-paths.js';
+import { auditPath } from '../core/logs/log-paths.js';
 
 const NEWLINE = 0x0a;
 /**

@@ -2,7 +2,7 @@ import type { Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
 import { ExplainedError } from '../core/errors/explained-error.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
 import { findFileName, isAboutValue } from './file-names.js';

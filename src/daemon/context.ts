@@ -4,7 +4,7 @@ import type { EniLocation } from '../cluster/records/eni-addresses.js';
 import type { Member } from '../cluster/records/member.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { HsmHost } from '../cluster/startup/hsm-host.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import type { StreamRelay } from '../websocket/application-streams.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Sealer } from '../store/sealed.js';

@@ -1,7 +1,7 @@
 import { Events } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { reportRefusedConnections } from '../core/system/refused-connections.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { describeStart, saveLastStart } from '../settings/last-start.js';

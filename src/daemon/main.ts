@@ -64,7 +64,7 @@ function watchLifeline(end: () => void): void {
 async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<number> {
   const [{ startDaemon }, { openLog }] = await Promise.all([
     import('./daemon.js'),
-    import('../core/system/log.js'),
+    import('../core/logs/log.js'),
   ]);
   const log = openLog({ name: 'daemon', path: config.home.daemonLog });
   const ending = new AbortController();
@@ -120,7 +120,7 @@ async function main(): Promise<number> {
     report({ failed: { code, message } });
     // the log belongs to the daemon that is running
     if (isCheck) return 1;
-    const { openLog } = await import('../core/system/log.js');
+    const { openLog } = await import('../core/logs/log.js');
     openLog({ name: 'daemon', path: findLog() }).fatal(
       { err: error },
       'the daemon could not start',

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { encodeMessage } from '../protocol/keyspan/client-frames.js';
 import { validate, type Schema } from '../protocol/schema.js';
 import { readBody } from '../aws/endpoint/request-body.js';

@@ -4,7 +4,7 @@ import type { Metrics } from '../audit/metrics.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../core/system/http-limits.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { listen } from '../core/system/server.js';
 
 /**

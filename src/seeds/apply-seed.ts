@@ -7,7 +7,7 @@ import { KeyspanError, isKeyspanError } from '../core/errors.js';
 import { hasCode, TRANSIENT } from '../core/errors/retryable.js';
 import { newRequestId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { retry } from '../core/tasks/retry.js';
 import type { OperatorHandlers } from '../operator/server.js';
 import { seedPrincipals } from '../auth/directory/seed.js';

@@ -1,7 +1,7 @@
 import { isRegion } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { accountId, looseFlag, strictObject } from '../protocol/file-schemas.js';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
 import {

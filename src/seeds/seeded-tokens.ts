@@ -3,7 +3,7 @@ import type { ClusterSet } from '../cluster/clusters.js';
 import type { Partition } from '../cluster/partitions/partition.js';
 import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
 import { KeyspanError, isKeyspanError } from '../core/errors.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { ReadWriteLock } from '../core/tasks/read-write-lock.js';
 import { createToken } from '../operator/token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../protocol/keyspan/operator.js';

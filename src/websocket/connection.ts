@@ -9,7 +9,7 @@ import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
 import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import type { Principal } from '../auth/principal.js';
 import type { KmsCaller } from '../aws/kms/requests/request.js';
 import { THROTTLED } from '../aws/kms/requests/vault-errors.js';

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Mtls } from '../cluster/trust/mtls.js';
 import { LIMITS } from '../core/limits.js';
 import { HTTP_TIMEOUTS } from '../core/system/http-limits.js';
-import type { Logger } from '../core/system/log.js';
+import type { Logger } from '../core/logs/log.js';
 import { listen } from '../core/system/server.js';
 import { getChain, isValidClientCertificate, rememberChain } from './client-certificate.js';
 

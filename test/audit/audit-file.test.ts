@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { AuditFile, hasSeal, lastSealOfPreviousFile, rotate } from '../../src/audit/audit-file.js';
 import { CHAIN_BEGIN, sealEnd, sealStart } from '../../src/core/audit-seal.js';
-import { auditPath } from '../../src/core/system/log-paths.js';
+import { auditPath } from '../../src/core/logs/log-paths.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const fakeHash = (n: number): string => n.toString(16).padStart(64, '0');

@@ -4,7 +4,7 @@ import {
   type ServiceSteps,
 } from '../../audit/audited-service.js';
 import type { Events } from '../../audit/events.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { findUserId, type Identities } from '../../auth/policies/identities.js';
 import { findApiByName, translateError } from './query-dialects.js';
 import { publicError } from './response.js';

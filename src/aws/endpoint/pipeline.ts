@@ -10,7 +10,7 @@ import type { Clock } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { Codec, Exchange } from './codec.js';
 import { performWithFaults } from './injected-faults.js';

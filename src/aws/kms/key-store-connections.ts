@@ -12,7 +12,7 @@ import type {
   KeyStoreType,
 } from '../../core/key-stores/connector.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import { retryOnConflict } from '../../store/change.js';

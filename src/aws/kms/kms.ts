@@ -6,7 +6,7 @@ import { monotonic, type Clock } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';

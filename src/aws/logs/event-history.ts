@@ -1,5 +1,5 @@
 // The daemon's audit log as CloudTrail's event history. Damaged lines are skipped.
-import type { LogFiles } from '../../core/system/log-files.js';
+import type { LogFiles } from '../../core/logs/log-files.js';
 import { lastPart, parseArn } from '../../core/arn.js';
 import { tryOr } from '../../core/fallback.js';
 import { searchLog, type Found, type LineFormat, type Search } from './search.js';

@@ -1,5 +1,5 @@
 // An HSM's audit log as a stream of CloudWatch Logs. Damaged lines are skipped.
-import type { Direction, LogFiles } from '../../core/system/log-files.js';
+import type { Direction, LogFiles } from '../../core/logs/log-files.js';
 import { formatAuditEntry, readAuditLine, type HsmAuditEntry } from '../../protocol/hsm/audit.js';
 import { matchesFilter, type FilterPattern } from './filter-pattern.js';
 import { END, searchLog, type Found, type LineFormat, type Search } from './search.js';

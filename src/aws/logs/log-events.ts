@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Direction, LogPosition } from '../../core/system/log-files.js';
+import type { Direction, LogPosition } from '../../core/logs/log-files.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';

@@ -1,8 +1,8 @@
 import type { Events } from '../../audit/events.js';
-import { LogFiles } from '../../core/system/log-files.js';
+import { LogFiles } from '../../core/logs/log-files.js';
 import type { HsmId } from '../../core/ids.js';
 import { hsmAuditPath, type Home } from '../../core/system/home.js';
-import { listAuditPaths, listHsmAuditPaths } from '../../core/system/log-paths.js';
+import { listAuditPaths, listHsmAuditPaths } from '../../core/logs/log-paths.js';
 import { searchHistory, type HistoryEvent, type HistoryQuery } from './event-history.js';
 import {
   searchStream,

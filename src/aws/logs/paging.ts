@@ -1,6 +1,6 @@
 // One page of events from several logs, and the token for the next.
 import { createHash } from 'node:crypto';
-import { LOG_POSITION, type Direction, type LogPosition } from '../../core/system/log-files.js';
+import { LOG_POSITION, type Direction, type LogPosition } from '../../core/logs/log-files.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatToken, readToken } from '../codecs/pagination.js';

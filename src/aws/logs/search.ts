@@ -1,6 +1,6 @@
 // Searching one log for a page of events, without holding up the daemon's other requests.
 import { setImmediate } from 'node:timers/promises';
-import type { Direction, LogFiles, LogLine, LogPosition } from '../../core/system/log-files.js';
+import type { Direction, LogFiles, LogLine, LogPosition } from '../../core/logs/log-files.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 

@@ -1,6 +1,6 @@
 import type { Events } from '../../audit/events.js';
 import { monotonic } from '../../core/clock.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { findUserId, type Identities } from '../../auth/policies/identities.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import type { Sealer } from '../../store/sealed.js';

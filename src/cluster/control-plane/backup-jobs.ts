@@ -2,7 +2,7 @@ import { deadlineIn, hasPassed, remainingMs, type Deadline } from '../../core/de
 import { KeyspanError } from '../../core/errors.js';
 import type { BackupId, ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { BackgroundJob } from '../../core/tasks/background-job.js';
 import { backoff } from '../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';

@@ -8,7 +8,7 @@ import {
 } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { Store } from '../../store/store.js';
 import { shownBackupState, type BackupRecord } from '../backups/backup-record.js';

@@ -2,7 +2,7 @@ import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { BackupId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 import type { BackupJobs } from './backup-jobs.js';
 import { isActivated } from '../records/cluster-states.js';

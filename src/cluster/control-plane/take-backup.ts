@@ -2,7 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import {
   BackupWriter,

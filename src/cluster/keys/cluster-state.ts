@@ -1,5 +1,5 @@
 import type { ClusterId } from '../../core/ids.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 import type { ClusterRecords } from '../records/cluster-records.js';
 import type { ClusterRecord } from '../records/cluster.js';

@@ -2,7 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { Condition } from '../../core/tasks/condition.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';

@@ -1,8 +1,8 @@
-import { LogFiles } from '../../core/system/log-files.js';
+import { LogFiles } from '../../core/logs/log-files.js';
 import { SEAL_START } from '../../core/audit-seal.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { listAuditPaths } from '../../core/system/log-paths.js';
+import { listAuditPaths } from '../../core/logs/log-paths.js';
 import { matchWords } from '../../core/text/list-order.js';
 import type { AuditPage, CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
 import type { Infer } from '../../protocol/schema.js';

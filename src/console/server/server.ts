@@ -4,7 +4,7 @@ import type { Events } from '../../audit/events.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { closeHttp, listen } from '../../core/system/server.js';
 import { replyWithError, serveAction } from '../../operator/json-actions.js';
 import type { Asset } from './assets.js';

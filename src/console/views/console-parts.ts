@@ -8,7 +8,7 @@ import type { Secrets } from '../../cluster/records/secrets.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import type { TrafficReading } from '../server/traffic-meter.js';
 import type { Home } from '../../core/system/home.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { DataPlane } from '../../hsm-users/data-plane.js';
 import type { OperatorServer } from '../../operator/server.js';
 import type { Kms } from '../../aws/kms/kms.js';

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { isKeyspanError } from '../../core/errors.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { isWildcardAddress, isLoopback, originAt } from '../../core/system/server.js';
 import { resolveAddress } from '../../core/system/resolve-address.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';

@@ -10,7 +10,7 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { Subnets } from '../../cluster/records/subnets.js';
 import type { ClusterId } from '../../core/ids.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';

@@ -4,7 +4,7 @@ import { getEniIp } from '../../cluster/records/cluster.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import {
   ADDRESS_FILE,
   hsmAddressesSchema,

@@ -6,7 +6,7 @@ import type { HsmId } from '../../core/ids.js';
 import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { isWildcardAddress } from '../../core/system/server.js';
 import { Broadcast } from '../../websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../../websocket/eni-listener.js';

@@ -2,7 +2,7 @@ import { AuditLog, type AuditAnchor } from '../../audit/audit-log.js';
 import type { ChainHead } from '../../core/audit-seal.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { int, object, oneOf, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';

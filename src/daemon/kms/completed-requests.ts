@@ -6,7 +6,7 @@ import type { Completion, CompletionResult, RequestIdentity } from '../../core/c
 import { KeyspanError } from '../../core/errors.js';
 import { recoverFrom } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import {
   bytes,
   SchemaError,

@@ -1,5 +1,5 @@
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { VaultDirectory } from '../../core/vault.js';
 import type { Store } from '../../store/store.js';
 import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';

@@ -10,7 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { LIMITS } from '../../core/limits.js';
-import { auditFile } from '../../core/system/log-paths.js';
+import { auditFile } from '../../core/logs/log-paths.js';
 import { HSM_AUDIT_VERSION, readAuditLine, type HsmAuditEntry } from '../../protocol/hsm/audit.js';
 import type { HsmLog } from './deferred-log.js';
 

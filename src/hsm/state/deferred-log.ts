@@ -1,5 +1,5 @@
 import { openSync } from 'node:fs';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 
 /** The log of an HSM process. */
 export type HsmLog = Record<
@@ -15,7 +15,7 @@ export type HsmLog = Record<
 export function deferredLog(path: string, bindings: object = {}): HsmLog {
   let opening: Promise<Logger> | undefined;
   const open = async (): Promise<Logger> => {
-    const { openLog } = await import('../../core/system/log.js');
+    const { openLog } = await import('../../core/logs/log.js');
     return openLog({ name: 'hsm', path, fd: openSync(path, 'a', 0o600) }).child(bindings);
   };
   const at = (level: keyof HsmLog) => (fields: object, text: string) => {

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/timeouts.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { Channel } from './channel.js';
 import {

@@ -5,7 +5,7 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { ActionRunner, type EniDataPlane } from '../../hsm-users/data-plane.js';
 import { cryptography, type Cryptography } from '../../hsm-users/key-actions.js';
 import { LoginSessions } from '../../hsm-users/login-sessions.js';

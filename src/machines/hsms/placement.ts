@@ -5,7 +5,7 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Term } from '../leases/term.js';

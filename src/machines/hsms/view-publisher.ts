@@ -8,7 +8,7 @@ import type { Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { SharedRead } from '../../core/tasks/shared-read.js';
 import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';

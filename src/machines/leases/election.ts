@@ -1,7 +1,7 @@
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store, StoreSession } from '../../store/store.js';
 import { MACHINE_ID } from '../records/records.js';

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { deadlineIn, hasPassed, pause, within, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store, StoreSession } from '../../store/store.js';
 import { PRESENCE, type PresenceRecord } from '../records/records.js';

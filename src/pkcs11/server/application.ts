@@ -5,7 +5,7 @@ import type { Call } from '../../core/call.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import { getFirstSession, type CloudHsmSettings } from '../../protocol/keyspan/cloudhsm-client.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';

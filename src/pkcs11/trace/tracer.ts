@@ -2,7 +2,7 @@ import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import { explainDirectory, type TokenDirectory } from '../../protocol/p11/watch.js';

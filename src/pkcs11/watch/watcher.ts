@@ -5,7 +5,7 @@ import { createConnection, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
+import type { Logger } from '../../core/logs/log.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
 import { P11FrameReader, readProgram, type P11Frame } from '../../protocol/p11/frames.js';
 import { MESSAGE, WATCH, WATCH_SECRET_FILE, WATCH_VERSION } from '../../protocol/p11/watch.js';

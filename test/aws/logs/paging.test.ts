@@ -1,7 +1,7 @@
 // Searches and pages over real files, which rotate and have damaged lines.
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { Direction } from '../../../src/core/system/log-files.js';
+import type { Direction } from '../../../src/core/logs/log-files.js';
 import { parseFilterPattern } from '../../../src/aws/logs/filter-pattern.js';
 import type { StreamEvent, StreamQuery } from '../../../src/aws/logs/hsm-log.js';
 import { createLocalHost } from '../../../src/aws/logs/log-host.js';

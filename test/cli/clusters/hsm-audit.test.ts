@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { findHome, hsmAuditPath, type Home } from '../../../src/core/system/home.js';
 import { newHsmId } from '../../../src/core/ids.js';
-import { auditFile } from '../../../src/core/system/log-paths.js';
+import { auditFile } from '../../../src/core/logs/log-paths.js';
 import { formatAuditEntry, type HsmAuditEntry } from '../../../src/protocol/hsm/audit.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';

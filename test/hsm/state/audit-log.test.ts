@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { auditFile } from '../../../src/core/system/log-paths.js';
+import { auditFile } from '../../../src/core/logs/log-paths.js';
 import { HsmAuditLog, type AuditEvent } from '../../../src/hsm/state/audit-log.js';
 import type { HsmLog } from '../../../src/hsm/state/deferred-log.js';
 import { readAuditLine, type HsmAuditEntry } from '../../../src/protocol/hsm/audit.js';

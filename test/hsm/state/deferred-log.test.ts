@@ -26,7 +26,7 @@ test('an error when opening the log is ignored', async () => {
     hsm: 'hsm-aaaaaaaaaaa',
   });
   log.warn({}, 'lost');
-  await import('../../../src/core/system/log.js');
+  await import('../../../src/core/logs/log.js');
   await new Promise((resolve) => setImmediate(resolve));
   expect(() => log.warn({}, 'lost too')).not.toThrow();
 });

@@ -13,6 +13,7 @@ export const DISK_TESTS = [
   'test/cli/audit',
   'test/cli/installation/up.',
   'test/conformance/released-home.',
+  'test/core/logs/',
   'test/core/system/',
   'test/faults/token-files.',
   'test/hsm/main.',

@@ -5,7 +5,7 @@ import { deadlineIn } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
 import { inBatches } from '../../../core/tasks/batch.js';
 import { SharedRead } from '../../../core/tasks/shared-read.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import { number, object, oneOf, text, type Infer } from '../../../protocol/schema.js';
 import { tryCommit } from '../../../store/change.js';
 import { KEYSPACE } from '../../../store/keyspace.js';

@@ -3,7 +3,7 @@ import { deadlineIn } from '../../../core/deadline.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import { newRequestId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import { BackgroundJob } from '../../../core/tasks/background-job.js';
 import { backoff } from '../../../core/tasks/backoff.js';
 import { KeyedQueue } from '../../../core/tasks/keyed-queue.js';

@@ -1,6 +1,6 @@
 import { pause } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 
 interface SweeperOptions {
   /** @returns the number of deleted files */

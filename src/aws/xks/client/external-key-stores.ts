@@ -11,7 +11,7 @@ import type {
   ProxyLocation,
 } from '../../../core/key-stores/connector.js';
 import type { FindService } from '../../../core/key-stores/endpoint-service.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import type { Vault, VaultDirectory } from '../../../core/vault.js';
 import type { XksResponses } from '../messages/responses.js';
 import type { Store } from '../../../store/store.js';

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../../core/limits.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import type { XksResponses } from '../messages/responses.js';
 import { XksFailure } from './failure.js';
 

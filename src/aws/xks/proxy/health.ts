@@ -8,7 +8,7 @@ import { deadlineIn } from '../../../core/deadline.js';
 import { isKeyspanError, type ErrorCode } from '../../../core/errors.js';
 import { newHsmKeyId, newRequestId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import { CKM } from '../../../core/pkcs11.js';
 import { XKS_BOUNDS } from '../../../core/limits/xks.js';
 import type { XksResponses } from '../messages/responses.js';

@@ -10,7 +10,7 @@ import { deadlineIn } from '../../../core/deadline.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import { newRequestId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import { verifySignature } from '../../../auth/callers/sigv4.js';
 import { explainPathDenial, isAllowedBy } from '../tenants/metadata-access.js';
 import type { XksTenant, XksTenants } from '../tenants/tenants.js';

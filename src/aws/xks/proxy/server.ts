@@ -6,7 +6,7 @@ import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../../core/system/http-limits.js';
-import type { Logger } from '../../../core/system/log.js';
+import type { Logger } from '../../../core/logs/log.js';
 import { closeHttp, listen, originAt } from '../../../core/system/server.js';
 import { TurnScheduler } from '../../../core/tasks/turn-scheduler.js';
 import { writeXksBody } from '../messages/body.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Logger } from '../../../../src/core/system/log.js';
+import type { Logger } from '../../../../src/core/logs/log.js';
 import type { XksResponses } from '../../../../src/aws/xks/messages/responses.js';
 import { XksFailure } from '../../../../src/aws/xks/client/failure.js';
 import { HealthWatch } from '../../../../src/aws/xks/client/health-watch.js';

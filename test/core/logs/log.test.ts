@@ -3,7 +3,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { openLog, type Logger } from '../../../src/core/system/log.js';
+import { openLog, type Logger } from '../../../src/core/logs/log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 afterEach(() => vi.unstubAllEnvs());
@@ -49,7 +49,7 @@ const PROGRAM = `
 
 test('a process survives a full disk', { tags: 'linux' }, () => {
   const full = openSync('/dev/full', 'w');
-  const args = ['--input-type=module', '--eval', PROGRAM, packageFile('dist/core/system/log.js')];
+  const args = ['--input-type=module', '--eval', PROGRAM, packageFile('dist/core/logs/log.js')];
   const shell = ['-c', 'exec 3>&1 1>&4; "$0" "$@" 2>&3', process.execPath, ...args];
   const stdio = ['ignore', 'pipe', 'inherit', 'ignore', full] as const;
   expect(execFileSync('/bin/sh', shell, { stdio: [...stdio], encoding: 'utf8' })).toBe('alive');
@@ -57,7 +57,7 @@ test('a process survives a full disk', { tags: 'linux' }, () => {
 });
 
 test('a process survives a closed pipe', () => {
-  const args = ['--input-type=module', '--eval', PROGRAM, packageFile('dist/core/system/log.js')];
+  const args = ['--input-type=module', '--eval', PROGRAM, packageFile('dist/core/logs/log.js')];
   const shell = ['-c', 'exec 3>&1; { "$0" "$@" 2>&3; } | exec true', process.execPath, ...args];
   expect(execFileSync('/bin/sh', shell, { encoding: 'utf8' })).toBe('alive');
 });

@@ -10,9 +10,9 @@ import {
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { LogFollower } from '../../../src/core/system/log-follower.js';
-import { archivePaths } from '../../../src/core/system/log-paths.js';
-import { openLog, type Logger } from '../../../src/core/system/log.js';
+import { LogFollower } from '../../../src/core/logs/log-follower.js';
+import { archivePaths } from '../../../src/core/logs/log-paths.js';
+import { openLog, type Logger } from '../../../src/core/logs/log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const FILLER = `${'x'.repeat(1_023)}\n`;
