@@ -10,7 +10,7 @@ import { readAll } from '../store/scan.js';
 import type { ClusterView } from './records/api-description.js';
 import { listClusters } from './records/cluster-records.js';
 import { freeEni, type Block, type Eni } from './records/eni-addresses.js';
-import type { Repair } from './repair/member-startup.js';
+import type { Repair } from './repair/key-copier.js';
 import { RunningCluster, type RunningClusterOptions } from './running-cluster.js';
 import type { ServedCluster } from './served-cluster.js';
 

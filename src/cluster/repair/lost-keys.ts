@@ -5,7 +5,7 @@ import type { ClusterState } from '../keys/cluster-state.js';
 import { KMS_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import { parsePurpose } from '../partitions/catalog.js';
 import type { Member } from '../records/member.js';
-import type { MemberStartup } from './member-startup.js';
+import type { KeyCopier } from './key-copier.js';
 import type { Differences } from './reconcile.js';
 
 /**
@@ -19,10 +19,10 @@ export function findLost(differences: readonly (Differences | undefined)[]): Set
 
 export async function examineForLost(
   members: readonly Member[],
-  startup: MemberStartup,
+  copier: KeyCopier,
 ): Promise<Set<HsmKeyId>> {
   const examine = async (member: Member): Promise<Differences | undefined> =>
-    member.channel && (await startup.examine(member).catch(() => undefined))?.differences;
+    member.channel && (await copier.examine(member).catch(() => undefined))?.differences;
   return findLost(await Promise.all(members.map(examine)));
 }
 
@@ -51,9 +51,9 @@ export function describeLost(
  * @throws KeyspanError KeyspanRefused if an HSM is not in service or the store is an old copy
  */
 export async function discardLost(
-  cluster: ClusterState & { readonly startup: MemberStartup },
+  cluster: ClusterState & { readonly copier: KeyCopier },
 ): Promise<LostKey[]> {
-  const { age, members, startup, ledger, store, record } = cluster;
+  const { age, members, copier, ledger, store, record } = cluster;
   await age.settled();
   age.requireCurrent();
   const absent = members().find(({ channel }) => !channel);
@@ -61,7 +61,7 @@ export async function discardLost(
     const message = `${absent.id} is not in service, and may have the keys. Start it first.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
-  const found = [...(await examineForLost(members(), startup))];
+  const found = [...(await examineForLost(members(), copier))];
   const lost = describeLost(found, ledger.all()).filter(
     ({ key, kind }) => kind !== 'kms-material' && key !== record().clusterKey,
   );

@@ -1,38 +1,15 @@
-import { equalConstantTime } from '../../core/bytes.js';
 import { deadlineIn } from '../../core/deadline.js';
-import type { HsmId, HsmKeyId } from '../../core/ids.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import { USERS } from '../records/new-cluster.js';
 import { Member } from '../records/member.js';
-import { compare, type Differences } from './reconcile.js';
-import { sendRecord, adoptNewerRecord } from './record-repair.js';
-import type { Replicator } from '../keys/replicator.js';
-import { readInventory, type InventoryOptions } from './inventory.js';
 import { Joining, type JoiningOptions } from './joining.js';
 
-const STEP_MS = LIMITS.hsm_step_timeout_ms;
-const CONCURRENT_COPIES = 8;
-
-/** The result of a repair, as counts of keys. */
-export interface Repair {
-  /** keys copied to the HSM */
-  readonly copied: number;
-  /** keys whose record was updated, on the HSM or in the ledger */
-  readonly updated: number;
-  /** copies destroyed because their key was deleted or abandoned */
-  readonly discarded: number;
-  /** copies kept although they are not in the ledger */
-  readonly unknown: number;
-  /** copies left unused because their proof or record differs from the ledger's */
-  readonly conflicting: number;
-}
+import type { KeyCopier } from './key-copier.js';
 
 export interface MemberStartupOptions extends JoiningOptions {
-  readonly replicator: Replicator;
-  /** called after a repair, and when unexpected copies are found */
-  readonly repaired: (hsm: HsmId, repair: Repair) => void;
+  readonly copier: KeyCopier;
 }
 
 /**
@@ -42,8 +19,6 @@ export interface MemberStartupOptions extends JoiningOptions {
 export class MemberStartup {
   readonly #options: MemberStartupOptions;
   readonly #joining: Joining;
-  /** repairs of one HSM must not run concurrently */
-  readonly #turns = new KeyedQueue<Member>({ waiting: 64, refusal: 'HsmBusy' });
 
   constructor(options: MemberStartupOptions) {
     this.#options = options;
@@ -72,7 +47,7 @@ export class MemberStartup {
     }
     const password = await secrets.getPassword(id, USERS.appliance);
     const user = { username: USERS.appliance, password, isRepeated: true };
-    const appliance = await Member.login(channel, user, deadlineIn(STEP_MS));
+    const appliance = await Member.login(channel, user, deadlineIn(LIMITS.hsm_step_timeout_ms));
     await this.#options.age.compare(member.id, appliance);
     member.appliance = appliance;
     await this.#options.step?.('rise.entered');
@@ -83,7 +58,10 @@ export class MemberStartup {
       await users.bringUpToDate(member);
       await attachSessions();
     };
-    const [held] = await Promise.all([this.catchUp(member, { recorded: true }), bringUsers()]);
+    const [held] = await Promise.all([
+      this.#options.copier.catchUp(member, { recorded: true }),
+      bringUsers(),
+    ]);
     await this.#finishRestoring(held);
   }
 
@@ -96,216 +74,4 @@ export class MemberStartup {
     if (![...ledger.all()].every(isHeld)) return;
     changed(await clusterRecords.changeCluster((now) => ({ ...now, restoreFrom: null })));
   }
-
-  /**
-   * Copies missing keys and records to an HSM, and destroys its copies of deleted keys. A reachable
-   * HSM receives all new keys, so once the earlier creates have finished, a single comparison finds
-   * everything that is missing.
-   * @param options `recorded`: trust the recorded proofs after a clean stop. Each copy is still
-   * proved before its first use, and all are proved in the next round of repairs
-   */
-  catchUp(
-    member: Member,
-    options: InventoryOptions = { recorded: false },
-  ): Promise<ReadonlySet<HsmKeyId>> {
-    return this.#turns.run(member, () => this.#bringUpToDate(member, options));
-  }
-
-  async #bringUpToDate(member: Member, options: InventoryOptions): Promise<ReadonlySet<HsmKeyId>> {
-    const { replicator, missingCopies, age, ledger } = this.#options;
-    await replicator.settledFor(member.id, deadlineIn(2 * STEP_MS));
-    const lacked = missingCopies.keysMissingOn(member.id);
-    const revisions = new Map(lacked.map((id) => [id, ledger.get(id)?.revision]));
-    const { held, differences } = await this.examine(member, options);
-    const { missing, damaged, superseded, ahead, discard } = differences;
-    const work = [missing, damaged, superseded, ahead, discard];
-    if (work.some((ids) => ids.length > 0)) await age.settled();
-    this.#reportUnexpected(member, differences);
-    const wanted = [...missing, ...damaged];
-    const unexpected = [...differences.conflicting, ...differences.unknown];
-    // do not repair HSMs from an old copy of the store
-    const failed = age.isBehind
-      ? [...wanted, ...superseded]
-      : await this.#repair(member, differences);
-    // if a key's record changed in the meantime, that change updates the HSM
-    const isSettled = (id: HsmKeyId): boolean => ledger.get(id)?.revision === revisions.get(id);
-    missingCopies.markPresent(member.id, lacked.filter(isSettled));
-    missingCopies.markMissing(member.id, [...failed, ...unexpected]);
-    for (const id of wanted) held.add(id);
-    for (const id of failed) held.delete(id);
-    return held;
-  }
-
-  /** @returns the keys that the HSM still lacks, or has with an old record */
-  async #repair(member: Member, differences: Differences): Promise<HsmKeyId[]> {
-    const { missing, damaged, superseded, ahead, discard } = differences;
-    const { ledger } = this.#options;
-    for (const id of discard) {
-      // the key may have been restored from a snapshot
-      if (ledger.isWanted(id)) continue;
-      await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
-    }
-    await this.#options.step?.('catch-up.examined');
-    const replaced = new Set(damaged);
-    const copy = async (id: HsmKeyId): Promise<boolean> => {
-      const there = await this.#copy(member, id, replaced.has(id));
-      member.copied += 1;
-      return there;
-    };
-    const failed = await filterFailed([...missing, ...damaged], copy);
-    const behind = await filterFailed(superseded, (id) => this.#update(member, id));
-    for (const id of ahead) await this.#adoptNewer(member, id);
-    this.#count(member, differences, { copies: failed.length, records: behind.length });
-    await this.#options.step?.('catch-up.copied');
-    return [...failed, ...behind];
-  }
-
-  async #update(member: Member, id: HsmKeyId): Promise<boolean> {
-    const { ledger, log } = this.#options;
-    try {
-      await sendRecord(member, id, ledger);
-      return true;
-    } catch (error) {
-      if (!member.isReachable) throw error;
-      log.warn({ err: error, key: id, hsm: member.id }, 'a record could not be updated');
-      return ledger.get(id)?.state !== 'live';
-    }
-  }
-
-  /**
-   * Commits a newer record found on this HSM. The other HSMs are not used for the key until they
-   * have that record.
-   */
-  async #adoptNewer(member: Member, id: HsmKeyId): Promise<void> {
-    const { ledger, missingCopies, members, log } = this.#options;
-    try {
-      if (!(await adoptNewerRecord(member, id, ledger))) return;
-      log.warn({ hsm: member.id, key: id }, 'a record that the store had lost was committed again');
-      for (const other of members())
-        if (other !== member) missingCopies.markMissing(other.id, [id]);
-    } catch (error) {
-      if (!member.isReachable) throw error;
-      log.warn({ err: error, key: id, hsm: member.id }, 'a newer record could not be committed');
-    }
-  }
-
-  /** Compares an HSM with the ledger without changing anything. */
-  async examine(
-    member: Member,
-    options: InventoryOptions = { recorded: false },
-  ): Promise<{ held: Set<HsmKeyId>; differences: Differences }> {
-    const { ledger } = this.#options;
-    const inventory = await readInventory(member, options);
-    // refresh after reading the inventory, because each ledger entry is written before the key's
-    // first copy
-    await ledger.refresh();
-    const differences = compare(ledger.all(), inventory);
-    const held = new Set(inventory.map(({ id }) => id));
-    const { discard, unknown, conflicting, damaged } = differences;
-    for (const id of [...discard, ...unknown, ...conflicting, ...damaged]) held.delete(id);
-    return { held, differences };
-  }
-
-  #count(
-    { id }: Member,
-    differences: Differences,
-    failed: { copies: number; records: number },
-  ): void {
-    const { missing, damaged, superseded, ahead, discard, unknown, conflicting } = differences;
-    if (Object.values(differences).every((ids) => ids.length === 0)) return;
-    this.#options.repaired(id, {
-      copied: missing.length + damaged.length - failed.copies,
-      updated: superseded.length + ahead.length - failed.records,
-      discarded: discard.length,
-      unknown: unknown.length,
-      conflicting: conflicting.length,
-    });
-  }
-
-  #reportUnexpected(member: Member, { unknown, conflicting, damaged }: Differences): void {
-    const { log } = this.#options;
-    if (damaged.length > 0) {
-      log.warn({ hsm: member.id, keys: damaged }, 'copies that fail their proof will be replaced');
-    }
-    if (unknown.length > 0) {
-      log.warn({ hsm: member.id, keys: unknown }, 'unknown copies are kept');
-    }
-    if (conflicting.length > 0) {
-      log.error(
-        { hsm: member.id, keys: conflicting },
-        'copies with a different proof or record are not used',
-      );
-    }
-  }
-
-  /**
-   * @param replace whether the HSM has a copy that failed its proof, which is destroyed once a good
-   * copy is available
-   */
-  async #copy(member: Member, id: HsmKeyId, replace: boolean): Promise<boolean> {
-    const { log } = this.#options;
-    for (const { from, give } of await this.#listSources(member, id)) {
-      try {
-        const masked = await give();
-        if (replace) await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
-        const copy = await member.ask('insert', { masked }, deadlineIn(STEP_MS));
-        if (this.#isCorrect(id, copy.proof)) return await this.#isNewest(member, id, copy.revision);
-        // the key was destroyed meanwhile, or the copy is wrong
-        await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
-      } catch (error) {
-        if (!member.isReachable) throw error;
-        log.debug({ err: error, key: id, from, to: member.id }, 'a key was not copied');
-      }
-    }
-    return this.#options.ledger.get(id)?.state !== 'live';
-  }
-
-  /** Lists the possible sources of a copy: the other HSMs and, during a restore, the backup. */
-  async #listSources(
-    member: Member,
-    keyId: HsmKeyId,
-  ): Promise<{ from: string; give: () => Promise<Uint8Array> }[]> {
-    const { members, record, backup } = this.#options;
-    const others = members().filter((other) => other !== member && other.isReachable);
-    const sources = others.map((other) => ({
-      from: other.id as string,
-      give: async () => (await other.ask('extract', { keyId }, deadlineIn(STEP_MS))).masked,
-    }));
-    const { restoreFrom } = record();
-    if (restoreFrom === null) return sources;
-    const masked = (await backup())?.masked(keyId);
-    return masked ? [...sources, { from: restoreFrom, give: async () => masked }] : sources;
-  }
-
-  /**
-   * Makes sure that a new copy has the latest record, because its source may have had an old one.
-   */
-  async #isNewest(member: Member, id: HsmKeyId, revision: number): Promise<boolean> {
-    const committed = this.#options.ledger.get(id)?.revision ?? revision;
-    return revision >= committed || (await this.#update(member, id));
-  }
-
-  #isCorrect(id: HsmKeyId, proof: Uint8Array): boolean {
-    const entry = this.#options.ledger.get(id);
-    return entry?.state === 'live' && entry.proof !== null && equalConstantTime(entry.proof, proof);
-  }
-}
-
-/**
- * Runs `work` for each id, several concurrently.
- * @returns the ids for which it returned false
- */
-async function filterFailed(
-  ids: readonly HsmKeyId[],
-  work: (id: HsmKeyId) => Promise<boolean>,
-): Promise<HsmKeyId[]> {
-  const failed: HsmKeyId[] = [];
-  const open = [...ids];
-  const worker = async (): Promise<void> => {
-    for (let id = open.pop(); id !== undefined; id = open.pop()) {
-      if (!(await work(id))) failed.push(id);
-    }
-  };
-  await Promise.all(Array.from({ length: CONCURRENT_COPIES }, worker));
-  return failed;
 }

@@ -19,13 +19,13 @@ import type { Replicator } from '../keys/replicator.js';
 import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
 import { discardLost, examineForLost } from './lost-keys.js';
-import type { MemberStartup } from './member-startup.js';
+import type { KeyCopier } from './key-copier.js';
 import type { TokenRepair } from './token-repair.js';
 
 export interface MembershipOptions extends ClusterState {
   readonly host: HsmHost;
   readonly replicator: Replicator;
-  readonly startup: MemberStartup;
+  readonly copier: KeyCopier;
   readonly tokens: TokenRepair;
   readonly users: UserTable;
   readonly progress: Condition;
@@ -252,7 +252,7 @@ export class Membership {
   }
 
   async #withoutCreates(member: Member, work: () => Promise<void>): Promise<void> {
-    const { replicator, startup, members } = this.#options;
+    const { replicator, copier, members } = this.#options;
     member.isLeaving = true;
     try {
       await replicator.settled(deadlineIn(2 * LIMITS.request_timeout_ms));
@@ -260,7 +260,7 @@ export class Membership {
     } catch (error) {
       member.isLeaving = false;
       // the HSM stays, so give it the keys that were created in the meantime
-      if (member.channel && members().includes(member)) await startup.catchUp(member);
+      if (member.channel && members().includes(member)) await copier.catchUp(member);
       throw error;
     }
   }
@@ -278,11 +278,11 @@ export class Membership {
    * availability.
    */
   async #proveAllHeld(staying: readonly Member[], sound: readonly Member[]): Promise<void> {
-    const { startup, ledger, record, members } = this.#options;
+    const { copier, ledger, record, members } = this.#options;
     await ledger.refresh();
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';
     const keys = [...ledger.all()].flatMap(([key]) => (isLive(key) ? key : []));
-    const holdings = await Promise.all(sound.map((other) => startup.catchUp(other)));
+    const holdings = await Promise.all(sound.map((other) => copier.catchUp(other)));
     // an offline HSM may lack new keys, so it does not lower the requirement
     const needed = Math.min(record().availability, staying.length);
     const isShort = (key: HsmKeyId): boolean =>
@@ -292,7 +292,7 @@ export class Membership {
       ) < needed;
     const scarce = keys.filter((key) => isShort(key) && isLive(key));
     if (scarce.length === 0) return;
-    const lost = await examineForLost(members(), startup);
+    const lost = await examineForLost(members(), copier);
     const short = scarce.filter((key) => !lost.has(key)).length;
     if (short === 0) return;
     const absent = members().flatMap(({ id, channel }) => (channel ? [] : id));

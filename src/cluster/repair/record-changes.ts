@@ -13,12 +13,12 @@ import type { ClusterState } from '../keys/cluster-state.js';
 import { requestFromAnyHsm, countCopies, type Member } from '../records/member.js';
 import { sendRecord } from './record-repair.js';
 import type { Replicator } from '../keys/replicator.js';
-import type { MemberStartup } from './member-startup.js';
+import type { KeyCopier } from './key-copier.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 export interface RecordChangesOptions extends ClusterState {
   readonly replicator: Replicator;
-  readonly startup: MemberStartup;
+  readonly copier: KeyCopier;
   /** called after each change by this daemon, even one that failed. It must not throw */
   readonly settled: (id: HsmKeyId) => void;
 }
@@ -138,9 +138,9 @@ export class RecordChanges {
 
   /** Repairs an HSM whose record differs from the ledger's. */
   async #reconcile(id: HsmId | undefined): Promise<void> {
-    const { members, startup } = this.#options;
+    const { members, copier } = this.#options;
     const member = members().find((one) => one.id === id);
-    if (member?.isReachable) await startup.catchUp(member);
+    if (member?.isReachable) await copier.catchUp(member);
   }
 
   async #distribute(id: HsmKeyId, record: AuthenticatedRecord, call: Call): Promise<void> {

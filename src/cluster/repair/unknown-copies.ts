@@ -5,10 +5,10 @@ import { LIMITS } from '../../core/limits.js';
 import type { DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
-import type { MemberStartup } from './member-startup.js';
+import type { KeyCopier } from './key-copier.js';
 
 export interface UnknownCopiesOptions extends ClusterState {
-  readonly startup: MemberStartup;
+  readonly copier: KeyCopier;
 }
 
 /**
@@ -69,7 +69,7 @@ export class UnknownCopies {
     member: Member,
     keys: readonly HsmKeyId[] | undefined,
   ): Promise<{ member: Member; key: HsmKeyId }[]> {
-    const { differences } = await this.#options.startup.examine(member);
+    const { differences } = await this.#options.copier.examine(member);
     const meant = keys ? differences.unknown.filter((key) => keys.includes(key)) : undefined;
     return (meant ?? differences.unknown).map((key) => ({ member, key }));
   }

@@ -14,11 +14,11 @@ import type { LedgerEntry } from '../keys/key-ledger.js';
 import type { Lease } from './lease.js';
 import type { Member } from '../records/member.js';
 import type { RecordChanges } from './record-changes.js';
-import type { MemberStartup } from './member-startup.js';
+import type { KeyCopier } from './key-copier.js';
 import type { TokenRepair } from './token-repair.js';
 
 export interface UpkeepOptions extends ClusterState {
-  readonly startup: MemberStartup;
+  readonly copier: KeyCopier;
   readonly tokens: TokenRepair;
   readonly records: RecordChanges;
   readonly lease: Lease;
@@ -63,14 +63,14 @@ export class Upkeep implements AsyncDisposable {
 
   /** Repairs all active HSMs, and discards deleted keys. */
   async round(): Promise<void> {
-    const { startup, tokens, age, members, log } = this.#options;
+    const { copier, tokens, age, members, log } = this.#options;
     const sound = new Set<Member>();
     for (const member of members()) {
       if (this.#job.signal.aborted) return;
       if (!member.channel) continue;
       try {
         if (await tokens.repair(member)) sound.add(member);
-        await startup.catchUp(member);
+        await copier.catchUp(member);
         await age.note(member);
       } catch (error) {
         log.warn({ err: error, hsm: member.id }, 'a repair failed');
@@ -87,11 +87,11 @@ export class Upkeep implements AsyncDisposable {
       this.#again.add(member.id);
       return;
     }
-    const { log, startup } = this.#options;
+    const { log, copier } = this.#options;
     log.warn({ hsm: member.id, reason, requestId }, 'the HSM is being repaired');
     const repair = pause(LIMITS.repair_pause_ms, this.#job.signal)
       .then(async () => {
-        if (member.isReachable) await startup.catchUp(member);
+        if (member.isReachable) await copier.catchUp(member);
       })
       .catch((error: unknown) => log.warn({ err: error }, 'a repair failed'))
       .finally(() => {
@@ -177,10 +177,10 @@ export class Upkeep implements AsyncDisposable {
     const { state } = member.supervisor;
     const nothing = { id, machine, state, held: undefined, differences: undefined };
     if (!member.channel) return nothing;
-    const { startup, tokens } = this.#options;
+    const { copier, tokens } = this.#options;
     // separately, because the damage may keep the HSM from listing its keys
     const damage = await tokens.findDamage(member).catch(() => []);
-    const examined = await startup.examine(member).catch(() => undefined);
+    const examined = await copier.examine(member).catch(() => undefined);
     return { ...nothing, ...examined, damage };
   }
 
