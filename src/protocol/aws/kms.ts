@@ -1,3 +1,4 @@
+import { type Schema, reads, changes, slow } from './action-schema.js';
 import {
   BOOLEAN,
   list,
@@ -29,36 +30,6 @@ const MAC = {
   MacAlgorithm: required(oneOf(...field.MAC_ALGORITHMS)),
   ...USE,
 };
-
-/** What clients and endpoints know about an action. */
-interface Schema<Request extends Fields = Fields, Response extends Fields = Fields> {
-  readonly request: Request;
-  readonly response: Response;
-  /** whether it changes state; such requests run on the leader, once per idempotency token */
-  readonly isMutating: boolean;
-  /** whether it has no result: the HTTP response has no body, not even `{}` */
-  readonly isSilent: boolean;
-  /** whether it may generate an RSA key, which can take seconds */
-  readonly isSlow?: true;
-}
-
-const NOTHING = {};
-
-const reads = <const Request extends Fields, const Response extends Fields>(
-  request: Request,
-  response: Response,
-): Schema<Request, Response> => ({ request, response, isMutating: false, isSilent: false });
-
-const changes = <const Request extends Fields, const Response extends Fields = typeof NOTHING>(
-  request: Request,
-  response?: Response,
-): Schema<Request, NoInfer<Response>> => ({
-  ...reads(request, response ?? (NOTHING as Response)),
-  isMutating: true,
-  isSilent: !response,
-});
-
-const slow = <S extends Schema>(schema: S): S => ({ ...schema, isSlow: true });
 
 /**
  * The request and response of each action in AWS's model (TrentService 2014-11-01). The rest of an

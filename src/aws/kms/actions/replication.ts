@@ -5,6 +5,7 @@ import { completionPart, type CompletionResult } from '../../../core/completion.
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
+import { toKeyMetadata } from '../keys/key-metadata.js';
 import { changeKeyPart, createKeyPart } from '../records/due-keys.js';
 import { invalid } from '../formats/key-spec.js';
 import { isReplica, type StoredKey, type KeyRecord } from '../records/records.js';
@@ -13,7 +14,8 @@ import { requireState } from '../keys/key.js';
 import { commitPrepared } from '../keys/materials.js';
 import { relatedKeys, buildReplica, listReplicaRegions } from '../keys/related-keys.js';
 import { replicaMaterials } from '../keys/replica-materials.js';
-import { KEY_ACTIONS, keyQuota, toKeyMetadata, newKey, requestedKey } from './keys.js';
+import { keyQuota, newKey, requestedKey } from './key-creation.js';
+import { KEY_ACTIONS } from './keys.js';
 
 export const REPLICATION_ACTIONS = {
   ReplicateKey: {

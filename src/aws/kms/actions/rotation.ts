@@ -7,6 +7,7 @@ import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { AccessDetails } from '../access/access-context.js';
+import { expirationFields } from '../keys/key-metadata.js';
 import { duePath, type DueKey } from '../records/due-keys.js';
 import { isSymmetric } from '../formats/key-spec.js';
 import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
@@ -25,7 +26,6 @@ import {
 import { findAuthorized } from '../access/authorize.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { enabledAt, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
-import { expirationFields } from './keys.js';
 
 export const ROTATION_ACTIONS = {
   RotateKeyOnDemand: { scope: 'own key', states: 'use', quota: 5, run: rotateKeyOnDemand },

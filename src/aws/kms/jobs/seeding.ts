@@ -14,11 +14,12 @@ import {
 } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { checkAliasName, putAlias } from '../actions/aliases.js';
+import { keyQuota, newKey } from '../actions/key-creation.js';
+import { toKeyMetadata } from '../keys/key-metadata.js';
 import { createKeyPart } from '../records/due-keys.js';
 import { addGrant, type GrantRecord, type GrantTerms } from '../records/grant-records.js';
 import { requireGrantable } from '../grants/grant-terms.js';
 import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
-import { keyQuota, toKeyMetadata, newKey } from '../actions/keys.js';
 import { addReplica, REPLICATION_ACTIONS } from '../actions/replication.js';
 import { summarizeImports } from '../keys/imported-materials.js';
 import { requireState } from '../keys/key.js';
