@@ -21,11 +21,11 @@ export interface Principal {
   /** the account root, which represents the whole account */
   readonly root: string;
   /** set for temporary credentials */
-  readonly session?: Session | undefined;
+  readonly session?: PrincipalSession | undefined;
 }
 
 /** The attributes of temporary credentials, fixed when they are issued. */
-export interface Session {
+export interface PrincipalSession {
   /** the id of the session's user or role; for a root, its account id */
   readonly of: string;
   /** session policies: the session has no permissions beyond them */

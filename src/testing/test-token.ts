@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
-import { Session } from '../cloudhsm-client/cli/session.js';
+import { CliSession } from '../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';
 import { callOperator } from '../installation/operator-client.js';
 
@@ -44,10 +44,10 @@ export async function createToken(
   return { token: { ...standard, pin: `${name}:${pin}` }, remove };
 }
 
-async function asAdmin<T>(home: Home, work: (admin: Session) => Promise<T>): Promise<T> {
+async function asAdmin<T>(home: Home, work: (admin: CliSession) => Promise<T>): Promise<T> {
   const { admin } = await callOperator(home, 'Credentials');
   if (!admin) throw new KeyspanError('KeyspanRefused', 'A token needs the default cluster.');
-  const session = new Session(new OperatorTransport(home.root));
+  const session = new CliSession(new OperatorTransport(home.root));
   try {
     await session.logIn({ username: admin.username, password: admin.password, role: 'admin' });
     return await work(session);

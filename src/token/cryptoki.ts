@@ -6,7 +6,7 @@ export type Cryptoki = pkcs11js.PKCS11;
 /** An object, session or slot handle: 8 bytes in native byte order, valid in all threads. */
 export type Handle = Buffer;
 /** Attributes for creating or copying an object. */
-export type Template = pkcs11js.Template;
+export type NativeTemplate = pkcs11js.Template;
 export type Mechanism = pkcs11js.Mechanism;
 
 /** The binding's identifiers of mechanism parameter structures. */

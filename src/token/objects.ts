@@ -4,7 +4,7 @@ import { recoverFrom } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { CKA, CKO } from '../core/pkcs11.js';
 import { attempt } from './ckr.js';
-import type { Template } from './cryptoki.js';
+import type { NativeTemplate } from './cryptoki.js';
 import { storedData } from './template.js';
 import type { Handle, Token } from './token.js';
 
@@ -30,7 +30,7 @@ export const OWN_KEY_PREFIX = 'keyspan:';
 const FIND_BATCH = 4096;
 
 /** Handles of all objects that match the template. Takes 18 µs for each object on the token. */
-export function findObjects(token: Token, template: Template): Handle[] {
+export function findObjects(token: Token, template: NativeTemplate): Handle[] {
   const { cryptoki } = token;
   return token.sessions.operate(
     'C_FindObjects',

@@ -1,6 +1,6 @@
 import { asBuffer } from '../core/bytes.js';
 import { CKA, CKK, CKO } from '../core/pkcs11.js';
-import type { Template } from './cryptoki.js';
+import type { NativeTemplate } from './cryptoki.js';
 import type { KeyKind } from './key-kind.js';
 
 /** On the token, or in memory until the session closes. */
@@ -19,7 +19,7 @@ const AES_256_BYTES = 32;
 interface TokenKey {
   readonly class: number;
   readonly type: number;
-  readonly uses: Template;
+  readonly uses: NativeTemplate;
 }
 
 /**
@@ -27,8 +27,8 @@ interface TokenKey {
  * is sensitive, extractable, and wrappable only by trusted keys, so that only `mask-wrap` can wrap
  * it. The HSM's authority decides what users may do with the key.
  */
-function storedTemplate({ class: of, type, uses }: TokenKey, key: KeyPlacement): Template {
-  const template: Template = [
+function storedTemplate({ class: of, type, uses }: TokenKey, key: KeyPlacement): NativeTemplate {
+  const template: NativeTemplate = [
     { type: CKA.CLASS, value: of },
     { type: CKA.KEY_TYPE, value: type },
     { type: CKA.TOKEN, value: key.place === 'token' },
@@ -43,8 +43,8 @@ function storedTemplate({ class: of, type, uses }: TokenKey, key: KeyPlacement):
   return template;
 }
 
-const allowed = (type: number): Template[number] => ({ type, value: true });
-const forbidden = (type: number): Template[number] => ({ type, value: false });
+const allowed = (type: number): NativeTemplate[number] => ({ type, value: true });
+const forbidden = (type: number): NativeTemplate[number] => ({ type, value: false });
 
 const AES_KEY: TokenKey = {
   class: CKO.SECRET_KEY,
@@ -64,31 +64,31 @@ const PRIVATE_KEYS: Readonly<Record<'rsa' | 'ec', TokenKey>> = {
   ec: { class: CKO.PRIVATE_KEY, type: CKK.EC, uses: [CKA.SIGN, CKA.DERIVE].map(allowed) },
 };
 
-export const storedAesKey = (key: KeyPlacement): Template => storedTemplate(AES_KEY, key);
+export const storedAesKey = (key: KeyPlacement): NativeTemplate => storedTemplate(AES_KEY, key);
 
 /** The template of a user's key on the token. */
-export const storedKey = (kind: KeyKind, key: KeyPlacement): Template =>
+export const storedKey = (kind: KeyKind, key: KeyPlacement): NativeTemplate =>
   storedTemplate(kind.class === 'secret-key' ? AES_KEY : PRIVATE_KEYS[kind.type], key);
 
 /** Adds CKA_VALUE_LEN, which AES generation requires and unwrapping forbids. */
-export function withAes256Length(template: Template): Template {
+export function withAes256Length(template: NativeTemplate): NativeTemplate {
   return withLength(template, AES_256_BYTES);
 }
 
-export const withLength = (template: Template, lengthBytes: number): Template => [
+export const withLength = (template: NativeTemplate, lengthBytes: number): NativeTemplate => [
   ...template,
   { type: CKA.VALUE_LEN, value: lengthBytes },
 ];
 
 /** Adapts a template for a temporary session object that any key may wrap. */
-export const withoutTrustedWrapping = (template: Template): Template =>
+export const withoutTrustedWrapping = (template: NativeTemplate): NativeTemplate =>
   template.filter(({ type }) => type !== CKA.WRAP_WITH_TRUSTED);
 
 /**
  * Adapts a template for a working copy. It is public because SoftHSM encrypts the values of private
  * objects in memory and decrypts them on every use.
  */
-export const asPublicObject = (template: Template): Template =>
+export const asPublicObject = (template: NativeTemplate): NativeTemplate =>
   template.map((attribute) =>
     attribute.type === CKA.PRIVATE ? { type: CKA.PRIVATE, value: false } : attribute,
   );
@@ -98,7 +98,7 @@ export function storedData(data: {
   application: string;
   label: string;
   value: Uint8Array;
-}): Template {
+}): NativeTemplate {
   return [
     { type: CKA.CLASS, value: CKO.DATA },
     { type: CKA.TOKEN, value: false },

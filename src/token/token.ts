@@ -11,7 +11,7 @@ import {
   type Cryptoki,
   type Handle,
   type Mechanism,
-  type Template,
+  type NativeTemplate,
 } from './cryptoki.js';
 import { GCM_IV_BYTES } from './mechanism.js';
 import { SessionPool } from './session-pool.js';
@@ -230,19 +230,19 @@ export class Token implements Disposable {
   }
 
   /** Creates an object in the anchor session. Wrap the call in `write` for a token object. */
-  create(template: Template): Handle {
+  create(template: NativeTemplate): Handle {
     return attempt('C_CreateObject', () => this.cryptoki.C_CreateObject(this.anchor, template));
   }
 
   /** Generates a secret key in the anchor session. */
-  generateKey(mechanism: Mechanism, template: Template): Handle {
+  generateKey(mechanism: Mechanism, template: NativeTemplate): Handle {
     return attempt('C_GenerateKey', () =>
       this.cryptoki.C_GenerateKey(this.anchor, mechanism, template),
     );
   }
 
   /** Copies an object in the anchor session, with the attributes in `changes`. */
-  copy(handle: Handle, changes: Template): Handle {
+  copy(handle: Handle, changes: NativeTemplate): Handle {
     return attempt('C_CopyObject', () => this.cryptoki.C_CopyObject(this.anchor, handle, changes));
   }
 

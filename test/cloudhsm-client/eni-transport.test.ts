@@ -9,7 +9,7 @@ import { writeClient } from '../../src/cloudhsm-client/install.js';
 import { Layout } from '../../src/cloudhsm-client/layout.js';
 import { runTool } from '../../src/cloudhsm-client/tools.js';
 import { runLine } from '../../src/cloudhsm-client/cli/program.js';
-import { Session } from '../../src/cloudhsm-client/cli/session.js';
+import { CliSession } from '../../src/cloudhsm-client/cli/session.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 
@@ -48,7 +48,7 @@ const configure = async (line: string, component = 'cli'): Promise<void> =>
 
 /** Starts an interactive session, and returns a function that runs a command in it. */
 function openSession(): (line: string) => Promise<unknown> {
-  const session = new Session(new EniTransport(layout));
+  const session = new CliSession(new EniTransport(layout));
   onTestFinished(() => session.end());
   const answer = (): Promise<undefined> => Promise.resolve(undefined);
   const context = { session, terminal: { secret: answer, question: answer } };

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { buildProgram } from '../../src/cloudhsm-client/cli/program.js';
-import { Session } from '../../src/cloudhsm-client/cli/session.js';
+import { CliSession } from '../../src/cloudhsm-client/cli/session.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { listCommands, TranscriptPlayer, transcript } from './transcript.js';
@@ -48,7 +48,7 @@ test('each command has a transcript', () => {
     .flatMap((name) => listCommands(transcript(name.replace('.txt', ''))))
     .map((words) => words.join(' ').replaceAll(/ --\S+ [^\s-]\S*/g, ''));
   const context = {
-    session: new Session(),
+    session: new CliSession(),
     terminal: { secret: async () => undefined, question: async () => undefined },
   };
   const program = buildProgram({ context, single: true }, () => undefined);

@@ -18,7 +18,7 @@ import {
 } from '../../protocol/schema.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { AccessKey } from './credentials.js';
-import { readPrincipal, type Principal, type Session } from '../principal.js';
+import { readPrincipal, type Principal, type PrincipalSession } from '../principal.js';
 
 /** Temporary credentials as clients use them. */
 export interface SessionCredentials {
@@ -54,7 +54,7 @@ const contentSchema = object({
 });
 type Content = Infer<typeof contentSchema>;
 
-type SessionPrincipal = Principal & { readonly session: Session };
+type SessionPrincipal = Principal & { readonly session: PrincipalSession };
 
 interface KnownSession {
   readonly token: string;
@@ -89,7 +89,7 @@ export class Sessions {
   /** @throws PackedPolicyTooLarge when the policies and tags do not fit into a token */
   issue(options: {
     principal: Principal;
-    session: Omit<Session, 'issuedAtMs'>;
+    session: Omit<PrincipalSession, 'issuedAtMs'>;
     durationSeconds: number;
   }): SessionCredentials {
     const { principal, session, durationSeconds } = options;
@@ -163,7 +163,7 @@ export class Sessions {
     const { transitive, sourceIdentity } = content;
     const tags = new Map(content.tags);
     const settled = { of, policies, policyArns, issuedAtMs, tags };
-    const session: Session = { ...settled, transitive, sourceIdentity };
+    const session: PrincipalSession = { ...settled, transitive, sourceIdentity };
     const key = { id, secret, principal: { ...principal, session } };
     const opened = { token, expiresAtMs, key };
     this.#known.set(id, opened);

@@ -9,7 +9,7 @@ export interface ConditionContext {
 }
 
 /** A string in a policy that may contain variables (IAM user guide, "Variables and tags"). */
-export interface Template {
+export interface PolicyString {
   readonly pieces: readonly (Pattern | Variable)[];
   /** the pattern, if there are no variables */
   readonly fixed: Pattern | undefined;
@@ -52,7 +52,7 @@ const MULTIVALUED: ReadonlySet<string> = new Set([
 const VARIABLE = /\$\{(?:([*?$])|([^{}$*?,']+?)\s*(?:,\s*'([^']*)'\s*)?)\}/g;
 
 /** @returns `undefined` for `${` without a valid variable */
-export function readTemplate(text: string, reading: TemplateOptions): Template | undefined {
+export function readTemplate(text: string, reading: TemplateOptions): PolicyString | undefined {
   const literal = reading.wildcards ? readPattern : codeUnits;
   if (!reading.variables || !text.includes('${')) {
     const fixed = literal(text);
@@ -85,7 +85,7 @@ function variableKey(name = ''): string | undefined {
  * literally.
  * @returns `undefined` if a variable without a default has no value or several values
  */
-export function resolve(template: Template, context: ConditionContext): Pattern | undefined {
+export function resolve(template: PolicyString, context: ConditionContext): Pattern | undefined {
   if (template.fixed) return template.fixed;
   const units: number[] = [];
   for (const piece of template.pieces) {

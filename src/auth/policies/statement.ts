@@ -1,5 +1,5 @@
 import type { Condition } from './condition.js';
-import { resolve, type ConditionContext, type Template } from './policy-variables.js';
+import { resolve, type ConditionContext, type PolicyString } from './policy-variables.js';
 import { toCanonicalId, type Principal } from '../principal.js';
 import { matchesPattern } from './wildcard.js';
 
@@ -26,7 +26,7 @@ export interface PatternMatch {
   /** values without wildcards and variables */
   readonly exact: ReadonlySet<string>;
   /** the other values */
-  readonly patterns: readonly Template[];
+  readonly patterns: readonly PolicyString[];
   /** whether some values depend on the request */
   readonly hasVariables: boolean;
 }

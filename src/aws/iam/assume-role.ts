@@ -11,7 +11,7 @@ import { formatDenial } from '../../auth/policies/denial.js';
 import { evaluate, ownPolicies, type Policies } from '../../auth/policies/evaluate.js';
 import { cachedPolicy, parsePolicy } from '../../auth/policies/policy-document.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
-import { parsePrincipal, readPrincipal, type Session } from '../../auth/principal.js';
+import { parsePrincipal, readPrincipal, type PrincipalSession } from '../../auth/principal.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
 import {
@@ -129,7 +129,7 @@ interface SessionAttributes {
  */
 function computeSessionAttributes(
   { Tags = [], TransitiveTagKeys = [], ...params }: Params,
-  session?: Session,
+  session?: PrincipalSession,
 ): SessionAttributes {
   const inherited = transitiveTags(session);
   const names = lowerCase(Tags.map(({ Key }) => Key));
@@ -153,7 +153,7 @@ function computeSessionAttributes(
 
 const lowerCase = (keys: readonly string[]): string[] => keys.map((key) => key.toLowerCase());
 
-function transitiveTags({ tags, transitive = [] }: Partial<Session> = {}): Tag[] {
+function transitiveTags({ tags, transitive = [] }: Partial<PrincipalSession> = {}): Tag[] {
   return transitive.flatMap((key) => {
     const value = tags?.get(key);
     return value === undefined ? [] : [{ key, value }];
@@ -162,7 +162,7 @@ function transitiveTags({ tags, transitive = [] }: Partial<Session> = {}): Tag[]
 
 function resolveSourceIdentity(
   { SourceIdentity: given }: Pick<Params, 'SourceIdentity'>,
-  session: Session | undefined,
+  session: PrincipalSession | undefined,
 ): string | undefined {
   const set = session?.sourceIdentity;
   if (set === undefined || given === undefined || set === given) return set ?? given;

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { ServiceError } from '../../client/service-error.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import type { Session } from '../../cloudhsm-client/cli/session.js';
+import type { CliSession } from '../../cloudhsm-client/cli/session.js';
 import { ShownAs, type AwsSteps } from '../clusters/aws-steps.js';
 import { withHint } from '../../terminal/error-text.js';
 import { readNewPasswordFile } from '../../terminal/passwords.js';
@@ -35,7 +35,7 @@ export function requireFreeCluster(
 /** Gives `kmsuser` a password on every active HSM, and creates the user where it is missing. */
 export async function setUpKmsUser(
   steps: AwsSteps,
-  admin: Session,
+  admin: CliSession,
   password: string,
 ): Promise<void> {
   const { users } = await admin.query('UserList');

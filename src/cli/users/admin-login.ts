@@ -1,6 +1,6 @@
 import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
-import { Session } from '../../cloudhsm-client/cli/session.js';
+import { CliSession } from '../../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../../cloudhsm-client/cli/transport.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
@@ -26,13 +26,13 @@ async function requireActive({ home, cluster: id }: ClusterOptions): Promise<voi
 export async function logInAdmin(
   options: AdminOptions,
   passwords: Passwords,
-): Promise<Session & AsyncDisposable> {
+): Promise<CliSession & AsyncDisposable> {
   const { home, cluster, admin: username = 'admin', adminPasswordFile: file } = options;
   await requireActive(options);
   const { admin } = await callOperator(findHome(home), 'Credentials', { cluster });
   const isKnown = file === undefined && admin?.username === username.toLowerCase();
   const password = isKnown ? admin.password : await passwords.read(username, file);
-  const session = new Session(new OperatorTransport(home));
+  const session = new CliSession(new OperatorTransport(home));
   await session.logIn({ username, role: 'admin', password }, cluster);
   return Object.assign(session, { [Symbol.asyncDispose]: () => session.end() });
 }

@@ -1,10 +1,10 @@
 import { KeyspanError } from '../../core/errors.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 import type { Terminal } from '../../terminal/terminal.js';
 
 /** The context of a command. */
 export interface Context {
-  readonly session: Session;
+  readonly session: CliSession;
   readonly terminal: Pick<Terminal, 'secret' | 'question'>;
 }
 

@@ -5,7 +5,7 @@ import { printAnswer, getErrorMessage } from './output.js';
 import type { ClusterOptions } from './context.js';
 import { readHistory, writeHistory } from './history.js';
 import { runLine } from './program.js';
-import { Session } from './session.js';
+import { CliSession } from './session.js';
 import { Terminal } from '../../terminal/terminal.js';
 import { splitWords } from './split-words.js';
 import type { Transport } from './transport.js';
@@ -21,7 +21,7 @@ export async function runCloudhsmCli(
 ): Promise<number> {
   handleUncaughtErrors();
   exitOnOutputError(() => 0);
-  const session = new Session(transport);
+  const session = new CliSession(transport);
   using terminal = new Terminal();
   try {
     const context = { session, terminal };
@@ -39,7 +39,7 @@ export async function runCloudhsmCli(
 
 /** Reads and runs commands in a loop, continuing after a command fails. */
 async function runInteractive(
-  session: Session,
+  session: CliSession,
   terminal: Terminal,
   options: ClusterOptions,
 ): Promise<void> {
@@ -69,7 +69,7 @@ async function runInteractive(
 /** Prints a failure as CloudHSM's CLI does, with a hint if another cluster may be meant. */
 async function printFailure(
   error: unknown,
-  { cluster, login, transport }: Session,
+  { cluster, login, transport }: CliSession,
   words: readonly string[],
 ): Promise<number> {
   const code = printAnswer({ failure: getErrorMessage(error) });
@@ -83,6 +83,6 @@ async function printFailure(
 }
 
 /** Builds the prompt, which shows the user and cluster if the login named a cluster. */
-function formatPrompt({ login }: Session): string {
+function formatPrompt({ login }: CliSession): string {
   return login?.cluster === undefined ? 'aws-cloudhsm > ' : `${login.username}@${login.cluster} > `;
 }

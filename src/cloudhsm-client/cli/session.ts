@@ -37,7 +37,7 @@ type PublicAction =
   | 'MtlsGetEnforcement';
 
 /** The connection to the daemon, and the logins that commands share: one per cluster. */
-export class Session {
+export class CliSession {
   /** the cluster that commands use by default */
   cluster: string | undefined;
   transport: Transport;

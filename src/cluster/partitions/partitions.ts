@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { slotOfSerial } from '../../core/system/token-directory.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
-import type { MechanismInfo } from '../../protocol/hsm/partition-frames.js';
+import type { NativeMechanismInfo } from '../../protocol/hsm/partition-frames.js';
 import type { ServedState } from '../keys/cluster-state.js';
 import { requestFromAnyHsm } from '../records/member.js';
 import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
@@ -75,7 +75,7 @@ export abstract class Partitions<
   protected abstract build(serial: string, options: PartitionOptions): P;
 
   /** Lists the mechanisms that SoftHSM2 supports on the HSMs. */
-  async mechanisms(): Promise<readonly MechanismInfo[]> {
+  async mechanisms(): Promise<readonly NativeMechanismInfo[]> {
     return (await this.describeLibrary()).mechanisms;
   }
 

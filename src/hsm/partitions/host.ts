@@ -8,7 +8,7 @@ import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type {
   CallOutcome,
   InstanceObject,
-  MechanismInfo,
+  NativeMechanismInfo,
 } from '../../protocol/hsm/partition-frames.js';
 import type { P11Values } from '../../protocol/p11/calls.js';
 import { readRequest } from '../../protocol/p11/codec.js';
@@ -58,7 +58,7 @@ export class PartitionHost implements HostedPartitions {
         ...readInfo(library, 'C_GetMechanismInfo', [slot, type]).values,
       ]);
       const [, , , , version] = readInfo(library, 'C_GetInfo', []).values as P11Values<'C_GetInfo'>;
-      return { mechanisms: mechanisms as unknown as MechanismInfo[], version };
+      return { mechanisms: mechanisms as unknown as NativeMechanismInfo[], version };
     } finally {
       this.#pool.release(library);
     }

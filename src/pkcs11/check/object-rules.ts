@@ -7,9 +7,9 @@ import { nameAttribute, nameKeyType } from '../../protocol/p11/names.js';
 import { P11Failure } from '../failure.js';
 import {
   findColumn,
-  findKeyKind,
+  findKeyCategory,
   getCell,
-  type KeyKind,
+  type KeyCategory,
 } from '../server/cloudhsm/attribute-tables.js';
 import { KEY_TYPES } from '../server/cloudhsm/creation.js';
 import { countModulusBits } from '../server/key-material.js';
@@ -19,12 +19,12 @@ import { attempt, toBreach } from './attempt.js';
 export interface ObjectKind {
   readonly class: ObjectClass;
   /** undefined unless it is a key of a type that CloudHSM has */
-  readonly kind: KeyKind | undefined;
+  readonly kind: KeyCategory | undefined;
 }
 
 export function findKind(of: ObjectClass, attributes: Template): ObjectKind {
   const type = attributes.number(CKA.KEY_TYPE) ?? -1;
-  return { class: of, kind: findKeyKind(of, type === CKK.ML_DSA ? 'ml-dsa' : KEY_TYPES[type]) };
+  return { class: of, kind: findKeyCategory(of, type === CKK.ML_DSA ? 'ml-dsa' : KEY_TYPES[type]) };
 }
 
 /** In FIPS mode, the HSMs take no such key, however it is created. */

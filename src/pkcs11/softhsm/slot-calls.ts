@@ -3,7 +3,7 @@ import type { Partitions } from '../../cluster/partitions/partitions.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKR } from '../../core/pkcs11.js';
-import type { MechanismInfo } from '../../protocol/hsm/partition-frames.js';
+import type { NativeMechanismInfo } from '../../protocol/hsm/partition-frames.js';
 import type { P11Args, P11CallName, P11CkVersion, P11Values } from '../../protocol/p11/calls.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT, UNAVAILABLE, type P11Version } from '../../protocol/p11/wire.js';
@@ -79,7 +79,7 @@ function describeToken(application: SlotContext, id: number): P11Values<'C_GetTo
 async function listMechanisms(
   application: SlotContext,
   id: number,
-): Promise<readonly MechanismInfo[]> {
+): Promise<readonly NativeMechanismInfo[]> {
   application.slots.find(id);
   const all = await application.partitions.mechanisms();
   const { version } = application;

@@ -94,11 +94,11 @@ export interface CallOutcome {
   readonly changes?: FileChanges | undefined;
 }
 
-export type MechanismInfo = readonly [type: number, min: number, max: number, flags: number];
+export type NativeMechanismInfo = readonly [type: number, min: number, max: number, flags: number];
 
 export interface PartitionResults {
   'partition-mechanisms': {
-    readonly mechanisms: readonly MechanismInfo[];
+    readonly mechanisms: readonly NativeMechanismInfo[];
     readonly version: { readonly major: number; readonly minor: number };
   };
   'directory-open': Record<string, never>;

@@ -2,7 +2,7 @@ import { assert } from '../../core/assert.js';
 import { CURVES } from '../../core/cryptography/curves.js';
 import { CKA } from '../../core/pkcs11.js';
 import { attempt } from '../ckr.js';
-import type { Template } from '../cryptoki.js';
+import type { NativeTemplate } from '../cryptoki.js';
 import { EC_KEY_PAIR_GEN } from '../mechanism.js';
 import { readAttributes } from '../objects.js';
 import type { Handle, Token } from '../token.js';
@@ -25,7 +25,11 @@ export const P256_SPKI_BYTES = SPKI_PREFIX.length + POINT_BYTES;
  * @param isPrivate whether both are private objects, which an officer's session cannot create
  * @param attributes further attributes of the private key
  */
-export function generateP256(token: Token, isPrivate: boolean, attributes: Template): P256Pair {
+export function generateP256(
+  token: Token,
+  isPrivate: boolean,
+  attributes: NativeTemplate,
+): P256Pair {
   const { publicKey: publicHandle, privateKey: privateHandle } = attempt('C_GenerateKeyPair', () =>
     token.cryptoki.C_GenerateKeyPair(
       token.anchor,

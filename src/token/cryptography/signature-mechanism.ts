@@ -24,7 +24,7 @@ export interface SignatureMechanism {
 
 type SignatureKind = 'rsa' | 'pss' | 'ecdsa' | 'eddsa' | 'mac';
 
-interface MechanismInfo {
+interface SignatureRule {
   readonly kind: SignatureKind;
   /** the hash to apply here; for PKCS #1 v1.5 and MACs the token hashes the data itself */
   readonly hash?: HashName | undefined;
@@ -39,7 +39,7 @@ const invalidParameter = (why?: string): KeyspanError =>
 
 const CMAC_BYTES = 16;
 
-const MECHANISMS: ReadonlyMap<number, MechanismInfo> = new Map<number, MechanismInfo>([
+const MECHANISMS: ReadonlyMap<number, SignatureRule> = new Map<number, SignatureRule>([
   [CKM.RSA_PKCS, { kind: 'rsa' }],
   [CKM.RSA_X_509, { kind: 'rsa' }],
   [CKM.RSA_PKCS_PSS, { kind: 'pss' }],
@@ -48,7 +48,7 @@ const MECHANISMS: ReadonlyMap<number, MechanismInfo> = new Map<number, Mechanism
   [CKM.AES_CMAC, { kind: 'mac' }],
   [CKM.DES3_CMAC, { kind: 'mac' }],
   [CKM.AES_CMAC_GENERAL, { kind: 'mac', tokenType: CKM.AES_CMAC, macMaxBytes: CMAC_BYTES }],
-  ...HASH_NAMES.flatMap((name): [number, MechanismInfo][] => {
+  ...HASH_NAMES.flatMap((name): [number, SignatureRule][] => {
     const { rsaPkcs, rsaPss, ecdsa, hmac, hmacGeneral, bytes } = HASHES[name];
     return [
       [rsaPkcs, { kind: 'rsa' }],
@@ -62,10 +62,10 @@ const MECHANISMS: ReadonlyMap<number, MechanismInfo> = new Map<number, Mechanism
 
 /** @throws KeyspanError HsmMechanismInvalid */
 export function signatureKind(type: number): SignatureKind {
-  return requireMechanismInfo(type).kind;
+  return requireRule(type).kind;
 }
 
-function requireMechanismInfo(type: number): MechanismInfo {
+function requireRule(type: number): SignatureRule {
   const info = MECHANISMS.get(type);
   if (!info) throw new KeyspanError('HsmMechanismInvalid');
   return info;
@@ -113,7 +113,7 @@ export function signatureInput(
 /** The data as the token expects it: hashed or truncated where necessary. */
 function prepareData(mechanism: SignatureMechanism, data: Uint8Array, key: SigningKey): Buffer {
   const { type } = mechanism;
-  const info = requireMechanismInfo(type);
+  const info = requireRule(type);
   const prepared = info.hash ? hash(info.hash, data, 'buffer') : asBuffer(data);
   switch (info.kind) {
     case 'ecdsa':
@@ -167,7 +167,7 @@ function rsaInput(type: number, data: Buffer, spki: Uint8Array | undefined): Buf
  */
 export function tokenMechanism(mechanism: SignatureMechanism): Mechanism {
   const { type, hash: digest, mgf, saltLength = 0 } = mechanism;
-  const { kind, tokenType, hash: fixedHash } = requireMechanismInfo(type);
+  const { kind, tokenType, hash: fixedHash } = requireRule(type);
   checkMacLength(mechanism);
   if (kind === 'ecdsa') return { mechanism: CKM.ECDSA };
   if (kind !== 'pss') return { mechanism: tokenType ?? type };
@@ -181,7 +181,7 @@ export function tokenMechanism(mechanism: SignatureMechanism): Mechanism {
 
 /** Only general MACs may be truncated, and not to less than one byte. */
 function checkMacLength({ type, macLength }: SignatureMechanism): void {
-  const { kind, tokenType, macMaxBytes } = requireMechanismInfo(type);
+  const { kind, tokenType, macMaxBytes } = requireRule(type);
   const isGeneral = kind === 'mac' && tokenType !== undefined;
   if (!isGeneral && macLength === undefined) return;
   if (isGeneral && macLength && macLength <= (macMaxBytes ?? 0)) return;

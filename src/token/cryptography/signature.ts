@@ -8,7 +8,7 @@ import {
   extractRsaParts,
 } from '../../core/cryptography/spki.js';
 import { extractCkr } from '../ckr.js';
-import type { Template } from '../cryptoki.js';
+import type { NativeTemplate } from '../cryptoki.js';
 import { nonNullBuffer } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import type { SignatureInput } from './signature-mechanism.js';
@@ -84,7 +84,7 @@ function importPublic(token: Token, spki: Uint8Array): Handle {
   ]);
 }
 
-function publicAttributes(spki: Uint8Array): Template {
+function publicAttributes(spki: Uint8Array): NativeTemplate {
   const key = importPublicKey(spki);
   if (key.asymmetricKeyType === 'rsa') {
     const { n, e } = extractRsaParts(spki);

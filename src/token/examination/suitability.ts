@@ -5,7 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU, ckrName } from '../../core/pkcs11.js';
 import type { ProbeQuestion, ProbeReport } from '../../core/system/module-report.js';
 import { extractCkr } from '../ckr.js';
-import { PARAMS, type Cryptoki, type Handle, type Template } from '../cryptoki.js';
+import { PARAMS, type Cryptoki, type Handle, type NativeTemplate } from '../cryptoki.js';
 import { initialize } from './contents.js';
 
 /** the PIN that opencryptoki requires for a new token; other modules accept any */
@@ -86,7 +86,7 @@ class Trial {
     }
   }
 
-  aes(more: Template = []): Handle {
+  aes(more: NativeTemplate = []): Handle {
     const template = [
       { type: CKA.CLASS, value: CKO.SECRET_KEY },
       { type: CKA.KEY_TYPE, value: CKK.AES },

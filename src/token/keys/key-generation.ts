@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { CKA } from '../../core/pkcs11.js';
 import { CURVES, type EcCurve } from '../../core/cryptography/curves.js';
 import { attempt } from '../ckr.js';
-import type { Mechanism, Template } from '../cryptoki.js';
+import type { Mechanism, NativeTemplate } from '../cryptoki.js';
 import type { KeyKind } from '../key-kind.js';
 import { proveHandle } from './key-proof.js';
 import { AES_KEY_GEN, EC_KEY_PAIR_GEN, RSA_KEY_PAIR_GEN } from '../mechanism.js';
@@ -73,9 +73,9 @@ function generatePair(
   token: Token,
   mechanism: Mechanism,
   kind: KeyKind,
-  parameters: Template,
+  parameters: NativeTemplate,
 ): PairHandles {
-  const publicTemplate: Template = [
+  const publicTemplate: NativeTemplate = [
     { type: CKA.TOKEN, value: false },
     { type: CKA.PRIVATE, value: true },
     { type: CKA.VERIFY, value: true },

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { isMaskingKeyId, type MaskingKeyId } from '../../core/ids.js';
 import { CKA, CKK, CKM, CKO } from '../../core/pkcs11.js';
 import { destroyPair } from '../cryptography/p256-pair.js';
-import type { Template } from '../cryptoki.js';
+import type { NativeTemplate } from '../cryptoki.js';
 import { AES_KEY_GEN } from '../mechanism.js';
 import { findObjects, OWN_KEY_PREFIX, readAttributes, tryReadAttributes } from '../objects.js';
 import { allowedMechanisms, withAes256Length } from '../template.js';
@@ -129,7 +129,7 @@ export function wrapForJoiner(
  * The template of a masking key that the officer creates: a public session object. CKA_TRUSTED can
  * be set only here.
  */
-function maskTemplate(role: Role, id: MaskingKeyId): Template {
+function maskTemplate(role: Role, id: MaskingKeyId): NativeTemplate {
   const uses = ALL_USES.map((type) => ({ type, value: USES[role].includes(type) }));
   return [
     { type: CKA.CLASS, value: CKO.SECRET_KEY },

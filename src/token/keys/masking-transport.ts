@@ -15,7 +15,7 @@ import {
   P256_SPKI_BYTES,
   type P256Pair,
 } from '../cryptography/p256-pair.js';
-import { PARAMS, type Mechanism, type Template } from '../cryptoki.js';
+import { PARAMS, type Mechanism, type NativeTemplate } from '../cryptoki.js';
 import { AES_KWP, RSA_OAEP_SHA1 } from '../mechanism.js';
 import { withAes256Length } from '../template.js';
 import type { Handle, Token } from '../token.js';
@@ -58,7 +58,7 @@ export function unwrapWith(
   token: Token,
   joinKey: JoinKey,
   blob: Uint8Array,
-  template: Template,
+  template: NativeTemplate,
 ): Handle {
   const sender = blob.subarray(0, P256_SPKI_BYTES);
   readReceiver(sender);

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { attempt, tokenError } from '../ckr.js';
 import { moveToToken } from '../objects.js';
 import { AES_KEY_GEN, AES_KWP } from '../mechanism.js';
-import type { Template } from '../cryptoki.js';
+import type { NativeTemplate } from '../cryptoki.js';
 import { AES_256, type KeyKind } from '../key-kind.js';
 import { withAes256Length, storedAesKey, storedKey, asPublicObject } from '../template.js';
 import type { Handle, Token } from '../token.js';
@@ -93,7 +93,7 @@ export function unwrapInMemory(
   token: Token,
   unwrapping: Handle,
   blob: Uint8Array,
-  template: Template,
+  template: NativeTemplate,
 ): Handle {
   try {
     return token.cryptoki.C_UnwrapKey(

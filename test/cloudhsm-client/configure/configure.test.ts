@@ -6,7 +6,7 @@ import { EniTransport } from '../../../src/cloudhsm-client/eni-transport.js';
 import { COMPONENT_NAMES, Layout, type Component } from '../../../src/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cloudhsm-client/tools.js';
 import { runLine } from '../../../src/cloudhsm-client/cli/program.js';
-import { Session } from '../../../src/cloudhsm-client/cli/session.js';
+import { CliSession } from '../../../src/cloudhsm-client/cli/session.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 /** The tools only read the home's list of addresses, so these tests need no daemon. */
@@ -111,7 +111,7 @@ test('the tools show their version, but a value may begin with -V', async () => 
   expect(await run('-V', 'pkcs11')).toBe(0);
   expect(String(stdout.mock.lastCall)).toMatch(/^configure-pkcs11 \d\S+ \(Keyspan\)\n$/);
   const answer = (): Promise<undefined> => Promise.resolve(undefined);
-  const session = new Session(new EniTransport(layout));
+  const session = new CliSession(new EniTransport(layout));
   const context = { session, terminal: { secret: answer, question: answer } };
   const cli = (line: string) => runLine(line.split(' '), { context, single: true });
   expect(await cli('--version')).toEqual({ help: expect.stringMatching(/^cloudhsm-cli \d/) });

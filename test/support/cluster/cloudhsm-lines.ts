@@ -1,7 +1,7 @@
 import { getErrorMessage } from '../../../src/cloudhsm-client/cli/output.js';
 import type { Context } from '../../../src/cloudhsm-client/cli/context.js';
 import { runLine } from '../../../src/cloudhsm-client/cli/program.js';
-import { Session } from '../../../src/cloudhsm-client/cli/session.js';
+import { CliSession } from '../../../src/cloudhsm-client/cli/session.js';
 import { splitWords } from '../../../src/cloudhsm-client/cli/split-words.js';
 import { OperatorTransport } from '../../../src/cloudhsm-client/cli/transport.js';
 
@@ -55,7 +55,7 @@ async function inSession<T>(
 ): Promise<T> {
   const before = { ...process.env };
   Object.assign(process.env, env);
-  const session = new Session(new OperatorTransport(home));
+  const session = new CliSession(new OperatorTransport(home));
   const typed = [...input];
   const answer = (): Promise<string | undefined> => Promise.resolve(typed.shift());
   try {

@@ -56,24 +56,26 @@ const ALGORITHM_FIELDS = {
 /**
  * Whether an alias can move between two keys (UpdateAlias): all asymmetric keys count as one type.
  */
-export const isSameType = (a: KeyKind, b: KeyKind): boolean =>
+export const isSameType = (a: SpecAndUsage, b: SpecAndUsage): boolean =>
   a.usage === b.usage && (a.spec === 'SYMMETRIC_DEFAULT') === (b.spec === 'SYMMETRIC_DEFAULT');
 
 /** Whether a key encrypts with AES-256-GCM. Only such keys have several materials. */
-export const isSymmetric = ({ spec }: Pick<KeyKind, 'spec'>): boolean =>
+export const isSymmetric = ({ spec }: Pick<SpecAndUsage, 'spec'>): boolean =>
   spec === 'SYMMETRIC_DEFAULT';
 
 /** The spec and usage of a key. */
-export interface KeyKind {
+export interface SpecAndUsage {
   readonly spec: KeySpec;
   readonly usage: KeyUsage;
 }
 
-const getAlgorithms = ({ spec, usage }: KeyKind): readonly string[] =>
+const getAlgorithms = ({ spec, usage }: SpecAndUsage): readonly string[] =>
   (ALGORITHMS[spec] as Algorithms)[usage] ?? [];
 
 /** The algorithms of a key, as KeyMetadata and GetPublicKey list them. */
-export const algorithmFields = (key: KeyKind): Readonly<Record<string, readonly string[]>> => ({
+export const algorithmFields = (
+  key: SpecAndUsage,
+): Readonly<Record<string, readonly string[]>> => ({
   [ALGORITHM_FIELDS[key.usage]]: getAlgorithms(key),
 });
 
@@ -89,7 +91,7 @@ const PURPOSES = {
  * The kind of key that a vault must create for a KMS key.
  * @throws UnsupportedOperationException for a spec that Keyspan does not support
  */
-export function toVaultKeyKind({ spec, usage }: KeyKind): VaultKeyKind {
+export function toVaultKeyKind({ spec, usage }: SpecAndUsage): VaultKeyKind {
   if (spec === 'SYMMETRIC_DEFAULT') return SYMMETRIC;
   if (spec === 'SM2') throw unsupported('KeySpec SM2', 'SoftHSM does not implement it');
   return { spec, purpose: PURPOSES[usage] };
@@ -99,7 +101,7 @@ export function toVaultKeyKind({ spec, usage }: KeyKind): VaultKeyKind {
  * Validates spec, usage and origin of a CreateKey request as AWS does.
  * @throws ValidationException, UnsupportedOperationException
  */
-export function readKeyKind(params: KmsParams<'CreateKey'>): KeyKind {
+export function readKeyKind(params: KmsParams<'CreateKey'>): SpecAndUsage {
   if (params.KeySpec !== undefined && params.CustomerMasterKeySpec !== undefined) {
     throw invalid(
       'You cannot specify KeySpec and CustomerMasterKeySpec in the same request. ' +
@@ -153,7 +155,7 @@ const notInKeyStore = (what: string): KeyspanError =>
   );
 
 /** @throws InvalidKeyUsageException when the key does not support the algorithm */
-export function requireAlgorithm(key: KeyKind, algorithm: string): void {
+export function requireAlgorithm(key: SpecAndUsage, algorithm: string): void {
   if (getAlgorithms(key).includes(algorithm)) return;
   throw new KeyspanError(
     'InvalidKeyUsageException',

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../../core/errors.js';
 import type { KeyState, KeyUsage, Origin } from '../../../protocol/aws/kms-fields.js';
-import { requireAlgorithm, type KeyKind } from '../formats/key-spec.js';
+import { requireAlgorithm, type SpecAndUsage } from '../formats/key-spec.js';
 import type { ActionRules, KmsRequest, StateGroup } from '../requests/request.js';
 
 const CREATING = { Creating: 'is creating.' } as const;
@@ -70,7 +70,7 @@ export function requireOrigin(
  * @throws the errors of `requireState`; InvalidKeyUsageException
  */
 export function requireUse(
-  key: KeyInState & KeyKind,
+  key: KeyInState & SpecAndUsage,
   { action, rules }: Pick<KmsRequest, 'action' | 'rules'>,
   usage: KeyUsage,
   algorithm: string,

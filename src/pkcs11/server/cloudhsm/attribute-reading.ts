@@ -3,12 +3,12 @@ import type { KnownObject, Unreadable } from '../../../cluster/objects/known-obj
 import { CKA, CKK } from '../../../core/pkcs11.js';
 import type { P11Value } from '../../../protocol/p11/attributes.js';
 import { flagNamed } from '../template.js';
-import { findColumn, findKeyKind, getCell } from './attribute-tables.js';
+import { findColumn, findKeyCategory, getCell } from './attribute-tables.js';
 
 /** Like `getAttribute`, but as AWS's library answers. */
 export function readAsLibrary(key: KnownObject, type: number): P11Value | Unreadable {
   const { object } = key.info;
-  const column = findColumn('C_GetAttributeValue', findKeyKind(object.class, object.type));
+  const column = findColumn('C_GetAttributeValue', findKeyCategory(object.class, object.type));
   if (!column) return getAttribute(key, type);
   if (getCell(column, type) !== 'allowed') return 'absent';
   const flag = flagNamed(type);

@@ -3,8 +3,12 @@
 import { CKA } from '../../../core/pkcs11.js';
 import type { ObjectClass } from '../../../protocol/hsm/objects.js';
 
-/** The column of a key in a table. */
-export type KeyKind = `${'ec' | 'rsa' | 'mldsa'}-${'priv' | 'pub'}` | 'aes' | 'des3' | 'generic';
+/** What selects the column of a key in a table. */
+export type KeyCategory =
+  | `${'ec' | 'rsa' | 'mldsa'}-${'priv' | 'pub'}`
+  | 'aes'
+  | 'des3'
+  | 'generic';
 
 const LEGEND = {
   y: 'allowed',
@@ -19,7 +23,7 @@ const LEGEND = {
 export type Cell = (typeof LEGEND)[keyof typeof LEGEND] | 'unknown';
 
 export type Column = ReadonlyMap<number, Cell>;
-type Table = ReadonlyMap<KeyKind, Column>;
+type Table = ReadonlyMap<KeyCategory, Column>;
 
 /** Parses a line of column names and a line for each attribute that some column does not refuse. */
 function parseTable(text: string): Table {
@@ -32,7 +36,7 @@ function parseTable(text: string): Table {
         LEGEND[symbols[at] as keyof typeof LEGEND],
       ]),
     );
-  return new Map(kinds.map((kind, at) => [kind as KeyKind, readColumn(at)]));
+  return new Map(kinds.map((kind, at) => [kind as KeyCategory, readColumn(at)]));
 }
 
 /** C_GenerateKeyPair */
@@ -259,7 +263,7 @@ const TABLES = {
 export type TableName = keyof typeof TABLES;
 
 /** @returns undefined if the call does not take this kind of key */
-export const findColumn = (call: TableName, kind: KeyKind | undefined): Column | undefined =>
+export const findColumn = (call: TableName, kind: KeyCategory | undefined): Column | undefined =>
   kind && TABLES[call].get(kind);
 
 /** The table for reading has a row for every attribute that the library knows. */
@@ -268,7 +272,7 @@ const KNOWN: ReadonlySet<number> = new Set(READ.get('aes')?.keys());
 export const getCell = (column: Column, type: number): Cell =>
   column.get(type) ?? (KNOWN.has(type) ? 'refused' : 'unknown');
 
-const KINDS: Readonly<Record<string, KeyKind>> = {
+const KINDS: Readonly<Record<string, KeyCategory>> = {
   'private-key ec': 'ec-priv',
   'public-key ec': 'ec-pub',
   'private-key rsa': 'rsa-priv',
@@ -280,5 +284,7 @@ const KINDS: Readonly<Record<string, KeyKind>> = {
   'secret-key generic-secret': 'generic',
 };
 
-export const findKeyKind = (of: ObjectClass, type: string | undefined): KeyKind | undefined =>
-  KINDS[`${of} ${type}`];
+export const findKeyCategory = (
+  of: ObjectClass,
+  type: string | undefined,
+): KeyCategory | undefined => KINDS[`${of} ${type}`];

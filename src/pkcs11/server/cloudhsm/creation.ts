@@ -6,7 +6,7 @@ import type { P11CallName } from '../../../protocol/p11/calls.js';
 import { MECHANISMS } from '../../../protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../../protocol/p11/mechanism.js';
 import { readObjectClass, Template } from '../template.js';
-import { findKeyKind, type KeyKind, type TableName } from './attribute-tables.js';
+import { findKeyCategory, type KeyCategory, type TableName } from './attribute-tables.js';
 
 /** One of the objects that a call creates. */
 export interface NewObject {
@@ -17,7 +17,7 @@ export interface NewObject {
   readonly template: Template;
   readonly class: ObjectClass;
   /** undefined unless it is a key of a type that CloudHSM has */
-  readonly kind: KeyKind | undefined;
+  readonly kind: KeyCategory | undefined;
 }
 
 /** The table of each call that creates objects, and the positions of its templates. */
@@ -52,7 +52,7 @@ export function listNewObjects(name: P11CallName, args: readonly unknown[]): New
   return positions.map((at, i) => {
     const template = new Template(args[at] as P11Attribute[]);
     const describe = (of: ObjectClass, type: string | undefined): NewObject => {
-      return { call, mechanism, at, template, class: of, kind: findKeyKind(of, type) };
+      return { call, mechanism, at, template, class: of, kind: findKeyCategory(of, type) };
     };
     if (call === 'C_GenerateKey') return describe('secret-key', family);
     if (call === 'C_GenerateKeyPair') return describe(i ? 'private-key' : 'public-key', family);

@@ -7,10 +7,10 @@ import { nameAttribute, nameCurve, nameKeyType } from '../../../protocol/p11/nam
 import { countModulusBits } from '../key-material.js';
 import { CKD_NULL } from '../operations/parameters.js';
 import { checkRsaBits, type Template } from '../template.js';
-import { findColumn, getCell, type Cell, type KeyKind } from './attribute-tables.js';
+import { findColumn, getCell, type Cell, type KeyCategory } from './attribute-tables.js';
 import type { NewObject } from './creation.js';
 
-const KIND_NAMES: Readonly<Record<KeyKind, string>> = {
+const KIND_NAMES: Readonly<Record<KeyCategory, string>> = {
   'ec-priv': 'an EC private key',
   'ec-pub': 'an EC public key',
   'rsa-priv': 'an RSA private key',

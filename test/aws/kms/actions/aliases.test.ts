@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { isSameType, type KeyKind } from '../../../../src/aws/kms/formats/key-spec.js';
+import { isSameType, type SpecAndUsage } from '../../../../src/aws/kms/formats/key-spec.js';
 import {
   ACCOUNT,
   ALICE,
@@ -118,7 +118,7 @@ describe('CreateAlias', () => {
 });
 
 describe('UpdateAlias and DeleteAlias', () => {
-  test.each<[KeyKind, KeyKind, boolean]>([
+  test.each<[SpecAndUsage, SpecAndUsage, boolean]>([
     [
       { spec: 'RSA_2048', usage: 'SIGN_VERIFY' },
       { spec: 'ECC_NIST_P256', usage: 'SIGN_VERIFY' },
