@@ -59,7 +59,7 @@ const AWS_SERVICES = 'aws/kms aws/s3 aws/s3/endpoint aws/cloudhsm aws/ec2 aws/ia
 const INSTALLATION = 'installation installation/home installation/native';
 const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
 
-/** What each folder may import (src/ARCHITECTURE.md, "Import rules"). */
+/** What each folder may import (src/ARCHITECTURE.md, "Folders"). */
 const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   core: rule('', 'yaml pino jsonc-parser'),
   protocol: rule('core'),
