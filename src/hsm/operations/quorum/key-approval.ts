@@ -1,6 +1,8 @@
+import { type ApprovalRequirement, verifyApproval } from '../../authority/approvals.js';
 import type { Session } from '../../authority/authority.js';
+import { auditApprovals } from '../../state/command-audit.js';
 import type { Machine } from '../../state/machine.js';
-import { requireApproval } from './quorum.js';
+import { quorumValues } from '../../state/policies.js';
 import type { KeyRecord } from '../../authority/records.js';
 import type { Approval } from '../../../protocol/hsm/user-schemas.js';
 
@@ -24,4 +26,23 @@ export function requireKeyApproval(
   if (approvals < 2) return;
   const key = { reference: record.id, owner, sharedWith };
   requireApproval(machine, session, { service: request.service, key, approvals }, request.approval);
+}
+
+/**
+ * Checks the approvals of M of N users, and consumes the token.
+ * @throws KeyspanError HsmQuorumRequired, or HsmQuorumRefused, in which case the token remains
+ * valid
+ */
+export function requireApproval(
+  machine: Machine,
+  session: Session,
+  requirement: ApprovalRequirement,
+  approval: Approval | undefined,
+): void {
+  const needed =
+    'approvals' in requirement ? requirement.approvals : quorumValues(machine)[requirement.service];
+  if (needed <= 1) return;
+  const { token, signers } = verifyApproval(machine, session, { ...requirement, needed }, approval);
+  machine.tokens.consume(token);
+  auditApprovals(machine, session, signers);
 }

@@ -9,13 +9,13 @@ import { maySee, getKeyObject } from '../../authority/key-authority.js';
 import { findHeld } from '../../state/held-keys.js';
 import { splitTokens } from '../../../protocol/hsm/quorum-token.js';
 import type { Machine } from '../../state/machine.js';
-import { requireApproval } from './quorum.js';
 import {
   changePolicies,
   quorumValueError,
   quorumValues,
   readPolicies,
 } from '../../state/policies.js';
+import { requireApproval } from './key-approval.js';
 
 /** Operations on quorum tokens, and on the policies that quorums protect. */
 export const listValues = (machine: Machine): HsmResults['quorum-values'] => quorumValues(machine);

@@ -3,9 +3,9 @@ import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { checkPasswordChange, type Session } from '../../authority/authority.js';
 import { enforce } from '../../authority/refusal.js';
+import { requireApproval } from '../quorum/key-approval.js';
 import { requireActive, setPassword } from './user-operations.js';
 import type { Machine } from '../../state/machine.js';
-import { requireApproval } from '../quorum/quorum.js';
 import { withKey, type UserRecord } from '../../authority/records.js';
 import { verifyPossession, readUserKey } from '../../authority/user-factors.js';
 

@@ -12,7 +12,7 @@ import {
   type Session,
 } from '../../authority/authority.js';
 import type { Machine } from '../../state/machine.js';
-import { requireApproval } from '../quorum/quorum.js';
+import { requireApproval } from '../quorum/key-approval.js';
 import { noteDeletion } from './user-table.js';
 import { withKey, withVersion, type UserRecord } from '../../authority/records.js';
 import { isFactorValid, hashPublicKey } from '../../authority/user-factors.js';

@@ -5,8 +5,8 @@ import { checkUserCreation, type Session } from '../../authority/authority.js';
 import { enforce } from '../../authority/refusal.js';
 import type { Machine } from '../../state/machine.js';
 import { openSecret, sealSecret } from '../../state/masking.js';
-import { requireApproval } from '../quorum/quorum.js';
 import { decodeUserRecord, encodeUserRecord, type UserRecord } from '../../authority/records.js';
+import { requireApproval } from '../quorum/key-approval.js';
 
 /**
  * Copies a user to a cluster of the same family, whose HSMs have the same masking keys. The record

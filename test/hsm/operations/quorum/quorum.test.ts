@@ -2,11 +2,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { monotonic } from '../../../../src/core/clock.js';
 import { newBootId, newHsmId, newHsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
-import {
-  requireApproval,
-  type ApprovalRequirement,
-} from '../../../../src/hsm/operations/quorum/quorum.js';
+import type { ApprovalRequirement } from '../../../../src/hsm/authority/approvals.js';
 import { QuorumTokens } from '../../../../src/hsm/authority/quorum-tokens.js';
+import { requireApproval } from '../../../../src/hsm/operations/quorum/key-approval.js';
 import { quorumValueError, replacePolicies } from '../../../../src/hsm/state/policies.js';
 import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
 import { TokenSigner } from '../../../support/hsm/token-signer.js';

@@ -1,15 +1,13 @@
-import { KeyspanError } from '../../../core/errors.js';
-import type { HsmRole } from '../../../protocol/hsm/frames.js';
-import type { AdminService } from '../../../protocol/hsm/session.js';
-import { readTokenHsmId, splitTokens } from '../../../protocol/hsm/quorum-token.js';
-import { auditApprovals } from '../../state/command-audit.js';
-import type { Session } from '../../authority/authority.js';
-import type { Machine } from '../../state/machine.js';
-import type { IssuedToken } from '../../authority/quorum-tokens.js';
-import { quorumValues } from '../../state/policies.js';
-import type { UserRecord } from '../../authority/records.js';
-import { isSignatureValid } from '../../authority/user-factors.js';
-import type { Approval } from '../../../protocol/hsm/user-schemas.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { HsmId } from '../../core/ids.js';
+import type { HsmRole } from '../../protocol/hsm/frames.js';
+import { readTokenHsmId, splitTokens } from '../../protocol/hsm/quorum-token.js';
+import type { AdminService } from '../../protocol/hsm/session.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
+import type { Session } from './authority.js';
+import type { IssuedToken, QuorumTokens } from './quorum-tokens.js';
+import type { UserRecord } from './records.js';
+import { isSignatureValid } from './user-factors.js';
 
 /** What requires quorum approval: an admin service, or an operation on a key. */
 export type ApprovalRequirement =
@@ -34,51 +32,54 @@ const tooFew = (count: number, needed: number): string =>
 
 const refused = (message?: string): KeyspanError => new KeyspanError('HsmQuorumRefused', message);
 
+/** What an HSM knows that decides about approvals. */
+interface Records {
+  readonly identity: { readonly hsm: HsmId };
+  readonly tokens: Pick<QuorumTokens, 'find'>;
+  user(name: string): UserRecord | undefined;
+}
+
 /**
- * Checks the approvals of M of N users, and consumes the token.
- * @throws KeyspanError HsmQuorumRequired, or HsmQuorumRefused, in which case the token remains
- * valid
+ * Checks that `needed` users have signed a token that was issued for this purpose.
+ * @throws KeyspanError HsmQuorumRequired, HsmQuorumRefused
  */
-export function requireApproval(
-  machine: Machine,
+export function verifyApproval(
+  records: Records,
   session: Session,
-  requirement: ApprovalRequirement,
+  requirement: ApprovalRequirement & { readonly needed: number },
   approval: Approval | undefined,
-): void {
-  const needed =
-    'approvals' in requirement ? requirement.approvals : quorumValues(machine)[requirement.service];
-  if (needed <= 1) return;
+): { token: IssuedToken; signers: UserRecord[] } {
+  const { needed } = requirement;
   // CloudHSM uses a different message for keys
   if (!approval) throw 'key' in requirement ? refused() : new KeyspanError('HsmQuorumRequired');
   const { data, signatures } = approval;
   if (signatures.length === 0) throw refused(NO_SIGNATURES);
-  const token = findOwnToken(machine, session, requirement, data);
+  const token = findOwnToken(records, session, requirement, data);
   const signers = new Map<string, UserRecord>();
   for (const { username, role, signature } of signatures) {
-    const user = machine.user(username);
+    const user = records.user(username);
     const isEligible = user?.quorum && user.publicKey && mayApprove(requirement, user, role);
     if (!isEligible || !isSignatureValid(user.publicKey, data, signature))
       throw refused(WRONG_PAIR);
     signers.set(user.username, user);
   }
   if (signers.size < needed) throw refused(tooFew(signers.size, needed));
-  machine.tokens.consume(token);
-  auditApprovals(machine, session, [...signers.values()]);
+  return { token, signers: [...signers.values()] };
 }
 
 /** Finds this HSM's token for this login and purpose. */
 function findOwnToken(
-  machine: Machine,
+  records: Records,
   session: Session,
   requirement: ApprovalRequirement,
   data: Uint8Array,
 ): IssuedToken {
-  const { hsm } = machine.identity;
+  const { hsm } = records.identity;
   const own = splitTokens(data)?.filter((token) => readTokenHsmId(token) === hsm);
   // a signature may approve only one operation on each HSM
   if (!own || own.length > 1) throw refused();
   const [token] = own;
-  const issued = token && machine.tokens.find(session, token);
+  const issued = token && records.tokens.find(session, token);
   if (!issued) throw refused(WRONG_PAIR);
   const key = 'key' in requirement ? requirement.key.reference : undefined;
   if (issued.service !== requirement.service || issued.key !== key) throw refused();
