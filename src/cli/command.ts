@@ -1,3 +1,4 @@
+import type { EventEmitter } from 'node:events';
 import { Command as BaseCommand, Option } from 'commander';
 import { expandTilde } from '../core/system/home.js';
 
@@ -9,8 +10,17 @@ type Handler = (options: never, command: Command) => number | Promise<number>;
 
 const TAKES_PATH = /<(?:file|path|dir|directory|folder|socket)>$/;
 
-/** Commands were released with either name, so each accepts both. */
-const OTHER_NAMES: Readonly<Record<string, string>> = { out: 'output', output: 'out' };
+/** The other spellings that were released. They work wherever the first does, but are hidden. */
+const OTHER_NAMES: Readonly<Record<string, string>> = {
+  out: 'output',
+  output: 'out',
+  cluster: 'cluster-id',
+  zone: 'az',
+  cloudhsm: 'cloudhsm-client',
+};
+
+/** These verbs all accept `--yes`, so that nobody has to know which of them ask. */
+const DELETES = /^(?:delete|remove|wipe|clear|uninstall|untag|discard-\w+|down)$/;
 
 /** A command or a group of commands of `keyspan`. */
 export class Command extends BaseCommand {
@@ -26,22 +36,31 @@ export class Command extends BaseCommand {
     return new Command(name, this.outcome);
   }
 
-  /** Expands `~` in every path, because a shell does not in `--option=~/file`. */
   override addOption(option: Option): this {
-    if (!TAKES_PATH.test(option.flags)) return super.addOption(option);
-    const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
-    const expand = (path: string, earlier?: unknown): unknown => parse(expandTilde(path), earlier);
     const other = OTHER_NAMES[option.name()];
     if (other !== undefined) {
-      super.addOption(new Option(`--${other} <path>`).hideHelp());
-      this.on(`option:${other}`, (path) => this.setOptionValue(option.name(), expand(path)));
+      super.addOption(new Option(`--${other}${option.required ? ' <value>' : ''}`).hideHelp());
+      const events = this as unknown as EventEmitter;
+      this.on(`option:${other}`, (value) => events.emit(`option:${option.name()}`, value));
     }
+    if (!TAKES_PATH.test(option.flags)) return super.addOption(option);
+    // a shell does not expand `~` in `--option=~/file`
+    const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
+    const expand = (path: string, earlier?: unknown): unknown => parse(expandTilde(path), earlier);
     return super.addOption(option.argParser(expand));
   }
 
   /** Adds a subcommand that accepts `--home` and `--json`. */
   add(name: string, description: string): Command {
-    return this.command(name).description(description).withSharedOptions();
+    const command = this.command(name).description(description).withSharedOptions();
+    if (!DELETES.test(name)) return command;
+    return command.addOption(new Option('-y, --yes', 'do not ask for confirmation').hideHelp());
+  }
+
+  /** For a verb that deletes, and asks first on a terminal. Its help then shows `--yes`. */
+  asksFirst(): this {
+    this.options.find(({ long }) => long === '--yes')?.hideHelp(false);
+    return this;
   }
 
   /** `--home` and `--json` are accepted before or after the verb. */

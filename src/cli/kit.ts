@@ -10,8 +10,7 @@ export function define(program: Command): void {
     .description('serve a test kit for another language on standard input and output')
     .requiredOption('--protocol <version>', 'the version of the interface that the kit speaks')
     .option('--share <run>', 'share the installation with the other workers of this run')
-    .option('--separate', 'start an installation even if there is one to join or share')
-    .option('--cloudhsm-client', "install AWS's client layout for the cluster");
+    .option('--separate', 'start an installation even if there is one to join or share');
   const refused = ['ephemeral', ...MACHINE_OPTIONS.split(' ')];
   const flags = FLAGS.filter(({ long }) => !refused.includes(long));
   withStartOptions(withRouting(command), flags).handle(async () => {

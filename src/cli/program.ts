@@ -3,7 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
 import { readVersion } from '../core/package-file.js';
 import { Command } from './command.js';
-import { HELP_LAYOUT, INTRODUCTION } from './help/layout.js';
+import { configureHelp } from './help/layout.js';
 import {
   errorStyle,
   EXIT,
@@ -23,9 +23,10 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   const program = await loadProgram(args);
   exitOnOutputError(() => program.outcome.code);
   let current: AnyCommand = program;
-  Object.assign(errorStyle, { json: wantsJson(args), command: program.name() });
-  if (args[0] === 'help' && !args.some((arg) => arg.startsWith('-'))) {
-    return (await import('./help/usage-error.js')).printHelp(program, args.slice(1));
+  Object.assign(errorStyle, { json: hasFlag(args, '--json'), command: program.name() });
+  const [first = 'help', ...words] = args.filter((arg) => arg !== '--all');
+  if (args.length > 0 && first === 'help' && !words.some((word) => word.startsWith('-'))) {
+    return (await import('./help/usage-error.js')).printHelp(program, words);
   }
   followSubcommands(program, (command) => {
     current = command;
@@ -58,8 +59,8 @@ function followSubcommands(parent: AnyCommand, reached: (command: AnyCommand) =>
 }
 
 /** Looks at the arguments themselves, because parsing may fail before it reaches the option. */
-function wantsJson(args: readonly string[]): boolean {
-  return args.find((arg) => arg === '--json' || arg === '--') === '--json';
+function hasFlag(args: readonly string[], flag: string): boolean {
+  return args.find((arg) => arg === flag || arg === '--') === flag;
 }
 
 type Noun = readonly [names: string, load: () => Promise<{ define(program: Command): void }>];
@@ -152,14 +153,13 @@ function createProgram(args: readonly string[]): Command {
       .version(readVersion())
       .exitOverride()
       .configureOutput({
-        writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())),
+        writeErr: (text) => (hasFlag(args, '--json') ? undefined : note(text.trimEnd())),
         // reportUsageError prints it
         outputError: () => undefined,
       })
       // arguments after `aws` may look like keyspan's options
       .enablePositionalOptions()
-      .configureHelp(HELP_LAYOUT)
-      .addHelpText('before', INTRODUCTION)
+      .configureHelp(configureHelp({ showsAll: hasFlag(args, '--all') }))
       .withSharedOptions()
   );
 }

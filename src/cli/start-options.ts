@@ -5,29 +5,32 @@ import { KeyspanError } from '../core/errors.js';
 import { FLAGS } from '../settings/flags.js';
 import type { SettingType } from '../settings/setting-types.js';
 import type { Command } from './command.js';
-import { groupOptions, type OptionGroups } from './help/layout.js';
-import { each, integer } from '../terminal/option-values.js';
+import { groupOptions, shortenHelp, type OptionGroups } from './help/layout.js';
+import { each, integer, parseZone } from '../terminal/option-values.js';
 
 /** They need etcd, which a temporary installation cannot use. */
 export const MACHINE_OPTIONS = 'store join advertise shared zone machine';
 
 const GROUPS: OptionGroups = [
-  ['Common options:', 'detach softhsm token seed port region hsms faults keep-logs home json'],
+  ['Common options:', 'detach softhsm cloudhsm token seed port region hsms keep-logs home json'],
   ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
-  ['PKCS #11:', 'pkcs11-profile cloudhsm-client pkcs11-group pkcs11-port'],
+  ['PKCS #11:', 'pkcs11-profile pkcs11-group pkcs11-port'],
   ['AWS:', 'account auth no-cluster check-principals s3-require-tls time-scale'],
   ['Beside another emulator:', 'per-service except with keep-aws'],
-  ['Network:', 'bind name eni-mode xks-port metrics'],
+  ['Network:', 'bind name eni-mode xks-port metrics faults'],
   ['Several machines:', MACHINE_OPTIONS],
 ];
 
+const COMMON = 'detach softhsm cloudhsm token seed port region hsms home';
+
 /** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
-export function withStartOptions(command: Command, flags: typeof FLAGS, groups = GROUPS): Command {
+export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
   for (const { name, flag, help, type } of flags) {
     if (help === undefined) continue;
     const option = new Option(flag, help);
-    if (type.choices) option.choices(type.choices);
+    if (name === 'zone') option.argParser(parseZone);
+    else if (type.choices) option.choices(type.choices);
     else if (type.range) option.argParser(integer(...type.range));
     else if (type.kind === 'list') option.argParser(each);
     // the daemon runs in the home; a seed may be a pipe, and is opened separately
@@ -35,14 +38,29 @@ export function withStartOptions(command: Command, flags: typeof FLAGS, groups =
     else if (type.expected) option.argParser((text) => parseValue(type, text));
     command.addOption(option);
   }
-  const token = 'create a token as in SoftHSM2, and select the softhsm profile; repeatable';
+  const token = "create a token in Keyspan's own module; repeatable";
   command.option('--token <label:pin[:so_pin]>', token, each);
   const help = 'how long to wait until it is ready; 660 by default';
   // a drill has its own
   const hasTimeout = command.options.some((option) => option.name() === 'timeout');
   if (!hasTimeout) command.option('--timeout <seconds>', help, integer(1, 3600));
-  groupOptions(command, groups);
-  return command.hook('preAction', () => checkAccount(command.opts()));
+  groupOptions(command, GROUPS);
+  shortenHelp(command, COMMON);
+  return command.hook('preAction', () => {
+    checkAccount(command.opts());
+    splitZone(command);
+  });
+}
+
+/** The setting is a letter, so a zone's full name also sets the region. */
+function splitZone(command: Command): void {
+  const { zone = '', region: given } = command.opts<{ zone?: string; region?: string }>();
+  const region = zone.slice(0, -1);
+  if (region === '') return;
+  if ((given ?? region) !== region) {
+    throw new KeyspanError('KeyspanUsage', `${zone} is not an availability zone of ${given}.`);
+  }
+  command.setOptionValue('zone', zone.slice(-1)).setOptionValue('region', region);
 }
 
 function checkAccount({ account, seed }: { account?: string; seed?: string }): void {

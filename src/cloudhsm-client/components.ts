@@ -19,7 +19,7 @@ export interface ComponentSpec {
    * @throws KeyspanError KeyspanConfig to say what is missing; the rest is installed all the same
    */
   readonly files?: (layout: Layout, options: InstallOptions) => Promise<ClientFiles>;
-  /** The variables that it adds to `keyspan run --cloudhsm-client`. */
+  /** The variables that it adds to `--cloudhsm`. */
   readonly variables?: (layout: Layout, env: Environment) => Promise<Record<string, string>>;
 }
 

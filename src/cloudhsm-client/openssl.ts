@@ -57,6 +57,8 @@ export async function linkIntoOpenSsl(
   const folder = layout.path(`lib/openssl-${kind}s`);
   const { variable } = KINDS[kind];
   const named = readVariable(variable, env);
+  // `keyspan env` asks again for the client of `up --cloudhsm`
+  if (existsSync(folder)) return { [variable]: folder };
   const links = new Map([[NAME, library]]);
   for (const usual of named === undefined ? await listModuleFolders(KINDS[kind], env) : [named]) {
     for (const name of tryOr(() => readdirSync(usual), [])) {

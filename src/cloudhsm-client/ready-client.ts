@@ -1,6 +1,6 @@
-// A client that needs no setup, for `keyspan run --cloudhsm-client` and `startKeyspan`.
+// A client that needs no setup, for `--cloudhsm`.
 import { readFileSync } from 'node:fs';
-import { delimiter } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable, type Environment } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
@@ -9,7 +9,7 @@ import { COMPONENTS } from './components.js';
 import { configure } from './configure/configure.js';
 import { writeClient } from './install.js';
 import { writeClientFile } from './installed-files.js';
-import { CA_FILE, COMPONENT_NAMES, type Component, type Layout } from './layout.js';
+import { CA_FILE, COMPONENT_NAMES, Layout, type Component } from './layout.js';
 import type { Programs } from './programs.js';
 
 /**
@@ -23,10 +23,23 @@ export async function prepareClient(
   home: Home,
   env: Environment,
 ): Promise<Record<string, string>> {
-  const { username, password, missing } = await installConfigured(layout, home, COMPONENT_NAMES);
+  return await describeClient(layout, await installConfigured(layout, home, COMPONENT_NAMES), env);
+}
+
+/** Where `keyspan up --cloudhsm` keeps the client. */
+export const findHomeClient = (home: Home): Layout => new Layout(join(home.public, 'cloudhsm'));
+
+/** The variables with which programs find an installed client, and log in. */
+export async function describeClient(
+  layout: Layout,
+  { username, password }: { readonly username: string; readonly password: string },
+  env: Environment,
+): Promise<Record<string, string>> {
+  const folders = (readVariable('PATH', env) ?? '/usr/bin:/bin').split(delimiter);
+  const bin = layout.path('bin');
   const variables = {
     KEYSPAN_CLOUDHSM_PREFIX: layout.prefix,
-    PATH: [layout.path('bin'), readVariable('PATH', env) ?? '/usr/bin:/bin'].join(delimiter),
+    PATH: [bin, ...folders.filter((folder) => folder !== bin)].join(delimiter),
     HSM_USER: username,
     HSM_PASSWORD: password,
     CLOUDHSM_ROLE: 'crypto-user',
@@ -35,7 +48,6 @@ export async function prepareClient(
     ...(readVariable('CLOUDHSM_CONFIG_FILENAME', env) && { CLOUDHSM_CONFIG_FILENAME: '' }),
   };
   for (const component of COMPONENT_NAMES) {
-    if (component in missing) continue;
     Object.assign(variables, await COMPONENTS[component].variables?.(layout, env));
   }
   return variables;

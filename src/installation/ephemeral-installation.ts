@@ -21,13 +21,14 @@ import {
 } from './daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from './home/temporary-folder.js';
 import { answersForSoftHsm } from './native/redirect-variables.js';
+import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from './softhsm/token-option.js';
 import { wrapSofthsmUtil } from './softhsm/util-wrapper.js';
 
-export interface EphemeralOptions extends StartOptions {
-  /** installs AWS's client layout in a temporary folder, configured for the cluster */
+export interface EphemeralOptions extends StartOptions, ProjectOptions {
+  /** the earlier name of `cloudhsm` */
   readonly cloudhsmClient?: boolean | undefined;
 }
 
@@ -75,7 +76,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { cloudhsmClient, ...given }: EphemeralOptions,
+    { cloudhsmClient, projectSettings, ...given }: EphemeralOptions,
     opened = openSeed(given),
   ): Promise<InstallationStatus> {
     using seed = opened;
@@ -85,16 +86,22 @@ export class EphemeralInstallation implements AsyncDisposable {
       ...given,
       ...(await selectProfile(tokens, this.home, given)),
       ...(seed && { seed: seed.path }),
+      ...(cloudhsmClient && { cloudhsm: true }),
       ephemeral: true,
     };
+    using file = projectSettings && (await writeSettings(this.home, projectSettings));
     // a signal may have stopped it in the meantime
     if (this.#stopping) throw new KeyspanError('KeyspanNotRunning');
-    if (cloudhsmClient) this.#clientPrefix = createTemporaryFolder();
-    const settings = { detached: true, lifeline: true };
+    const settings = {
+      detached: true,
+      lifeline: true,
+      args: file ? ['--settings', file.path] : [],
+    };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
     this.#child = child;
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
+    if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createTemporaryFolder();
     await createTokens(tokens, this.home);
     this.#isRedirecting = answersForSoftHsm(status);
     this.#hasTokens = tokens.length > 0;

@@ -28,8 +28,9 @@ interface HsmParts {
 async function addHsm(
   { control }: HsmParts,
   cluster: RunningCluster,
-  az: string | undefined,
+  given: string | undefined,
 ): Promise<Member> {
+  const az = given?.length === 1 ? cluster.record.region + given : given;
   if (cluster.record.origin === 'installation') return await cluster.membership.add(az);
   const count = (zone: string): number =>
     cluster.members.filter(({ record }) => record.az === zone).length;

@@ -27,7 +27,7 @@ export async function readSettings(
   flags: Values,
 ): Promise<{ settings: Settings; sources: Partial<Record<SettingName, Source>> }> {
   if (readTimeoutFactor() === undefined) throw invalid(`${TIMEOUT_FACTOR_RULE}.`);
-  const file: Values = await readFile(home.config);
+  const file: Values = await readSettingsFile(home.config);
   const unknown = Object.keys(file).filter(
     (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),
   );
@@ -72,6 +72,7 @@ function describeUnknown(key: string): string {
     );
   const meant = bySpelling.get(similar ?? '');
   const unknown = `Unknown setting ${key}.`;
+  if (/^tokens?$/.test(key)) return `${unknown} Use --token, or list tokens in a seed.`;
   if (!meant) return `${unknown} ${packageFile('docs/configuration.md')} lists the settings.`;
   if (!meant.flagOnly) return `${unknown} Did you mean ${meant.name}?`;
   return `${unknown} ${meant.flag} applies to one start, so give it on the command line.`;
@@ -88,7 +89,7 @@ function parseValue(name: string, { type }: Setting, value: unknown, home: Home)
 }
 
 /** The YAML parser is only loaded if the file exists. */
-async function readFile(path: string): Promise<object> {
+export async function readSettingsFile(path: string): Promise<object> {
   let value: unknown;
   try {
     const bytes = readInputBytes(path, LIMITS.settings_file_max_bytes);

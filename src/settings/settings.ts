@@ -124,7 +124,7 @@ export const SETTINGS = {
   seed: {
     type: types.path,
     flag: '--seed <file>',
-    help: 'create accounts, keys and tokens from a JSON or YAML file (docs/seeds.md)',
+    help: 'create accounts, keys and tokens from a file (docs/seeds.md)',
   },
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   startTimeoutSeconds: {
@@ -162,8 +162,8 @@ export const SETTINGS = {
   },
   zone: {
     type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
-    flag: '--zone <letter>',
-    help: "this machine's availability zone",
+    flag: '--zone <zone>',
+    help: "this machine's availability zone, as a letter or a name",
   },
   machine: {
     type: types.matching(
@@ -280,7 +280,13 @@ export const SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
-    help: 'watch the programs that load SoftHSM2, and inject failures into them',
+    help: 'for programs that load SoftHSM2: watch their calls',
+  },
+  cloudhsm: {
+    type: types.boolean,
+    default: false,
+    flag: '--cloudhsm',
+    help: "for programs that load AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli",
   },
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {

@@ -1,5 +1,6 @@
 // Parsers for option values. Each throws an error with a message for the user.
 import { InvalidArgumentError } from 'commander';
+import { isRegion } from '../core/arn.js';
 
 export const integer =
   (min: number, max: number) =>
@@ -16,6 +17,11 @@ export const checked =
     if (test(text)) return text;
     throw new InvalidArgumentError(`It must be ${what}.`);
   };
+
+export const parseZone = checked(
+  (text) => /[a-f]$/.test(text) && (text.length === 1 || isRegion(text.slice(0, -1))),
+  'a letter from a to f, or a name such as us-east-1b',
+);
 
 /** Collects the values of a repeatable option. */
 export const each = (text: string, before: readonly string[] = []): string[] => [...before, text];

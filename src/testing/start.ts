@@ -7,6 +7,7 @@ import {
   EphemeralInstallation,
   type EphemeralOptions,
 } from '../installation/ephemeral-installation.js';
+import { addProjectSettings } from '../installation/project-settings.js';
 import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
 import { Keyspan } from './keyspan.js';
@@ -15,7 +16,10 @@ import { Keyspan } from './keyspan.js';
  * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
  * case. Here `faults` is on by default. The options for several machines are refused.
  */
-export interface KeyspanOptions extends Omit<EphemeralOptions, 'seed' | 'ephemeral'> {
+export interface KeyspanOptions extends Omit<
+  EphemeralOptions,
+  'seed' | 'ephemeral' | 'projectSettings'
+> {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;
   /** the simulated time at the start: a date, or an offset such as `30d` */
@@ -28,7 +32,9 @@ export interface KeyspanOptions extends Omit<EphemeralOptions, 'seed' | 'ephemer
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
-  const { seed, clock, ...start } = options;
+  const { seed: ownSeed, clock, ...given } = options;
+  const { seed: projectSeed, ...start } = await addProjectSettings<EphemeralOptions>(given);
+  const seed = ownSeed ?? projectSeed;
   const installation = await EphemeralInstallation.prepare();
   try {
     // the seed is applied later, so the daemon cannot select the profile for its tokens

@@ -42,7 +42,7 @@ describe('an error', () => {
     [
       'kye list',
       "Unknown command 'kye'.",
-      'Did you mean `keyspan key`? `keyspan --help` lists all commands.',
+      'Did you mean `keyspan key`? `keyspan --help --all` lists all commands.',
     ],
     ['key list --regoin x', "Unknown option '--regoin'.", 'Did you mean --region?'],
     [
@@ -127,4 +127,25 @@ test('start -d and stop work like up --detach and down', async () => {
   } finally {
     expect([await run('stop'), await run('status')]).toEqual([0, 3]);
   }
+});
+
+test.each([
+  'key delete app',
+  'key alias remove app',
+  'key-store delete letters',
+  'hsm remove a',
+  'hsm wipe a',
+  'snapshot delete id',
+  'machine remove name',
+  'cluster discard-lost',
+  'xks credential delete AKIA',
+  'fault clear',
+])('`%s` accepts --yes', async (line) => {
+  expect(await piped(`${line} --yes`)).toContain('KeyspanNotRunning');
+});
+
+test("up takes a zone's name, but not that of another region", async () => {
+  expect(await piped('up --zone eu-west-1b --region us-east-1')).toContain(
+    'eu-west-1b is not an availability zone of us-east-1.',
+  );
 });

@@ -27,7 +27,7 @@ test.each(['--version', '-V'])('%s', async (flag) => {
 });
 
 test('--help lists every command', async () => {
-  const { code, stdout } = await keyspan(['--help']);
+  const { code, stdout } = await keyspan(['--help', '--all']);
   expect(code).toBe(0);
   const verbs = `up run down status credentials env aws call encrypt decrypt sign verify hsm cluster
     fault top logs cert`;
@@ -36,12 +36,12 @@ test('--help lists every command', async () => {
 });
 
 test("--help leaves out a group's hidden commands", async () => {
-  const { stdout } = await keyspan(['--help']);
+  const { stdout } = await keyspan(['--help', '--all']);
   expect(stdout.toString()).toMatch(/install,\s+uninstall,\s+jar$/m);
 });
 
 test('each command is available when only its own part of the program is loaded', async () => {
-  const { stdout } = await keyspan(['--help']);
+  const { stdout } = await keyspan(['--help', '--all']);
   const [, listed = ''] = stdout.toString().split('Starting and watching:');
   const names = listed.matchAll(/^ {2}([a-z][a-z0-9-]+)/gm);
   const program = JSON.stringify(packageFile('dist/cli/program.js'));

@@ -310,7 +310,7 @@ describe('stored text cannot control the terminal', () => {
   });
 
   test('these tests cover every command', async () => {
-    const help = (await run('--help')).stdout.toString();
+    const help = (await run('--help', '--all')).stdout.toString();
     const [, list = ''] = help.split('\nStarting and watching:');
     const verbs = [...list.matchAll(/^ {2}([a-z][\w-]*)(?:[ |]|$)/gm)].map(([, verb]) => verb);
     expect(verbs.length).toBeGreaterThan(20);

@@ -21,7 +21,7 @@ export function define(program: Command): void {
   cluster
     .add('delete', "delete a cluster's HSMs, and then the cluster; its backups stay")
     .argument('<id>', 'cluster-…')
-    .option('--yes', 'do not ask for confirmation')
+    .asksFirst()
     .handleLazily(async () => (await import('./cluster-deletion.js')).deleteCluster);
   cluster
     .add(

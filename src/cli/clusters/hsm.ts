@@ -33,7 +33,7 @@ export function define(program: Command): void {
     .handle(listHsms);
   hsm
     .add('add', 'add a new HSM to the cluster')
-    .option('--az <zone>', 'its availability zone; by default the one with the fewest HSMs')
+    .option('--zone <zone>', 'a letter or a name; by default the zone with the fewest HSMs')
     .addOption(clusterOption())
     .handle(addHsm);
   hsm
@@ -81,8 +81,8 @@ async function noteDefaultCluster({ home, cluster, json }: ClusterOptions): Prom
   if (hint) note(hint);
 }
 
-async function addHsm(options: ClusterOptions & { readonly az?: string }): Promise<number> {
-  const params = { cluster: options.cluster, az: options.az };
+async function addHsm(options: ClusterOptions & { readonly zone?: string }): Promise<number> {
+  const params = { cluster: options.cluster, az: options.zone };
   const hsm = await callLongRunning(findHome(options.home), 'HsmAdd', params);
   await noteDefaultCluster(options);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);

@@ -1,7 +1,33 @@
 import { Help, Option, type Command, type HelpConfiguration } from 'commander';
 
-/** Leads each kind of user to a first command. It comes before everything else in the help. */
-export const INTRODUCTION = `Test PKCS #11 code, in CI or on a laptop:
+/** It must fit on a screen of 80 by 24, with the prompt. */
+const FIRST_PAGE = `Keyspan emulates AWS CloudHSM and KMS, and watches programs that use SoftHSM2.
+
+Usage: keyspan COMMAND [options]
+  run        run a command with temporary HSMs: keyspan run -- make test
+  check      the same, and report what CloudHSM would refuse
+  drill      the same, once with each failure that AWS can have
+  up         keep Keyspan running: keyspan up --detach; keyspan down stops it
+  env        point this shell's programs at it: eval "$(keyspan env)"
+  status     show what is running
+  console    open the web console
+  key        KMS keys, with their aliases, policies and tags
+  key-store  KMS custom key stores, backed by a CloudHSM cluster
+  token      PKCS #11 tokens as in SoftHSM2, and the keys in them
+  hsm        add, stop or kill an HSM
+  fault      make a call slow or fail
+
+What does your program load? Tell run or up:
+  --softhsm   SoftHSM2
+  --cloudhsm  AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli
+  neither     an AWS SDK, or Keyspan's own module, $KEYSPAN_PKCS11_MODULE
+
+Also encrypt, sign, policy, audit, cluster, user, backup, clock, aws and more:
+keyspan --help --all lists all commands, and keyspan COMMAND --help shows one.
+`;
+
+/** Leads each kind of user to a first command, above the list of all commands. */
+const INTRODUCTION = `Test PKCS #11 code, in CI or on a laptop:
   keyspan run --softhsm -- make check   run tests written for SoftHSM2 unchanged
   keyspan run --token ci:1234 -- CMD    run a command with a new token and PIN
   keyspan check -- make check           report what CloudHSM would refuse
@@ -10,8 +36,7 @@ Use KMS and its key stores:
   keyspan up --detach                   start; keyspan down stops it
   eval "$(keyspan env)"                 point this shell's AWS clients at it
   keyspan key create --alias app        create a KMS key
-  keyspan cluster create --initialize   create an active CloudHSM cluster, and
-  keyspan key-store create NAME         a custom key store that is backed by it
+  keyspan key-store create NAME         create a custom key store
 Operate the clusters, after keyspan up --detach:
   keyspan status                        show their state, and any next step
   keyspan user create NAME              create an HSM user
@@ -19,8 +44,8 @@ Operate the clusters, after keyspan up --detach:
   keyspan console                       do all this in the browser
 `;
 
-/** The first page has only names, which leaves room to show the verbs of each group. */
-export const HELP_LAYOUT: HelpConfiguration = {
+/** The list of all commands has only names, which leaves room for the verbs of each group. */
+const LAYOUT: HelpConfiguration = {
   showGlobalOptions: false,
   subcommandTerm(command) {
     const term = Help.prototype.subcommandTerm.call(this, command).replace(' [options]', '');
@@ -32,6 +57,31 @@ export const HELP_LAYOUT: HelpConfiguration = {
     return command.description() + (verbs.length > 0 ? `: ${verbs.join(', ')}` : '');
   },
 };
+
+/** The options that a command's help shows without `--all`. Completion and `man` have all. */
+const common = new WeakMap<Command, readonly string[]>();
+
+/** @param names long names, separated by spaces */
+export function shortenHelp(command: Command, names: string): void {
+  common.set(command, names.split(' '));
+}
+
+export const configureHelp = ({ showsAll }: { readonly showsAll: boolean }): HelpConfiguration => ({
+  ...LAYOUT,
+  formatHelp(command, helper) {
+    const format = (from: Help): string => Help.prototype.formatHelp.call(from, command, from);
+    if (!command.parent) return showsAll ? `${INTRODUCTION}\n${format(helper)}` : FIRST_PAGE;
+    const names = common.get(command);
+    if (showsAll || !names) return format(helper);
+    const all = helper.visibleOptions(command);
+    const shown = names.flatMap((name) => all.filter((option) => option.name() === name));
+    const short = Object.assign(Object.create(helper) as Help, {
+      visibleOptions: () => shown,
+      groupItems: (_: unknown, items: unknown[]) => new Map([['Options:', items]]),
+    });
+    return `${format(short)}\nkeyspan ${command.name()} --help --all lists all options.\n`;
+  },
+});
 
 /** Each heading with the long names of its options, in the order of the help. */
 export type OptionGroups = readonly (readonly [heading: string, names: string])[];

@@ -67,7 +67,7 @@ function explainGuess(group: Command, [word = '', next = '']: readonly string[])
   const verbs = listCommands(group).map((one) => one.name());
   const all = group.parent
     ? `${quote(...listPath(group))} has: ${verbs.join(', ')}.`
-    : `${quote('--help')} lists all commands.`;
+    : `${quote('--help --all')} lists all commands.`;
   const last = meant.pop();
   if (last === undefined) return all;
   return `Did you mean ${meant.length > 0 ? `${meant.join(', ')} or ` : ''}${last}? ${all}`;

@@ -33,7 +33,7 @@ export function define(program: Command): void {
     .add('down', 'stop the installation')
     .alias('stop')
     .option('--delete', 'also delete its home with every key')
-    .option('--yes', 'do not ask for confirmation')
+    .asksFirst()
     .option(
       '--timeout <seconds>',
       'how long to wait until it has stopped; 600 by default',
@@ -58,9 +58,12 @@ async function down(options: DownOptions): Promise<number> {
   await waitForRestart(home, deadlineIn(stopTimeoutMs(options)));
   // a restart may have moved the sockets
   const stopped = await stop(findHome(options.home), options);
+  const isDeleted = options.delete === true && (stopped || isHome(home));
   const left = options.delete ? removeHome(home) : [];
-  if (options.json) printJson({ state: 'STOPPED' });
-  else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
+  if (options.json) printJson({ state: 'STOPPED', ...(isDeleted && { deleted: true }) });
+  else if (isDeleted) {
+    print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, with all its keys.`);
+  } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;
 }

@@ -1,6 +1,7 @@
+import { existsSync } from 'node:fs';
 import { Option } from 'commander';
 import { readVariable } from '../../core/system/environment.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/system/home.js';
 import {
   formatVariables,
   LEFTOVER_VARIABLES,
@@ -12,6 +13,7 @@ import {
 } from '../../installation/client-variables.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
+import { callOperator } from '../../installation/operator-client.js';
 import { findOwnLists } from '../../installation/native/redirect-variables.js';
 import {
   findOwnEndpoints,
@@ -49,14 +51,19 @@ async function env(options: EnvOptions): Promise<number> {
   if (options.unset) {
     const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
     const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
-    names.push(...findOwnLists(process.env));
+    names.push(...findOwnLists(process.env), ...findClientVariables());
     if (options.json) printJson(names);
     else print(`unset ${names.join(' ')}`);
     return EXIT.ok;
   }
   const home = findHome(options.home);
   const found = await readVariables(home, options.cluster);
-  const all = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
+  const hasClient = found.status.settings?.['cloudhsm'] === true && options.cluster === undefined;
+  const all = {
+    ...found.variables,
+    ...(hasClient && (await readClientVariables(home))),
+    ...(options.tls && tlsVariables(home, found.status)),
+  };
   const { variables, unset: endpoints } = routeServices(all, options, process.env);
   // a PIN of another cluster would count towards the lockout of this one's users
   const stale =
@@ -67,6 +74,24 @@ async function env(options: EnvOptions): Promise<number> {
     printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));
   else printRaw(`unset ${unset.join(' ')}\n${formatVariables(variables, 'shell')}`);
   return EXIT.ok;
+}
+
+/** Those of `up --cloudhsm`. The command of `run --cloudhsm` already has its own. */
+async function readClientVariables(home: Home): Promise<Record<string, string>> {
+  const { describeClient, findHomeClient } = await import('../../cloudhsm-client/ready-client.js');
+  const layout = findHomeClient(home);
+  const { cryptoUser } = await callOperator(home, 'Credentials');
+  if (!cryptoUser || !existsSync(layout.prefix)) return {};
+  return await describeClient(layout, cryptoUser, process.env);
+}
+
+/** The client's folder stays on the PATH, which must not be unset. */
+function findClientVariables(): string[] {
+  const prefix = readVariable('KEYSPAN_CLOUDHSM_PREFIX');
+  if (prefix === undefined) return [];
+  const isOwn = (name: string): boolean => readVariable(name)?.startsWith(prefix) === true;
+  const folders = ['KEYSPAN_CLOUDHSM_PREFIX', 'OPENSSL_ENGINES', 'OPENSSL_MODULES'].filter(isOwn);
+  return ['HSM_USER', 'HSM_PASSWORD', ...folders];
 }
 
 /**

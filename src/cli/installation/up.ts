@@ -7,6 +7,7 @@ import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { FLAGS } from '../../settings/flags.js';
+import { warnOfProjectFiles } from '../../installation/project-settings.js';
 import type { Command } from '../command.js';
 import {
   checkEphemeral,
@@ -56,6 +57,7 @@ export function define(program: Command): void {
  * status instead.
  */
 export async function up(given: UpOptions): Promise<number> {
+  warnOfProjectFiles(findHome(given.home));
   const tokens = parseTokens(given);
   const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);
@@ -163,7 +165,9 @@ async function start(
     // in the foreground, this function returns only when the daemon stops
     seed?.[Symbol.dispose]();
     // the daemon has recorded where its sockets are
-    announce(home, await addTokens(tokens, findHome(options.home), status), options);
+    const started = findHome(options.home);
+    if (status.settings?.['cloudhsm'] === true) await installClient(started);
+    announce(home, await addTokens(tokens, started, status), options);
   } catch (error) {
     await stopDaemon(child);
     release();
@@ -180,6 +184,12 @@ async function start(
   const code = await ended;
   release();
   return code;
+}
+
+/** At each start, because the HSMs' addresses and the port may have changed. */
+async function installClient(home: Home): Promise<void> {
+  const { findHomeClient, prepareClient } = await import('../../cloudhsm-client/ready-client.js');
+  await prepareClient(findHomeClient(home), home, process.env);
 }
 
 /** Forwards signals to the daemon, which then stops gracefully. */
@@ -228,13 +238,17 @@ function announce(
   const keyspan = ownCommand();
   const end = options.detach ? `${keyspan} down${named}` : 'Ctrl-C';
   if (!status.cluster) {
-    print(`\nNext:\n  ${keyspan} aws cloudhsmv2 describe-clusters${named}`);
+    print(`\nNext:\n  ${keyspan}${named} aws cloudhsmv2 describe-clusters`);
     return;
   }
+  const isForLibrary = ['softhsm', 'cloudhsm'].some((name) => status.settings?.[name] === true);
+  const first = isForLibrary
+    ? `eval "$(${keyspan} env${named})"`
+    : `${keyspan} key create --alias app${named}
+  ${keyspan} encrypt FILE -o FILE.enc --key app${named}`;
   print(`
 Next:
-  ${keyspan} key create --alias app${named}
-  ${keyspan} encrypt FILE -o FILE.enc --key app${named}
+  ${first}
   ${keyspan} console${named}
 Stop it with ${end}.`);
 }

@@ -43,6 +43,7 @@ import {
   type EphemeralOptions,
 } from '../../installation/ephemeral-installation.js';
 import { reportOnCalls } from '../../reports/pkcs11-report.js';
+import { addProjectSettings } from '../../installation/project-settings.js';
 
 /**
  * The exit codes that `env`, `timeout` and shells use for their own failures, which leaves all
@@ -106,7 +107,7 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 }
 
 async function runToEnd(given: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
-  const [drilling, others] = takeDrillOptions(given);
+  const [drilling, others] = takeDrillOptions(await addProjectSettings(given, given.home));
   const [checking, options] = takeCheckOptions(others);
   const {
     command,
@@ -122,7 +123,7 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
   offerCachedUtil();
   const [name = ''] = command;
   // the client's tools will be on the PATH only once it is installed
-  const path = start.cloudhsmClient && isClientTool(name) ? name : findProgram(name);
+  const path = start.cloudhsm && isClientTool(name) ? name : findProgram(name);
   if (typeof path !== 'string') return path;
   if (keepAws && perService) {
     throw new KeyspanError('KeyspanUsage', '--keep-aws cannot be combined with --per-service.');

@@ -20,6 +20,7 @@ export function define(program: Command): void {
       '--check-fail',
       'exit with 1 if that report has new findings, or no call reached Keyspan',
     );
+  command.addHelpText('after', 'A keyspan.config.yaml in this folder can hold the settings.');
   withInstallationOptions(withDrillOptions(command)).handle(
     ({ command: words }: { command: Words }) =>
       // the options before `run` name the caller's own installation, which it leaves alone

@@ -29,7 +29,7 @@ export function define(program: Command): void {
   );
   withPin(show, 'pin', "the user's PIN, to see private objects");
   onToken('delete', 'delete a token with all its objects')
-    .option('--yes', 'do not ask for confirmation')
+    .asksFirst()
     .handleLazily(async () => (await load()).deleteToken);
 }
 

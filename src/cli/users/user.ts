@@ -32,6 +32,6 @@ export function define(program: Command): void {
     NEW_PASSWORD,
   ).handleLazily(async () => (await load()).changePassword);
   addChange('delete', 'delete a user', OWN_ROLE)
-    .option('--yes', 'do not ask for confirmation')
+    .asksFirst()
     .handleLazily(async () => (await load()).deleteUser);
 }

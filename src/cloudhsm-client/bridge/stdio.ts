@@ -19,7 +19,7 @@ export interface RemoteOptions {
   readonly privateKey?: string;
   /** for looking up private addresses */
   readonly home?: string | undefined;
-  readonly clusterId?: string;
+  readonly cluster?: string;
 }
 
 interface Ends {
@@ -79,7 +79,7 @@ export const remoteCluster = (
 ): Pkcs11StreamOptions => ({
   endpoints: options.endpoint.split(',').map((one) => one.trim()),
   home: options.home,
-  clusterId: options.clusterId,
+  clusterId: options.cluster,
   ca: pem(options.ca ?? readVariable('KEYSPAN_CA'), '--ca'),
   certificate: pem(options.certificate ?? readVariable('KEYSPAN_CERTIFICATE'), '--certificate'),
   privateKey: pem(

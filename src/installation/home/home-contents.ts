@@ -20,8 +20,8 @@ const stem = (name: string): string => name.slice(0, name.indexOf('.'));
 const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
-/** The home's own PKCS #11 module, and the folders of JCE providers. */
-const CLIENT = /^(libkeyspan_home\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6})$/;
+/** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
+const CLIENT = /^(libkeyspan_home\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;

@@ -263,7 +263,8 @@ export const OPERATOR_ACTIONS = {
   HsmCrash: hsm,
   HsmPause: hsm,
   HsmResume: hsm,
-  HsmAdd: object({ cluster, az: optional(text({ min: 2, max: 32 })) }),
+  /** `az`: a zone's name or letter */
+  HsmAdd: object({ cluster, az: optional(text({ max: 32 })) }),
   HsmRemove: hsm,
   HsmReplace: hsm,
   HsmWipe: hsm,

@@ -61,8 +61,6 @@ async function join(
     const isGiven = value !== undefined && !(type.kind === 'switch' && value === standard);
     return isGiven && name !== 'seed' && !isDeepStrictEqual(value, status.settings?.[name]);
   }).map(({ long }) => `--${long}`);
-  if (options.cloudhsmClient && !readVariable('KEYSPAN_CLOUDHSM_PREFIX'))
-    unmet.push('--cloudhsm-client');
   if (unmet.length > 0) {
     const what = `the tests use the installation of the surrounding keyspan command`;
     note(`Warning: ${what}. Give ${unmet.join(', ')} to that command, or add --separate.`);

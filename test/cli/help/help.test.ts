@@ -9,14 +9,29 @@ async function piped(line: string): Promise<string> {
 const listHeadings = (help: string): string[] => help.match(/^\S.*:$/gm) ?? [];
 
 describe('the help', () => {
-  test('begins with a first command for each kind of user', async () => {
-    const [introduction] = (await piped('--help')).split('\nUsage:');
+  test('fits on one screen, and names only commands that exist', async () => {
+    const lines = (await piped('--help')).trimEnd().split('\n');
+    expect([lines.length <= 23, lines.filter((line) => line.length > 80)]).toEqual([true, []]);
+    const names = lines.flatMap((line) => /^ {2}(?!neither)([a-z][\w-]+)/.exec(line)?.[1] ?? []);
+    expect(names).toHaveLength(12);
+    for (const name of names) expect(await piped(`${name} --help`)).toMatch(/^Usage: keyspan /);
+  });
+
+  test.each(['run', 'up', 'check', 'drill'])('of %s has only the common options', async (name) => {
+    const count = async (line: string) => (await piped(line)).match(/^ {2}-/gm)?.length ?? 0;
+    expect(await count(`${name} --help`)).toBeLessThan(name === 'drill' ? 15 : 13);
+    expect(await count(`${name} --help --all`)).toBeGreaterThan(25);
+    expect(await piped(`help ${name} --all`)).toBe(await piped(`${name} --all --help`));
+  });
+
+  test('with --all begins with a first command for each kind of user', async () => {
+    const [introduction] = (await piped('--help --all')).split('\nUsage:');
     expect(introduction).toMatch(/run --softhsm [^]*key-store create [^]*backup create /);
     expect(await piped('hsm --help')).toMatch(/^Usage: keyspan hsm/);
   });
 
   test('has every command under a heading, with the verbs of each group', async () => {
-    const help = await piped('--help');
+    const help = await piped('--help --all');
     expect(listHeadings(help)).not.toContain('Commands:');
     expect(help).toMatch(/^Simulation:\n {2}snapshot [^:]*:\s+take,\s+restore,\s+list/m);
     expect(help.split('\n').filter((line) => line.length > 80)).toEqual([]);
@@ -26,7 +41,7 @@ describe('the help', () => {
     ['up', '-d, --detach'],
     ['run', '--softhsm'],
   ])('of %s groups the options, with the common ones first', async (command, first) => {
-    const help = await piped(`${command} --help`);
+    const help = await piped(`${command} --help --all`);
     expect(help).toContain(`\nCommon options:\n  ${first} `);
     expect(listHeadings(help).filter((heading) => /options:/i.test(heading))).toEqual([
       'Common options:',
@@ -41,8 +56,8 @@ describe('the help', () => {
   });
 
   test('of run, and its completion, leave out the options for several machines', async () => {
-    expect(await piped('up --help')).toMatch(/^Several machines:\n {2}--store /m);
-    expect(await piped('run --help')).not.toMatch(/Several machines|--store|--join|--zone/);
+    expect(await piped('up --help --all')).toMatch(/^Several machines:\n {2}--store /m);
+    expect(await piped('run --help --all')).not.toMatch(/Several machines|--store|--join|--zone/);
     expect(await piped('complete -- run --jo')).toBe('');
   });
 });
@@ -101,7 +116,7 @@ describe('a wrong guess', () => {
   });
 
   test.each([
-    ['dance', "error: unknown command 'dance'\n(`keyspan --help` lists all commands.)\n"],
+    ['dance', "error: unknown command 'dance'\n(`keyspan --help --all` lists all commands.)\n"],
     ['load dance', "error: unknown command 'dance'\n(`keyspan load` has: start, stop.)\n"],
   ])('`%s`, which resembles nothing, leads to all commands', async (line, error) => {
     expect(await piped(line)).toBe(error);

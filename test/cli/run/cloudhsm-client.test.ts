@@ -8,6 +8,7 @@ import { linkIntoOpenSsl } from '../../../src/cloudhsm-client/openssl.js';
 import { EXIT } from '../../../src/terminal/output.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const OPTIONS = ['--hsms', '1', '--cloudhsm-client'];
@@ -24,6 +25,19 @@ test('run --cloudhsm-client needs the default cluster', async () => {
   const { code, stderr } = await sandbox.run(['--cloudhsm-client', '--no-cluster', '--', 'true']);
   expect([code, stderr]).toEqual([EXIT.usage, expect.stringContaining('Omit --no-cluster')]);
   expect(sandbox.left()).toEqual([]);
+});
+
+test('up --cloudhsm gives the client to env, also after a restart, and down --delete removes it', async () => {
+  const KEYSPAN_HOME = join(temporaryDirectory(), 'home');
+  const script = `trap 'keyspan down --delete' EXIT; set -e
+    keyspan up -d --hsms 1 --port 0 --cloudhsm >&2; eval "$(keyspan env)"
+    keyspan restart >&2; eval "$(keyspan env)"
+    echo "$PATH" | grep -o "$KEYSPAN_CLOUDHSM_PREFIX" | wc -l
+    pkcs11-tool --module "$KEYSPAN_CLOUDHSM_PREFIX/lib/libcloudhsm_pkcs11.so" --token-label hsm1 \\
+      --login --pin "$HSM_USER:$HSM_PASSWORD" --generate-random 8 | wc -c`;
+  const { stdout, stderr } = await inShell(script, { env: { KEYSPAN_HOME } });
+  expect(stdout, stderr).toBe(`1\n8\nStopped and deleted ${KEYSPAN_HOME}, with all its keys.\n`);
+  expect(existsSync(KEYSPAN_HOME)).toBe(false);
 });
 
 test('startKeyspan configures the library for its cluster and crypto-user', async () => {

@@ -39,7 +39,7 @@ public final class BridgeCommand {
     } catch (IOException | InvalidPathException e) {
       throw new ProviderInitializationException(
           String.format(
-              "Cannot read %s. Run the program with \"keyspan run --cloudhsm-client\", or run"
+              "Cannot read %s. Run the program with \"keyspan run --cloudhsm\", or run"
                   + " \"keyspan cloudhsm-client install\" and set %s to its prefix.",
               file, PREFIX_VARIABLE),
           e);

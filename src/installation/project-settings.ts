@@ -1,0 +1,100 @@
+// The settings that a project checks in, for `run`, `check`, `drill` and the kits.
+import { existsSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { isKeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
+import { newHome, type Home } from '../core/system/home.js';
+import { line } from '../core/text/printable-text.js';
+import { FLAGS, type DaemonOptions } from '../settings/flags.js';
+import { DaemonFile } from './daemon-file.js';
+import { note } from '../terminal/output.js';
+
+const PROJECT_FILE = 'keyspan.config.yaml';
+
+export interface ProjectOptions {
+  /**
+   * the settings of `keyspan.config.yaml` that have no option
+   * @internal
+   */
+  readonly projectSettings?: Readonly<Record<string, unknown>>;
+}
+
+/**
+ * Looks in the current folder and, inside a repository, in its parents, because `go test` and
+ * Maven run each package in its own folder.
+ */
+function findProjectFile(): string | undefined {
+  // the current folder may have been deleted
+  const current = tryOr(() => process.cwd(), undefined);
+  if (current === undefined) return undefined;
+  const folders = [current];
+  for (let at = current; dirname(at) !== at; at = dirname(at)) folders.push(dirname(at));
+  const top = folders.findIndex((folder) => existsSync(join(folder, '.git')));
+  const files = folders.slice(0, Math.max(top, 0) + 1).map((folder) => join(folder, PROJECT_FILE));
+  return files.find((file) => existsSync(file));
+}
+
+/** @param home the folder of `--home` */
+const hasStrayHomeFile = (home: string | undefined): boolean =>
+  existsSync('keyspan.yaml') && (home === undefined || newHome(home).root !== resolve());
+
+/**
+ * Adds the project's settings to the options, which override them.
+ * @throws KeyspanError KeyspanConfig with a message that names the file and the setting
+ */
+export async function addProjectSettings<T extends DaemonOptions>(
+  options: T,
+  home?: string,
+): Promise<T & ProjectOptions> {
+  if (hasStrayHomeFile(home)) {
+    note(`Warning: ./keyspan.yaml is not read. A project's settings go in ${PROJECT_FILE}.`);
+  }
+  const path = findProjectFile();
+  if (path === undefined) return options;
+  const projectSettings = await readProjectFile(path);
+  note(line`Using the settings in ${relative('.', path)}.`);
+  const merged: Record<string, unknown> = { ...options };
+  for (const { name, option, help } of FLAGS) {
+    if (help === undefined || !(name in projectSettings)) continue;
+    merged[option] ??= projectSettings[name];
+    delete projectSettings[name];
+  }
+  return { ...(merged as T), projectSettings };
+}
+
+/** Its paths are relative to the file. */
+async function readProjectFile(path: string): Promise<Record<string, unknown>> {
+  const { readSettings } = await import('../settings/read-settings.js');
+  const { settings, sources } = await readSettings(
+    { ...newHome(dirname(path)), config: path },
+    {},
+  ).catch((error: unknown) => {
+    if (isKeyspanError(error) && !error.message.startsWith(path)) {
+      error.message = line`${path}: ${error.message}`;
+    }
+    throw error;
+  });
+  const isInFile = ([name]: [string, unknown]): boolean =>
+    sources[name as keyof typeof sources] === 'file';
+  return Object.fromEntries(Object.entries(settings).filter(isInFile));
+}
+
+/** A file for the daemon's `--settings`: those of the home, overridden by the project's. */
+export async function writeSettings(home: Home, project: object): Promise<DaemonFile> {
+  const { readSettingsFile } = await import('../settings/read-settings.js');
+  const settings = { ...(await readSettingsFile(home.config)), ...project };
+  const file = new DaemonFile(PROJECT_FILE);
+  writeFileSync(file.path, JSON.stringify(settings), { mode: 0o600 });
+  return file;
+}
+
+/** `up` serves more than one project, so its settings do not depend on the current folder. */
+export function warnOfProjectFiles({ root, config }: Home): void {
+  const names = [
+    existsSync(PROJECT_FILE) && PROJECT_FILE,
+    hasStrayHomeFile(root) && 'keyspan.yaml',
+  ];
+  for (const name of names) {
+    if (name) note(line`Warning: ./${name} is not read. The settings of up are in ${config}.`);
+  }
+}
