@@ -8,7 +8,7 @@ import { isSlow } from '../protocol/aws/kms.js';
 import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import type { OperatorHandlers } from './server.js';
-import { findCaller, type CallerParts } from './operator-caller.js';
+import { findCaller, requirePrincipal, type CallerParts } from './operator-caller.js';
 
 interface KeyParts extends CallerParts {
   readonly kms: Kms;
@@ -37,6 +37,9 @@ export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyRe
       await kms.checkKeyStore(id, cluster);
       return {};
     },
+    PrincipalShow: async ({ name, account = parts.account }) => ({
+      arn: requirePrincipal({ callers: parts.callers, account }, name).principal.arn,
+    }),
     KmsCall: async ({ action, params, as, accessKey, region = parts.region }) => {
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;

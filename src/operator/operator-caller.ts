@@ -26,14 +26,35 @@ const SESSION_NAME = 'keyspan';
  * @throws KeyspanError KeyspanUsage
  */
 export function findNamedCaller(
+  parts: CallerParts,
+  given: string,
+): { principal: Principal; id: string } {
+  const { principal, id } = requirePrincipal(parts, given);
+  return { principal: actingAs(principal), id };
+}
+
+/** Like `findNamedCaller`, but a role stays a role. */
+export function requirePrincipal(
   { callers: { directory }, account }: CallerParts,
   given: string,
 ): { principal: Principal; id: string } {
   const principal = findPrincipal(directory, account, given);
   const id = principal && directory.findId(principal);
-  if (principal && id !== undefined) return { principal: actingAs(principal), id };
-  const message = `Unknown user or role ${given} (use role/NAME for a role).`;
-  throw new KeyspanError('KeyspanUsage', message);
+  if (principal && id !== undefined) return { principal, id };
+  throw new KeyspanError('KeyspanUsage', describeUnknown(directory, account, given));
+}
+
+function describeUnknown(directory: Directory, account: string, given: string): string {
+  const [, kind = 'user', name = given] = /^(user|role)\/(.+)$/.exec(given) ?? [];
+  if (given.startsWith('arn:') || !/^[\w+=,.@-]+$/.test(name)) {
+    return `There is no user or role ${given}.`;
+  }
+  const missing = `There is no ${kind} ${name} in the account ${account}.`;
+  const other = kind === 'user' ? 'role' : 'user';
+  if (directory[other](account, name))
+    return `${missing} For the ${other}, write ${other}/${name}.`;
+  if (kind === 'role') return `${missing} A seed can create it, and so can IAM's CreateRole.`;
+  return `${missing} To create it, run \`keyspan aws iam create-user --user-name ${name}\`.`;
 }
 
 /**

@@ -11,10 +11,12 @@ import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { printResult } from '../../terminal/output.js';
 import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
+import { findMembers, type MemberOptions } from './key-settings.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type PlaceOptions } from './key-verbs.js';
+import { changeMembers, formatRootPolicy } from './usual-policy.js';
 
-export interface CreateOptions extends PlaceOptions {
+export interface CreateOptions extends MemberOptions {
   readonly spec?: KeySpec;
   readonly usage?: UsageName;
   /** each begins with `alias/` */
@@ -37,21 +39,37 @@ export async function createKey(given: CreateOptions): Promise<number> {
     TagKey,
     TagValue,
   }));
+  const kind = chooseKeyKind(options);
   const params = {
-    ...chooseKeyKind(options),
+    ...kind,
     Description: options.description,
     Tags: tags.length > 0 ? tags : undefined,
-    Policy: options.policy === undefined ? undefined : readPolicyFile(options.policy),
+    Policy: await choosePolicy(options, kind),
     MultiRegion: options.multiRegion,
     XksKeyId: options.xksKey,
     ...(await findKeyStore(options)),
   };
   const arn = await createNamedKey(describeCreator(options), params, aliases);
   const key = await findKey({ ...options, key: arn });
-  const kind = `${key.spec}, ${formatUsage(key.usage)}`;
-  const text = line`Created ${nameKey(key)} (${kind}): ${key.arn}`;
+  const text = line`Created ${nameKey(key)} (${key.spec}, ${formatUsage(key.usage)}): ${key.arn}`;
   return printResult(options, key, process.stdout.isTTY ? text : key.id);
 }
+
+async function choosePolicy(
+  options: CreateOptions,
+  { KeySpec: spec, KeyUsage: usage }: ReturnType<typeof chooseKeyKind>,
+): Promise<string | undefined> {
+  const given = options.policy === undefined ? undefined : readPolicyFile(options.policy);
+  if (!options.admin && !options.user) return given;
+  const account =
+    findAccount(options) ?? (await callOperator(findHome(options.home), 'Status')).account;
+  const members = await findMembers({ ...options, account });
+  const traits = { spec, usage, origin: 'AWS_KMS', multiRegion: options.multiRegion === true };
+  return members && changeMembers(given ?? formatRootPolicy(account), traits, members);
+}
+
+const findAccount = ({ as, account }: CreateOptions): string | undefined =>
+  parseArn(as ?? '')?.account ?? account;
 
 /** The place of a key store that exists in only one account and region. */
 async function locateKeyStore({
@@ -84,7 +102,7 @@ async function findKeyStore(options: CreateOptions): Promise<object> {
 }
 
 function describeCreator(options: CreateOptions): KeyCreator {
-  const account = parseArn(options.as ?? '')?.account ?? options.account;
+  const account = findAccount(options);
   const hint = 'Add it with `keyspan key alias add`, or use `keyspan key delete`.';
   return {
     callKms: (action, params) =>

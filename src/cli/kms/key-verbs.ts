@@ -69,7 +69,7 @@ export function callKms(
  * KMS accept no alias, so the key is looked up first.
  * @param outcome completes a sentence that begins with the key's name
  */
-async function changeKey(
+export async function changeKey(
   options: KeyOptions,
   [action, params]: readonly [KmsAction, object?],
   outcome: (key: KeyDetails) => string,

@@ -53,8 +53,46 @@ export function define(program: Command): void {
     )
     .addOption(new Option('--cancel', 'cancel the deletion instead').conflicts('days'))
     .addOption(caller());
+  addSettings(group);
   addPublicKey(group);
   addAliasVerbs(group.add('alias', "a key's other names; key list shows them"));
+}
+
+const MEMBERS = `
+WHO is a user's name, role/NAME, an account id or an ARN. These options write
+the statements of AWS's usual policy, and keep all others:
+  keyspan key policy app --admin alice --user role/backend
+  keyspan key policy app > policy.json; keyspan key policy app policy.json`;
+
+const withMembers = (command: Command): Command =>
+  command
+    .option('--admin <who>', 'a user or role/NAME who may manage the key; repeatable', each)
+    .option('--user <who>', 'a user or role/NAME who may use the key; repeatable', each);
+
+function addSettings(group: Command): void {
+  const onKey = (
+    verb: string,
+    handler: 'editPolicy' | 'tagKey' | 'untagKey' | 'describeKey',
+    help: string,
+  ): Command =>
+    withKey(group.add(verb, help))
+      .addOption(caller())
+      .handleLazily(async () => (await import('./key-settings.js'))[handler]);
+  withMembers(onKey('policy', 'editPolicy', "print or change a key's policy"))
+    .argument('[file]', 'a policy in JSON, which replaces it')
+    .option('--remove <who>', 'an administrator or user to remove; repeatable', each)
+    .addHelpText('after', MEMBERS);
+  onKey('tag', 'tagKey', "print a key's tags, or add some").argument(
+    '[tags...]',
+    'each as name=value',
+    onePair,
+    {},
+  );
+  onKey('untag', 'untagKey', 'remove tags from a key').argument('<names...>', "the tags' names");
+  onKey('description', 'describeKey', "print or change a key's description").argument(
+    '[text]',
+    'the new one',
+  );
 }
 
 function addPublicKey(group: Command): void {
@@ -80,7 +118,7 @@ function addAliasVerbs(group: Command): void {
 
 function addCreate(group: Command): void {
   const specs = KEY_SPECS.filter((spec) => spec !== 'SM2');
-  group
+  const create = group
     .add('create', 'create a key; in a pipe, print only its id')
     .addOption(
       oneOf('--spec <spec>', 'the type of key', specs, (text) =>
@@ -91,7 +129,8 @@ function addCreate(group: Command): void {
     .option('--alias <name>', 'an alias, with or without alias/; repeatable', addAlias)
     .option('--description <text>', 'its description')
     .option('--tag <name=value>', 'a tag; repeatable', onePair, {})
-    .option('--policy <file>', "its key policy; by default the account's IAM policies decide")
+    .option('--policy <file>', "its key policy; by default the account's IAM policies decide");
+  withMembers(create)
     .option('--multi-region', 'make it a multi-Region primary key')
     .option('--key-store <name>', 'the name or id of a custom key store to create it in')
     .option('--xks-key <id>', 'its key in an external key store')

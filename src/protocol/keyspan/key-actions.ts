@@ -35,6 +35,8 @@ export const KEY_ACTIONS = {
   KeyShow: object({ key: text({ max: 2_048 }), account, region }),
   /** fails as UpdateCustomKeyStore would with this cluster once the store is disconnected */
   KeyStoreCheck: object({ id: text({ max: 64 }), cluster: text({ max: 64 }) }),
+  /** finds the ARN of a user name or of `role/NAME` */
+  PrincipalShow: object({ name: text({ max: 2_048 }), account }),
   /** runs a KMS action, which is authorized and audited like any other request of its caller */
   KmsCall: object({
     action: text({ max: 128 }),
@@ -118,6 +120,7 @@ export interface KeyResults {
   KeyList: KeyPage;
   KeyShow: KeyDetails;
   KeyStoreCheck: object;
+  PrincipalShow: { readonly arn: string };
   /** the action's result, with blobs in base64 */
   KmsCall: Readonly<Record<string, unknown>>;
 }

@@ -63,7 +63,7 @@ describe('key create', () => {
     ['--spec HMAC_256 --usage sign', /^ValidationException: .* not compatible/],
     ['--key-store none', /^CustomKeyStoreNotFoundException/],
     ['--xks-key one', /^ValidationException/],
-    ['--as nobody', /^KeyspanUsage: Unknown user or role nobody/],
+    ['--as nobody', /^KeyspanUsage: There is no user nobody/],
   ])('%s is refused and leaves no key', async (options, error) => {
     const before = await count();
     expect(await failure(`key create ${options}`)).toMatch(error);
@@ -277,4 +277,37 @@ test('a terminal gets sentences, shortened descriptions and hints', async () => 
   expect((await run('call Encrpyt')).stderr).toBe(
     '{"error":{"code":"UnknownOperationException","message":"unknown action"}}\n',
   );
+});
+
+describe("a key's settings", () => {
+  test('tags and the description are changed and printed', async () => {
+    const id = await text('key create');
+    expect(await text(`key tag ${id} team=post a=b=c`)).toContain('team=post');
+    await text(`key untag ${id} team`);
+    expect(await text(`key tag ${id}`)).toBe('a=b=c');
+    await text(['key', 'description', id, 'For letters']);
+    expect(await text(`key description ${id}`)).toBe('For letters');
+  });
+
+  test("AWS's usual policy separates administrators from users", async () => {
+    const { aws } = (await daemon.status()).endpoints;
+    for (const UserName of ['keeper', 'signer', 'second']) {
+      await query(aws, 'iam', 'CreateUser', { UserName });
+    }
+    const id = await text('key create --usage sign --admin keeper --user signer');
+    const may = async (who: string, action: string): Promise<boolean> =>
+      (await run(`policy explain --key ${id} --as ${who} --action ${action}`)).code === 0;
+    expect([await may('keeper', 'DisableKey'), await may('keeper', 'Sign')]).toEqual([true, false]);
+    expect([await may('signer', 'DisableKey'), await may('signer', 'Sign')]).toEqual([false, true]);
+
+    const file = join(home, 'saved-policy.json');
+    writeFileSync(file, await text(`key policy ${id}`));
+    await text(`key policy ${id} --user second`);
+    expect([await may('signer', 'Sign'), await may('second', 'Sign')]).toEqual([true, true]);
+    await text(`key policy ${id} --remove signer --remove second`);
+    expect([await may('signer', 'Sign'), await may('keeper', 'DisableKey')]).toEqual([false, true]);
+    expect(await failure(`key policy ${id} --remove signer`)).toContain('does not name');
+    await text(`key policy ${id} ${file}`);
+    expect(await may('signer', 'Sign')).toBe(true);
+  });
 });

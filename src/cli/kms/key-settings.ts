@@ -1,0 +1,96 @@
+// A key's policy, tags and description. Without a new value, each command prints the current one.
+import { isAccount, rootArn } from '../../core/arn.js';
+import { KeyspanError } from '../../core/errors.js';
+import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import { readPolicyFile } from '../files/policy-file.js';
+import { callOperator } from '../operator-client.js';
+import { EXIT, note, printJson, printResult } from '../terminal/output.js';
+import { nameKey } from './key-text.js';
+import { changeKey, findKey, type KeyOptions, type PlaceOptions } from './key-verbs.js';
+import { changeMembers, type Membership } from './usual-policy.js';
+
+/** Each is a list of user names, `role/NAME`, account ids or ARNs. */
+export interface MemberOptions extends PlaceOptions {
+  readonly admin?: readonly string[];
+  readonly user?: readonly string[];
+  readonly remove?: readonly string[];
+}
+
+/** @returns undefined if the options name nobody */
+export async function findMembers(options: MemberOptions): Promise<Membership | undefined> {
+  const { admin = [], user = [], remove = [], account } = options;
+  if (admin.length + user.length + remove.length === 0) return undefined;
+  const findArn = async (name: string): Promise<string> => {
+    if (name.startsWith('arn:')) return name;
+    if (isAccount(name)) return rootArn(name);
+    return (await callOperator(findHome(options.home), 'PrincipalShow', { name, account })).arn;
+  };
+  const find = (names: readonly string[]): Promise<string[]> => Promise.all(names.map(findArn));
+  return { admins: await find(admin), users: await find(user), removed: await find(remove) };
+}
+
+export async function editPolicy(
+  options: KeyOptions & MemberOptions & { readonly file?: string },
+): Promise<number> {
+  const key = await findKey(options);
+  const members = await findMembers({ ...options, account: key.account });
+  if (options.file === undefined && !members) {
+    printJson(JSON.parse(key.policy));
+    return EXIT.ok;
+  }
+  const base = options.file === undefined ? key.policy : readPolicyFile(options.file);
+  const Policy = members ? changeMembers(base, key, members) : base;
+  const kept = members?.removed.find((arn) => Policy.includes(`"${arn}"`) || !base.includes(arn));
+  if (kept !== undefined) {
+    const message = base.includes(kept)
+      ? line`Another statement of the policy also names ${kept}. Give the whole policy as a file.`
+      : line`The policy does not name ${kept}.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  const changes = [
+    ['administrators added', members?.admins],
+    ['users added', members?.users],
+    ['removed', members?.removed],
+  ] as const;
+  const listed = changes.flatMap(([what, arns]) =>
+    arns?.length ? `${what}: ${arns.join(', ')}` : [],
+  );
+  return await changeKey(options, ['PutKeyPolicy', { PolicyName: 'default', Policy }], () =>
+    ['has a new policy', ...listed].join('; '),
+  );
+}
+
+export async function tagKey(
+  options: KeyOptions & { readonly tags: Readonly<Record<string, string>> },
+): Promise<number> {
+  const Tags = Object.entries(options.tags).map(([TagKey, TagValue]) => ({ TagKey, TagValue }));
+  if (Tags.length > 0) return await changeKey(options, ['TagResource', { Tags }], describeTags);
+  const key = await findKey(options);
+  const tags = formatTags(key.tags);
+  if (tags.length > 0 || options.json) return printResult(options, key.tags, tags.join('\n'));
+  note(line`${nameKey(key)} has no tags.`);
+  return EXIT.ok;
+}
+
+export const untagKey = (options: KeyOptions & { readonly names: string[] }): Promise<number> =>
+  changeKey(options, ['UntagResource', { TagKeys: options.names }], describeTags);
+
+const formatTags = (tags: object): string[] =>
+  Object.entries(tags).map(([name, value]) => line`${name}=${String(value)}`);
+
+const describeTags = ({ tags }: { readonly tags: object }): string =>
+  Object.keys(tags).length > 0 ? `has the tags ${formatTags(tags).join(', ')}` : 'has no tags';
+
+export async function describeKey(
+  options: KeyOptions & { readonly text?: string },
+): Promise<number> {
+  const { text } = options;
+  if (text === undefined) {
+    const { description } = await findKey(options);
+    return printResult(options, { description }, line`${description}`);
+  }
+  return await changeKey(options, ['UpdateKeyDescription', { Description: text }], () =>
+    text === '' ? 'has no description' : `has the description "${text}"`,
+  );
+}
