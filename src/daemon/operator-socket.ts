@@ -56,7 +56,7 @@ export async function openOperatorSocket(
   const { clusters } = hsms;
   const handlers: Omit<
     OperatorHandlers,
-    ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault' | 'TokenShow'
+    ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault' | 'TokenShow' | 'TokenImport'
   > = {
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),

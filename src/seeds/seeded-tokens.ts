@@ -42,8 +42,8 @@ export class SeededTokens {
     if (config.pkcs11Profile !== 'softhsm') {
       const message =
         `Tokens need the softhsm profile, but the installation is running with the ` +
-        `${config.pkcs11Profile} profile. To change that, run \`keyspan restart\` ` +
-        'with --pkcs11-profile softhsm.';
+        `${config.pkcs11Profile} profile. To change that, run ` +
+        '`keyspan restart --pkcs11-profile softhsm`.';
       throw new KeyspanError('KeyspanUsage', message);
     }
     return await this.#lock.exclusive(async () => {

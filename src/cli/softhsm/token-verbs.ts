@@ -1,3 +1,4 @@
+import { parse } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
@@ -9,6 +10,8 @@ import type {
 } from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { shellWord } from '../../installation/own-command.js';
+import { readKeyFiles } from './key-files.js';
 import { tokenTable } from '../status-text.js';
 import { EXIT, note, printResult, table } from '../../terminal/output.js';
 import { Passwords, readPasswordFile } from '../../terminal/passwords.js';
@@ -37,15 +40,20 @@ const usage = (message: string): KeyspanError => new KeyspanError('KeyspanUsage'
 const readPin = (pin: string | undefined, file: string | undefined): string | undefined =>
   file === undefined ? pin : readPasswordFile(file);
 
-/** Says where applications find tokens when the installation has another profile. */
-function explainProfile({ settings }: InstallationStatus): string {
+/**
+ * Says where applications find tokens when the installation has another profile.
+ * @param home the option, which the advice repeats
+ */
+function explainProfile({ settings, ephemeral }: InstallationStatus, home?: string): string {
   const instead = settings?.['softhsm']
     ? 'With --softhsm, programs keep their tokens in their own directories: use softhsm2-util.'
     : 'In this profile each cluster is a token, as `keyspan pkcs11 show` shows.';
-  return (
-    `Tokens need the softhsm profile. ${instead} ` +
-    'To switch, run `keyspan restart --pkcs11-profile softhsm`.'
-  );
+  const option = '--pkcs11-profile softhsm';
+  const named = home === undefined ? '' : ` --home ${shellWord(home)}`;
+  const remedy = ephemeral
+    ? `add ${option} to the command that starts this temporary installation`
+    : `run \`keyspan restart ${option}${named}\``;
+  return `Tokens need the softhsm profile. ${instead} To switch, ${remedy}.`;
 }
 
 export async function listTokens(options: SharedOptions): Promise<number> {
@@ -53,7 +61,7 @@ export async function listTokens(options: SharedOptions): Promise<number> {
   const status = await callOperator(home, 'Status');
   // tokens from an earlier start are kept in every profile
   const { tokens } = await callOperator(home, 'TokenList');
-  if (!status.tokens) note(explainProfile(status));
+  if (!status.tokens) note(explainProfile(status, options.home));
   if (options.json || tokens.length > 0) return printResult(options, tokens, tokenTable(tokens));
   if (status.tokens) note('There are no tokens yet. Create one with: keyspan token create LABEL');
   return EXIT.ok;
@@ -63,7 +71,7 @@ export async function listTokens(options: SharedOptions): Promise<number> {
 export async function createToken({ label, ...options }: CreateOptions): Promise<number> {
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
-  if (!status.tokens) throw usage(explainProfile(status));
+  if (!status.tokens) throw usage(explainProfile(status, options.home));
   const taken = new KeyspanError('KeyspanRefused', line`The token ${label} already exists.`);
   if (status.tokens.some((one) => one.label === label)) throw taken;
   const soPin = readPin(options.soPin, options.soPinFile);
@@ -123,7 +131,38 @@ async function readWithKnownPin(
   );
 }
 
-function formatContents({ token, objects }: TokenContents): string {
+interface ImportOptions extends OneToken {
+  readonly files: readonly [string, ...string[]];
+  readonly label?: string;
+  readonly id?: string;
+  readonly password?: string;
+  readonly passwordFile?: string;
+}
+
+export async function importKey(options: ImportOptions): Promise<number> {
+  const { files, id, label = parse(files[0]).name } = options;
+  const home = findHome(options.home);
+  const status = await callOperator(home, 'Status');
+  if (!status.tokens) throw usage(explainProfile(status, options.home));
+  const { serial, slot, label: name } = await findToken(home, options.token);
+  using passwords = new Passwords();
+  const material = await readKeyFiles(
+    files,
+    async (path) => options.password ?? (await passwords.read(path, options.passwordFile)),
+  );
+  const { token: known } = await callOperator(home, 'TokenDefault');
+  const pin = readPin(options.pin, options.pinFile) ?? (known?.slot === slot && known.pin);
+  if (!pin) throw usage(line`Give the PIN of the token ${name} with --pin or --pin-file.`);
+  const params = { serial, pin, label, id, ...material };
+  const imported = await callLongRunning(home, 'TokenImport', params);
+  const text = line`Imported into the token ${name}:` + `\n${formatObjects(imported.objects)}`;
+  return printResult(options, imported, text);
+}
+
+const formatContents = ({ token, objects }: TokenContents): string =>
+  [tokenTable([token]), ...(objects.length > 0 ? [formatObjects(objects)] : [])].join('\n\n');
+
+function formatObjects(objects: TokenContents['objects']): string {
   const rows = objects.map((object) => [
     object.class.replace('CKO_', ''),
     [object.type?.replace('CKK_', '') ?? '-', object.size ?? ''].join(' '),
@@ -131,8 +170,7 @@ function formatContents({ token, objects }: TokenContents): string {
     object.id || '-',
     object.isPrivate ? 'yes' : 'no',
   ]);
-  const list = rows.length > 0 ? [table(['OBJECT', 'TYPE', 'LABEL', 'ID', 'PRIVATE'], rows)] : [];
-  return [tokenTable([token]), ...list].join('\n\n');
+  return table(['OBJECT', 'TYPE', 'LABEL', 'ID', 'PRIVATE'], rows);
 }
 
 export async function deleteToken(options: OneToken): Promise<number> {

@@ -1,14 +1,18 @@
 import { Option } from 'commander';
 import type { Command } from '../command.js';
+import { checked } from '../../terminal/option-values.js';
 
 const load = (): Promise<typeof import('./token-verbs.js')> => import('./token-verbs.js');
 
 const EXAMPLE = `
-Tokens need the softhsm profile, which up --token selects:
+Start Keyspan with --token, and then add more:
   keyspan up --detach --token first:1234
   keyspan token create second --pin 5678
+  keyspan token import first key.pem certificate.pem --label web
   eval "$(keyspan env)"
   pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots`;
+
+const parseId = checked((text) => /^(?:[\da-f]{2})+$/i.test(text), 'bytes in hex, such as 01');
 
 export function define(program: Command): void {
   const group = program.add('token', 'tokens as in SoftHSM2').addHelpText('after', EXAMPLE);
@@ -28,13 +32,20 @@ export function define(program: Command): void {
     async () => (await load()).showToken,
   );
   withPin(show, 'pin', "the user's PIN, to see private objects");
+  const imports = onToken('import', 'import a private key and its certificates')
+    .argument('<files...>', 'in PEM, DER or PKCS #12')
+    .option('--label <label>', "the objects' label; by default the first file's name")
+    .option('--id <hex>', 'their id; by default the SHA-1 of the public key', parseId)
+    .handleLazily(async () => (await load()).importKey);
+  withPin(imports, 'pin', "the user's PIN, unless keyspan env has it");
+  withPin(imports, 'password', 'the password of an encrypted file; prompted for by default');
   onToken('delete', 'delete a token with all its objects')
     .asksFirst()
     .handleLazily(async () => (await load()).deleteToken);
 }
 
 function withPin(command: Command, name: string, help: string): void {
-  const pin = new Option(`--${name} <pin>`, help);
-  const file = new Option(`--${name}-file <file>`, 'read that PIN from the first line of a file');
+  const pin = new Option(`--${name} <${name.replace('so-', '')}>`, help);
+  const file = new Option(`--${name}-file <file>`, 'read it from the first line of a file');
   command.addOption(pin).addOption(file.conflicts(pin.attributeName()));
 }

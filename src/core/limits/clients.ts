@@ -49,6 +49,8 @@ export const CLIENT_LIMITS = {
   input_nesting_max: 64,
   token_file_max_bytes: 1 << 20,
   pem_file_max_bytes: 16_384,
+  /** a key with its chain of certificates, for `keyspan token import` */
+  token_import_max_bytes: 262_144,
   /** a certificate chain, or a whole trust store */
   certificate_file_max_bytes: 1 << 20,
   passphrase_file_max_bytes: 1 << 20,

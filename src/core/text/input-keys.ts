@@ -106,6 +106,30 @@ export function readCertificates(input: KeyInput): [X509Certificate, ...X509Cert
   return [first, ...others];
 }
 
+/**
+ * Reads whichever of a private key and certificates the input holds, as PEM.
+ * @returns only its kind, if it must be decrypted first
+ * @throws InputError
+ */
+export function readBundle(
+  input: KeyInput,
+): { privateKey?: string; certificates?: string } | 'encrypted' | 'pkcs12' {
+  const items = readItems(input);
+  const holds = (what: string): boolean =>
+    items.some(
+      (item) => item.kind === what || (item.kind === 'other' && item.description === what),
+    );
+  if (holds(PKCS12)) return 'pkcs12';
+  if (holds(ENCRYPTED)) return 'encrypted';
+  if (!holds('private key') && !holds('certificate')) {
+    throw notFound('private key or certificate', items);
+  }
+  return {
+    ...(holds('private key') && { privateKey: readPrivateKeyPem(input) }),
+    ...(holds('certificate') && { certificates: readCertificatesPem(input) }),
+  };
+}
+
 const formatCertificates = (certificates: readonly X509Certificate[]): string =>
   certificates.join('');
 

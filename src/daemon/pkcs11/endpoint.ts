@@ -11,7 +11,7 @@ import type { DefaultToken } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from '../../seeds/seeded-tokens.js';
-import { showToken } from './show-token.js';
+import { importIntoToken, showToken } from './show-token.js';
 import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
 
 export interface Pkcs11Services {
@@ -19,7 +19,7 @@ export interface Pkcs11Services {
   readonly listApplications: P11Endpoint['listApplications'];
   readonly tracer: Tracer;
   readonly tokens: SeededTokens;
-  readonly handlers: Pick<OperatorHandlers, 'TokenDefault' | 'TokenShow'>;
+  readonly handlers: Pick<OperatorHandlers, 'TokenDefault' | 'TokenShow' | 'TokenImport'>;
 }
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
@@ -69,6 +69,11 @@ export async function openPkcs11(
     handlers: {
       TokenDefault: async ({ cluster }) => ({ token: findDefault(cluster) }),
       TokenShow: (params) => showToken(clusters.all, params),
+      TokenImport: async (params) => {
+        const imported = await importIntoToken(clusters.all, params);
+        events.operatorEvent({ action: 'token import', target: params.serial });
+        return imported;
+      },
     },
   };
 }

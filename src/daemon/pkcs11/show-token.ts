@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { line } from '../../core/text/printable-text.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import { describeToken, encodePin, requireToken } from '../../operator/token-actions.js';
-import type { TokenContents } from '../../protocol/keyspan/operator.js';
+import type { TokenContents, TokenStatus } from '../../protocol/keyspan/operator.js';
 
 /** @throws KeyspanError KeyspanRefused for a wrong PIN, KeyspanUsage, VaultUnavailable */
 export async function showToken(
@@ -17,6 +17,26 @@ export async function showToken(
   const pin = given === undefined ? undefined : encodePin(given, 'PIN');
   const contents = await listObjects(partition, { pin, limit }).finally(() => pin?.fill(0));
   if (contents) return { token, ...contents };
+  throw refusePin(token);
+}
+
+/** @throws the errors of `showToken`, and KeyspanRefused if the token has such an object */
+export async function importIntoToken(
+  clusters: readonly ServedCluster[],
+  { serial, pin: given, ...material }: Parameters<OperatorHandlers['TokenImport']>[0],
+): Promise<TokenContents> {
+  const partition = requireToken(findTokenCluster(clusters)?.partitions.list(), serial);
+  const { listTemplates } = await import('../../pkcs11/softhsm/import-templates.js');
+  const { createObjects } = await import('../../pkcs11/softhsm/inspection.js');
+  const templates = listTemplates(material);
+  const pin = encodePin(given, 'PIN');
+  const objects = await createObjects(partition, pin, templates).finally(() => pin.fill(0));
+  const token = describeToken(partition);
+  if (objects) return { token, objects, total: objects.length };
+  throw refusePin(token);
+}
+
+function refusePin(token: TokenStatus): KeyspanError {
   const reason = token.hasPin ? 'has another PIN' : 'has no user PIN yet';
-  throw new KeyspanError('KeyspanRefused', line`The token ${token.label} ${reason}.`);
+  return new KeyspanError('KeyspanRefused', line`The token ${token.label} ${reason}.`);
 }

@@ -1,8 +1,9 @@
-// The daemon's own look into a token, through a session like an application's.
+// The daemon's own work on a token, through a session like an application's.
 import type { Partition } from '../../cluster/partitions/partition.js';
+import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKF, CKR, CKU } from '../../core/pkcs11.js';
 import type { TokenContents, TokenObject } from '../../protocol/keyspan/operator.js';
-import type { P11Attribute } from '../../protocol/p11/attributes.js';
+import { writeAttributes, type P11Attribute } from '../../protocol/p11/attributes.js';
 import type { P11ReplyValue } from '../../protocol/p11/calls.js';
 import { readRequest } from '../../protocol/p11/codec.js';
 import { nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
@@ -42,18 +43,69 @@ export function listObjects(
 ): Promise<Omit<TokenContents, 'token'> | undefined> {
   return withSession(partition, async (session) => {
     if (pin && !(await logIn(session, pin))) return undefined;
-    const emptyTemplate = encodeCall('C_FindObjectsInit', (writer) => writer.u32(0));
-    await relay(session, emptyTemplate);
-    const handles = Array.isArray(session.found) ? session.found.toReversed() : [];
+    const handles = await find(session, []);
     const objects: TokenObject[] = [];
     for (const handle of handles.slice(0, limit)) objects.push(...(await read(session, handle)));
     return { objects, total: handles.length };
   });
 }
 
+/**
+ * Creates all objects, or none.
+ * @returns undefined if the PIN is wrong
+ * @throws KeyspanError KeyspanRefused
+ */
+export function createObjects(
+  partition: Partition,
+  pin: Uint8Array,
+  templates: readonly P11Attribute[][],
+): Promise<TokenObject[] | undefined> {
+  const create = async (session: TokenSession): Promise<TokenObject[] | undefined> => {
+    if (!(await logIn(session, pin))) return undefined;
+    await refuseTaken(session, templates[0] ?? []);
+    const handles: number[] = [];
+    try {
+      for (const template of templates) {
+        const body = encodeCall('C_CreateObject', (writer) => writeAttributes(writer, template));
+        const [handle] = await relay(session, body).finally(() => body.fill(0));
+        handles.push(handle as number);
+      }
+    } catch (error) {
+      const destroy = encodeCall('C_DestroyObject', (writer) => writer.u64(0));
+      for (const handle of handles) await relay(session, destroy, handle);
+      if (!(error instanceof P11Failure)) throw error;
+      throw new KeyspanError('KeyspanRefused', `The token refused an object: ${error.message}`);
+    }
+    return templates.map(describeObject);
+  };
+  return withSession(partition, create, CKF.SERIAL_SESSION | CKF.RW_SESSION);
+}
+
+/** Applications look for a key by its label or its id, and would get either of two. */
+async function refuseTaken(
+  session: TokenSession,
+  template: readonly P11Attribute[],
+): Promise<void> {
+  for (const [name, wanted] of Object.entries({ label: CKA.LABEL, id: CKA.ID })) {
+    const search = template.filter(({ type }) => type === CKA.CLASS || type === wanted);
+    if ((await find(session, search)).length === 0) continue;
+    const message = `The token already has an object with this ${name}. Give another --${name}.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+}
+
+async function find(session: TokenSession, template: readonly P11Attribute[]): Promise<number[]> {
+  const search = encodeCall('C_FindObjectsInit', (writer) => writeAttributes(writer, template));
+  await relay(session, search);
+  const handles = Array.isArray(session.found) ? session.found.toReversed() : [];
+  await relay(session, encodeCall('C_FindObjectsFinal'));
+  return handles;
+}
+
 async function withSession<T>(
   partition: Partition,
   work: (session: TokenSession) => Promise<T>,
+  flags: number = CKF.SERIAL_SESSION,
 ): Promise<T> {
   let handles = 0;
   const context = { version: 1, newHandle: () => (handles += 1), budget: { bytes: 0 } } as const;
@@ -62,8 +114,8 @@ async function withSession<T>(
     const session = await client.open({
       id: 0,
       call: 'C_OpenSession',
-      args: [partition.slot, CKF.SERIAL_SESSION],
-      body: encodeCall('C_OpenSession', (writer) => writer.u64(CKF.SERIAL_SESSION)),
+      args: [partition.slot, flags],
+      body: encodeCall('C_OpenSession', (writer) => writer.u64(flags)),
     });
     return await work(session);
   } finally {

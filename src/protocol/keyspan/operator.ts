@@ -292,6 +292,15 @@ export const OPERATOR_ACTIONS = {
     pin: optional(tokenText),
     limit: orElse(int({ min: 1, max: LIMITS.p11_shown_objects_max }), LIMITS.p11_shown_objects_max),
   }),
+  /** the key is PKCS #8 and the certificates X.509, all in PEM; `id` is in hex */
+  TokenImport: object({
+    serial: text({ max: 16 }),
+    pin: tokenText,
+    label: text({ max: 256 }),
+    id: optional(text({ max: 256, pattern: /^(?:[\da-f]{2})+$/i })),
+    privateKey: optional(text({ max: LIMITS.pem_file_max_bytes })),
+    certificates: optional(text({ max: LIMITS.token_import_max_bytes })),
+  }),
   TokenDelete: object({ serial: text({ max: 16 }) }),
   /** `from`: the previous page's `next`; without it, the trace starts now */
   Pkcs11Trace: object({
@@ -358,6 +367,8 @@ export interface OperatorResults
   TokenDefault: { readonly token?: DefaultToken | undefined };
   TokenList: { readonly tokens: readonly TokenStatus[] };
   TokenShow: TokenContents;
+  /** lists only the new objects */
+  TokenImport: TokenContents;
   TokenDelete: TokenStatus;
   Pkcs11Trace: TracePage;
   /** the last refusals that are not routine, oldest first, and the number of all calls */
