@@ -27,6 +27,13 @@ const MODES = { fips: 'FIPS', 'non-fips': 'NON_FIPS' } as const;
 
 /** In a pipe it prints only the id: CLUSTER=$(keyspan cluster create --initialize). */
 export async function createCluster(options: CreateOptions): Promise<number> {
+  const { steps, cluster } = await buildCluster(options);
+  return await report(steps, options, cluster);
+}
+
+export async function buildCluster(
+  options: CreateOptions,
+): Promise<{ steps: AwsSteps; cluster: ClusterStatus }> {
   const { hsms, password } = readOptions(options);
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
@@ -50,7 +57,7 @@ export async function createCluster(options: CreateOptions): Promise<number> {
     if (error instanceof Error) error.message = `${id} was created, but then: ${error.message}`;
     throw withHint(error, hint);
   }
-  return await report(steps, options, await fetchCluster(home, id));
+  return { steps, cluster: await fetchCluster(home, id) };
 }
 
 /** Finds the mistakes that would otherwise leave a cluster half made. */

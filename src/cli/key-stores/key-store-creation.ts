@@ -6,6 +6,7 @@ import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { writeClusterCa } from '../../installation/client-variables.js';
 import { AwsSteps, explainInterrupt, ShownAs } from '../clusters/aws-steps.js';
+import { buildCluster } from '../clusters/cluster-creation.js';
 import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { shellWord } from '../../installation/own-command.js';
@@ -47,7 +48,8 @@ export async function createKeyStore(options: CreateOptions): Promise<number> {
     ? createOnCluster(options, status)
     : createExternal(options, status, url));
   const store = await (options.connect ? connect(steps, id) : fetchKeyStore(steps.home, id));
-  const text = line`Created the key store ${store.name} (${id}). It is ${store.state}.`;
+  const place = store.cluster ? ` on ${store.cluster}` : '';
+  const text = line`Created the key store ${store.name} (${id})${place}. It is ${store.state}.`;
   const code = steps.finish(store, process.stdout.isTTY ? text : id);
   if (options.json || !options.connect) return code;
   const external = url === undefined ? '' : ' --xks-key ID';
@@ -81,12 +83,16 @@ async function createOnCluster(
   status: InstallationStatus,
 ): Promise<Created> {
   if (options.credential !== undefined) throw mistake('--credential needs --xks.');
-  if (options.region !== undefined) throw mistake("A key store is always in its cluster's region.");
+  if (options.region !== undefined && options.cluster !== undefined) {
+    throw mistake("A key store is always in its cluster's region.");
+  }
   const password = choosePassword(options);
-  const cluster = chooseCluster(options, status);
+  const free = chooseCluster(options, status);
+  const { cluster, steps } = free
+    ? { cluster: free, steps: new AwsSteps(options, status, free) }
+    : await createOwnCluster(options);
   requireFreeCluster(status, cluster.id, options.name);
   const onCluster = { ...options, cluster: cluster.id };
-  const steps = new AwsSteps(options, status, cluster);
   const { trustAnchor } = await callOperator(steps.home, 'ClusterEndpoints', {
     cluster: cluster.id,
   });
@@ -111,35 +117,42 @@ async function createOnCluster(
   return { steps, id };
 }
 
-/** The cluster of `--cluster`, or else the only active one that backs nothing yet. */
+async function createOwnCluster(options: CreateOptions): ReturnType<typeof buildCluster> {
+  const { home, json, region, admin = 'admin', adminPasswordFile } = options;
+  if (admin !== 'admin')
+    throw mistake(line`No cluster is free, and a new one has no admin ${admin}.`);
+  if (!json) note('A key store needs an active cluster of its own. Creating one with two HSMs.');
+  return await buildCluster({ home, json, region, adminPasswordFile, initialize: true });
+}
+
+/** The cluster of `--cluster`, or else the only active one that backs nothing yet, if any. */
 function chooseCluster(
-  { cluster: id, name }: CreateOptions,
+  { cluster: id, name, region }: CreateOptions,
   status: InstallationStatus,
-): ClusterStatus {
-  const create = 'Create one with: keyspan cluster create --initialize';
+): ClusterStatus | undefined {
   if (id !== undefined) {
     if (!isForKms(status, id)) return findCluster(status, id);
     throw mistake(
-      `KMS keeps its own keys in ${id}, so a key store needs another cluster. ${create}`,
+      `KMS keeps its own keys in ${id}, so a key store needs another cluster. Omit --cluster.`,
     );
   }
   const { clusters, keyStores = [] } = status;
   const isUsed = (one: string): boolean =>
     isForKms(status, one) || keyStores.some(({ cluster }) => cluster === one);
-  const unused = clusters.filter((one) => !isUsed(one.id));
+  const unused = clusters.filter((one) => !isUsed(one.id) && one.region === (region ?? one.region));
   const [first, ...others] = unused.filter(({ state }) => state === 'ACTIVE');
   if (first && others.length === 0) return first;
   if (first) {
     const choices = [first, ...others].map((one) => `--cluster ${one.id}`).join(' or ');
     throw mistake(`Several clusters could back the key store. Add ${choices}.`);
   }
-  const existing = keyStores.find((store) => store.name === name);
+  const existing = keyStores.find(
+    (store) => store.name === name && store.region === (region ?? store.region),
+  );
   if (existing) {
     const next = ` To connect it, run: keyspan key-store connect ${existing.id}`;
     const advice = existing.state === 'CONNECTED' ? '' : next;
     throw mistake(`A key store named ${name} already exists.${advice}`);
   }
-  const unfinished = unused.find(({ nextStep }) => nextStep);
-  const remedy = unfinished ? `For ${unfinished.id}, keyspan status shows the next step.` : create;
-  throw mistake(`A key store needs an active cluster of its own. ${remedy}`);
+  return undefined;
 }

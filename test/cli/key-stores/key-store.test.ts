@@ -52,7 +52,7 @@ const logIn = async (role: string, pin: string): Promise<number> => {
 const readLetter = (): Promise<string> => text(['decrypt', join(home, 'letter.enc'), '-o', '-']);
 
 const MISTAKES = [
-  ['key-store create letters', 'Create one with: keyspan cluster create --initialize'],
+  ['key-store create letters --admin eve', 'a new one has no admin eve'],
   ['key-store create letters --xks https://localhost', '--xks needs --credential'],
   ['key-store create letters --credential x', '--credential needs --xks'],
   ['key-store connect letters', 'there is no key store letters'],
@@ -144,7 +144,9 @@ test('commands take a cluster and its key store through life', MANY_STEPS, async
         `--trust-anchor-certificate file://${home}/public/${cluster}.crt ` +
         '--key-store-password "$KMSUSER_PASSWORD" --region us-east-1\n',
     );
-    expect(screen).toContain(`Created the key store our letters (${store}). It is CONNECTED.`);
+    expect(screen).toContain(
+      `Created the key store our letters (${store}) on ${cluster}. It is CONNECTED.`,
+    );
     const key = await text(`key create --key-store ${store} --alias letters`);
     await text(['encrypt', file('letter', 'dear bob'), '--key', key, '-o', `${home}/letter.enc`]);
     expect(await text(['key-store', 'show', 'our letters'])).toMatch(/CONNECTED[^]*alias\/letters/);
@@ -332,7 +334,6 @@ test('commands take a cluster and its key store through life', MANY_STEPS, async
       );
       expect(await failure(`user list --cluster ${stdout.trim()}`)).toContain('is not initialized');
       expect(await failure(`user create eve --cluster ${stdout.trim()}`)).toContain('not ACTIVE');
-      expect(await failure('key-store create more')).toContain('status shows the next step');
       expect(await text(`cluster delete ${stdout.trim()}`)).toBe(`Deleted ${stdout.trim()}.`);
     },
   );
