@@ -49,7 +49,7 @@ export interface DaemonContext {
   readonly simulated: () => number;
   readonly events: Events;
   readonly tests: RunningTests;
-  /** present with `--faults` */
+  /** absent in a leader's services, because its follower injects the faults */
   readonly faults?: CallFaults | undefined;
   readonly state: () => DaemonState;
   /** aborted to stop the daemon */

@@ -60,7 +60,7 @@ export async function startDaemon(
       simulated: () => clock.simulated(),
       events,
       tests,
-      faults: config.faults ? new CallFaults({ events, isFollower: store.isShared }) : undefined,
+      faults: new CallFaults({ events, isFollower: store.isShared, isForTests: config.faults }),
       state: () => state,
       ending,
       cleanup,

@@ -179,7 +179,7 @@ class Connection {
       const own = session === 0 || this.#sessions.has(session) ? session : 0;
       const request = { operation, epoch, session: own, fields, timeoutMs };
       const { faults } = this.#machine;
-      const result = faults
+      const result = faults?.isArmed
         ? this.#performWithFaults(faults, request)
         : perform(this.#machine, request);
       if (result instanceof Promise) this.#wait(pending, result);

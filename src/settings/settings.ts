@@ -78,7 +78,7 @@ export const SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--faults',
-    help: 'allow injected faults, for tests',
+    help: "let the account's root inject faults over WebSocket, as the operator always can",
     flagOnly: true,
   },
 

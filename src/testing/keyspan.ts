@@ -165,11 +165,7 @@ export class Keyspan implements AsyncDisposable {
     const params = await buildFault({ when: 'before', nth: 1, times: 1, ...fault }, findId);
     await this.#test?.claim();
     if (fault.hsm !== undefined) await this.#beforeHsmsChange();
-    await callOperator(this.#home, 'FaultAdd', params).catch((error: Error) => {
-      if (!error.message.includes('up --faults')) throw error;
-      const message = 'Faults need --faults on the command that started this installation.';
-      throw Object.assign(error, { message });
-    });
+    await callOperator(this.#home, 'FaultAdd', params);
     await this.#test?.deferOnce(FAULTS, () => () => callOperator(this.#home, 'FaultClear'));
   }
 

@@ -54,7 +54,7 @@ export interface WebSocketEndpointOptions {
   readonly events: Events;
   readonly broadcast: Broadcast;
   readonly idempotency: Idempotency;
-  /** only if the daemon runs with `--faults` */
+  /** absent with etcd */
   readonly faults: FaultControl | undefined;
   readonly applicationFaults?: ApplicationFaults | undefined;
   readonly log: Logger;
@@ -238,7 +238,7 @@ export class Connection {
       }
     }
     const { applicationFaults: faults } = this.#options;
-    if (!faults) return this.#performKms(request, call);
+    if (!faults?.isArmed) return this.#performKms(request, call);
     // an injected delay does not count toward the request's deadline
     const leftMs = remainingMs(call.deadline);
     return faults.perform({ name: `kms:${action}`, requestId: call.requestId }, () =>

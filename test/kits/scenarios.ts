@@ -170,8 +170,7 @@ async function joins(runner: Runner, keyspan: string): Promise<void> {
   const run = new PuppetRun({ ...launch, command: [...around, ...launch.command] }, 1);
   const test = await run.next();
   expect(await test.ask('aws')).toContain(' eu-west-1 ');
-  const refusal = await test.try('fault action kms:Encrypt ThrottlingException 1');
-  expect(refusal).toContain('Faults need --faults');
+  await test.ask('fault action kms:Encrypt ThrottlingException 1');
   test.pass();
   expect(await run.ended).toMatchObject({ code: 0 });
   await expectNoLeftovers(run);

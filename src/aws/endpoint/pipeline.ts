@@ -96,7 +96,7 @@ export class Pipeline {
         if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
         verified = codec.verify(exchange, this.#options.keys, this.#options.clock.real());
         const { faults } = this.#options;
-        answer = await (faults
+        answer = await (faults?.isArmed
           ? performWithFaults(faults, codec, { exchange, verified })
           : codec.perform(verified));
       } catch (cause) {

@@ -1,5 +1,6 @@
 import { Option } from 'commander';
 import { APPLICATION, type ApplicationFault } from '../../core/faults/application-faults.js';
+import { describeFault } from '../../core/faults/fault-text.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
@@ -10,13 +11,13 @@ import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { integer } from '../../terminal/option-values.js';
-import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
+import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
 import { type FaultSettings, refuse, buildFault } from '../../faults/fault-settings.js';
 
 export interface FaultOptions extends ClusterOptions, FaultSettings {}
 
 export function define(program: Command): void {
-  const fault = program.add('fault', 'inject faults (needs `up --faults`)');
+  const fault = program.add('fault', 'make a call slow or fail');
   fault
     .add('add', 'make a call or an operation slow, fail or hang, or crash its process')
     .option('--call <function>', "an application's PKCS #11 call, such as C_Sign")
@@ -32,8 +33,8 @@ export function define(program: Command): void {
         .choices(['before', 'after'])
         .default('before'),
     )
-    .option('--nth <n>', 'start triggering at the n-th match', integer(1, 999_999_999), 1)
-    .option('--times <n>', 'trigger this many times', integer(1, 999_999_999), 1)
+    .option('--nth <n>', 'start firing at the n-th match', integer(1, 999_999_999), 1)
+    .option('--times <n>', 'fire this many times', integer(1, 999_999_999), 1)
     .option('--delay <ms>', 'delay the operation', integer(1, LIMITS.fault_delay_max_ms))
     .option('--error <code>', 'fail with an error such as CKR_DEVICE_ERROR or ThrottlingException')
     .option('--drop', 'never reply; with --action, close the connection')
@@ -49,7 +50,9 @@ async function addFault(options: FaultOptions): Promise<number> {
   if (hsm === APPLICATION && cluster !== undefined) refuse('--cluster needs --hsm.');
   const { id } = await callOperator(findHome(options.home), 'FaultAdd', { cluster, hsm, rule });
   const place = hsm === APPLICATION ? '' : ` to ${hsm}`;
-  return printResult(options, { id }, line`Added fault ${id}${place} for ${rule.operation}.`);
+  const added = line`Added fault ${id}${place} for ${rule.operation}.`;
+  const repeat = rule.times === 1 ? ' --times N repeats it.' : '';
+  return printResult(options, { id }, `${added}\n${line`It ${describeFault(rule)}.`}${repeat}`);
 }
 
 function formatFault(fault: PlacedFault | ApplicationFault): string {
@@ -64,6 +67,7 @@ function formatFault(fault: PlacedFault | ApplicationFault): string {
 async function listFaults(options: SharedOptions): Promise<number> {
   const { faults } = await callOperator(findHome(options.home), 'FaultList');
   if (options.json) printJson(faults);
+  else if (faults.length === 0) note('There are no faults.');
   else for (const fault of faults) print(formatFault(fault));
   return EXIT.ok;
 }

@@ -73,8 +73,7 @@ export type StepName = (typeof STEPS)[number];
 export type Step = (name: StepName) => Promise<void>;
 
 /**
- * Injects faults for tests. It exists only in a daemon started with `--faults`. A fault is lost
- * when its process exits.
+ * Injects faults for tests. A fault is lost when its process exits.
  */
 export class FaultInjector {
   /** whether an HSM may have a fault; only the HSM knows when it is used up */
@@ -117,7 +116,8 @@ export class FaultInjector {
   async list(): Promise<PlacedFault[]> {
     const own = this.#own.list().map((fault) => ({ ...fault, hsm: 'daemon' }));
     const next = this.#next.map((rule, at) => ({ ...rule, id: at + 1, seen: 0, hsm: 'next' }));
-    const theirs = await Promise.all(this.#members().map((member) => fetchFaults(member)));
+    const asked = this.isArmed ? this.#members() : [];
+    const theirs = await Promise.all(asked.map((member) => fetchFaults(member)));
     return [...own, ...next, ...theirs.flat()];
   }
 

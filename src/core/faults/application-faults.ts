@@ -60,12 +60,15 @@ export interface KeyConditions {
   hidesGrant(action: string, id: string): boolean;
 }
 
-/** Exists only in a daemon started with `--faults`. */
 export interface ApplicationFaults {
+  /** whether any call may get a fault. Endpoints skip `perform` unless it may */
+  readonly isArmed: boolean;
+  /** whether the daemon was started with `--faults` */
+  readonly isForTests: boolean;
   /** whether Keyspan's module must send every call, even those that it could answer itself */
   readonly needsEveryCall: boolean;
   /** called when `needsEveryCall` may have become true */
-  onArmed?: () => void;
+  readonly onArmed: (() => void)[];
   /** present during a drill */
   readonly keys: KeyConditions | undefined;
   /**

@@ -51,6 +51,10 @@ export class FaultRules<Action = FaultAction> {
     return id;
   }
 
+  get isArmed(): boolean {
+    return this.#armed.length > 0;
+  }
+
   /** Lists the pending rules. */
   list(): Listed<Action>[] {
     return this.#armed.map(({ id, rule, seen }) => ({ ...rule, id, seen }));

@@ -134,4 +134,6 @@ export const PKCS11_LIMITS = {
   p11_module_timeout_ms: 60_000,
   /** how long the module reports a login in C_GetSessionInfo without asking the daemon again */
   p11_login_trusted_ms: 50,
+  /** how long the module believes a daemon without `--faults` that no fault is armed */
+  p11_no_faults_trusted_ms: 250,
 } as const;

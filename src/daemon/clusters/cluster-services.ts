@@ -54,7 +54,7 @@ export async function openClusterServices(
   options: ClusterServicesOptions,
 ): Promise<ClusterServices> {
   const { config, store, secrets, sealer, simulated, log, cleanup } = options;
-  const { home, faults, timeScale } = config;
+  const { home, timeScale } = config;
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
   const block = await loadAddressBlock(store, config, reservations);
@@ -71,7 +71,7 @@ export async function openClusterServices(
       secrets,
       log,
       syncMs: config.keySyncSeconds * 1_000,
-      faults,
+      faults: !store.isShared,
       block,
       regional: new Set(Object.values(config.regions)),
       host: options.host,

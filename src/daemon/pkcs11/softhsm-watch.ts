@@ -48,7 +48,7 @@ export async function watchSoftHsm(
   const watcher = new Loaded(options);
   cleanup.defer(() => watcher[Symbol.dispose]());
   tracer.source = watcher;
-  if (faults) faults.onArmed = refresh;
+  faults?.onArmed.push(refresh);
   changes.on('hsm', (_cluster, _hsm, state) => {
     refresh();
     if (state !== 'ACTIVE') watcher.noteLostHsm();

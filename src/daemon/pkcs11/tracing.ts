@@ -13,12 +13,16 @@ export interface Tracing {
 }
 
 /** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */
-export function createTracing(clusters: ClusterSet, { log, tests }: DaemonContext): Tracing {
+export function createTracing(
+  clusters: ClusterSet,
+  { log, tests, faults }: DaemonContext,
+): Tracing {
   const revokeDirectUse = (): void => {
     for (const { members } of clusters.all) {
       for (const { channel } of members) channel?.revokeDirectUse();
     }
   };
+  faults?.onArmed.push(() => faults.needsEveryCall && revokeDirectUse());
   const tracer = new Tracer({ revokeDirectUse, log });
   let check: CloudHsmCheck | undefined;
   let unseenBefore = 0;

@@ -9,6 +9,7 @@ import {
   type ApplicationRule,
   type KeyConditions,
 } from '../../core/faults/application-faults.js';
+import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { FaultRules } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
@@ -19,17 +20,20 @@ interface CallFaultsOptions {
   readonly events: Pick<Events, 'faultEvent'>;
   /** whether the daemon is one of several, and so passes all services but KMS on unread */
   readonly isFollower: boolean;
+  readonly isForTests: boolean;
 }
 
 /** The faults of `--call` and `--action`, and those of a drill. */
 export class CallFaults implements ApplicationFaults {
-  onArmed?: () => void;
+  readonly onArmed: (() => void)[] = [];
+  readonly isForTests: boolean;
   #drill: DrillRun | undefined;
   readonly #options: CallFaultsOptions;
   readonly #rules = new FaultRules<ApplicationAction>();
 
   constructor(options: CallFaultsOptions) {
     this.#options = options;
+    this.isForTests = options.isForTests;
   }
 
   /** the run of a drill that is in progress */
@@ -39,7 +43,11 @@ export class CallFaults implements ApplicationFaults {
 
   set drill(run: DrillRun | undefined) {
     this.#drill = run;
-    this.onArmed?.();
+    this.#announce();
+  }
+
+  get isArmed(): boolean {
+    return this.#drill !== undefined || this.#rules.isArmed;
   }
 
   get needsEveryCall(): boolean {
@@ -58,8 +66,16 @@ export class CallFaults implements ApplicationFaults {
       throw new KeyspanError('LimitExceededException', `At most ${LIMITS.faults_max} faults wait.`);
     }
     const id = this.#rules.add(rule);
-    this.onArmed?.();
+    this.#announce();
+    if (this.isForTests || !isPkcs11Call(rule.operation)) return id;
+    // running programs have been told that there are no faults, and a permit may be on its way
+    await pause(LIMITS.p11_no_faults_trusted_ms);
+    this.#announce();
     return id;
+  }
+
+  #announce(): void {
+    for (const listener of this.onArmed) listener();
   }
 
   list(): ApplicationFault[] {

@@ -13,7 +13,7 @@ import { SchemaError, object, text } from '../../protocol/schema.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
 
-/** Injects faults into a cluster's HSMs and the daemon (needs `up --faults`). */
+/** Injects faults into a cluster's HSMs and the daemon. */
 export interface FaultControl {
   /** @param target an HSM id, `next` (the next HSM to start) or `daemon` */
   add(target: string, rule: FaultRule): Promise<number>;
@@ -27,7 +27,7 @@ const ACTIONS: ReadonlySet<string> = new Set(['AddFault', 'ListFaults', 'ClearFa
 
 export const isFaultAction = (action: string): boolean => ACTIONS.has(action);
 
-const NEEDS_FLAG = 'Fault injection needs `keyspan up --faults`.';
+const NEEDS_FLAG = 'Fault injection over WebSocket needs --faults. Run `keyspan restart --faults`.';
 const NEEDS_ONE_MACHINE =
   'Injected HSM and daemon faults are not available with etcd. ' +
   'Use --call or --action, keyspan hsm kill or pause, or stop a machine.';
@@ -35,7 +35,7 @@ const NEEDS_ONE_MACHINE =
 /** @throws KeyspanError KeyspanRefused */
 export function requireFaults<T>(faults: T | undefined): T {
   if (faults) return faults;
-  throw new KeyspanError('KeyspanRefused', NEEDS_FLAG);
+  throw new KeyspanError('KeyspanRefused', NEEDS_ONE_MACHINE);
 }
 
 /**
@@ -49,26 +49,26 @@ export async function performFault(
   request: { readonly action: string; readonly params: unknown },
   application?: ApplicationFaults,
 ): Promise<Readonly<Record<string, unknown>>> {
-  if (!control && !application) throw new KeyspanError('UnsupportedOperationException', NEEDS_FLAG);
+  if (!application?.isForTests) throw new KeyspanError('UnsupportedOperationException', NEEDS_FLAG);
   if (principal.type !== 'Account') {
     throw new KeyspanError('AccessDeniedException', 'Only the account root can inject faults.');
   }
   if (request.action === 'AddFault') return await addFault(control, application, request.params);
   if (request.action === 'ListFaults') {
-    return { Faults: [...(application?.list() ?? []), ...((await control?.list()) ?? [])] };
+    return { Faults: [...application.list(), ...((await control?.list()) ?? [])] };
   }
-  application?.clear();
+  application.clear();
   await control?.clear();
   return {};
 }
 
 async function addFault(
   control: FaultControl | undefined,
-  application: ApplicationFaults | undefined,
+  application: ApplicationFaults,
   params: unknown,
 ): Promise<{ Id: number }> {
   try {
-    if (application && (params as { Hsm?: unknown } | undefined)?.Hsm === undefined) {
+    if ((params as { Hsm?: unknown } | undefined)?.Hsm === undefined) {
       return { Id: await application.add(applicationRequest(params).Rule) };
     }
     const { Hsm, Rule } = addRequest(params);

@@ -6,8 +6,8 @@ import { authorizeKey } from '../operations/cryptography/p11-operations.js';
 
 /**
  * Allows the user's application to use a key directly, bypassing the daemon.
- * @throws KeyspanError HsmUsageRefused if the HSM has no socket for applications, or if fault
- * injection is on, because faults affect only the daemon's requests
+ * @throws KeyspanError HsmUsageRefused if the HSM has no socket for applications, or if a
+ * fault is armed, because faults affect only the daemon's requests
  */
 export async function permitDirectUse(
   machine: Machine,
@@ -26,7 +26,7 @@ export async function permitDirectUse(
  */
 export async function listenForApplications(machine: Machine): Promise<string> {
   const { directSocket: socket, faults } = machine;
-  if (socket === undefined || faults) throw new KeyspanError('HsmUsageRefused');
+  if (socket === undefined || faults?.isArmed) throw new KeyspanError('HsmUsageRefused');
   // loaded on first use, because most HSMs never need it
   machine.directService ??= import('./service.js').then(({ DirectService }) =>
     DirectService.listen(machine, socket),

@@ -165,7 +165,9 @@ class DirectConnection {
   #reply(code: number, init: P11Request | undefined, request: P11Request): Buffer {
     const { call } = request;
     try {
-      if (isSinglePart(call) && init?.call === SINGLE_PART_CALLS[call].init) {
+      // faults affect only the daemon's requests
+      const isOpen = !this.#machine.faults?.isArmed;
+      if (isOpen && isSinglePart(call) && init?.call === SINGLE_PART_CALLS[call].init) {
         const values = this.#perform?.({ init, request, permits: this.#permits });
         if (values) {
           this.#machine.directUses.count += 1;

@@ -5,8 +5,7 @@ import { CKR } from '../../core/pkcs11.js';
 import { CkrFailure, tokenError } from '../../token/ckr.js';
 
 /**
- * Injects a fault, if a rule matches this operation. Rules exist only in a daemon started with
- * `--faults`.
+ * Injects a fault, if a rule matches this operation.
  * @throws KeyspanError as if the token had returned the rule's CKR_ code
  */
 export async function injectFault(

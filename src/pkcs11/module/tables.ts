@@ -52,6 +52,7 @@ export function tablesHeader(version: string): string {
     define('DIALECT', P11_DIALECT),
     define('STRICT_DIALECT', P11_STRICT_DIALECT),
     define('UNANSWERED_OPTION', UNANSWERED_OPTION),
+    define('NO_FAULTS_TRUSTED_MS', LIMITS.p11_no_faults_trusted_ms),
     define('LOGIN_TRUSTED_MS', LIMITS.p11_login_trusted_ms),
     define('NO_POINTER', hex(NO_POINTER)),
     define('CKA_KEY_REFERENCE', hex(CKA_KEY_REFERENCE)),

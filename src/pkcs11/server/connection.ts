@@ -53,7 +53,6 @@ const TOO_LARGE = `one call carries at most ${LIMITS.p11_body_max_bytes >> 20} M
 const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, which is the limit`;
 
 export interface ConnectionOptions extends P11Options {
-  /** present with `--faults` */
   readonly faults?: ApplicationFaults | undefined;
 }
 
@@ -225,7 +224,8 @@ export class P11Connection {
     try {
       // the module has answered a held Init already, so it is too late for a fault; Java waits
       const values =
-        this.#faults && (!this.#quiet.has(code) || isJce(this.#application as Application))
+        this.#faults?.concerns(call) &&
+        (!this.#quiet.has(code) || isJce(this.#application as Application))
           ? this.#faults.perform(request, {
               work: () => this.#perform(request),
               explain: (cause) => this.#explain(request, cause),
@@ -276,7 +276,10 @@ export class P11Connection {
     }
     if (request.isCut) return this.#refuseCut(request);
     application.dropEndedLogins();
-    if (call === 'C_DirectUse' && this.#options.observer.needsEveryCall) {
+    if (
+      call === 'C_DirectUse' &&
+      (this.#options.observer.needsEveryCall || this.#faults?.needsEveryCall)
+    ) {
       throw fail('FUNCTION_REJECTED');
     }
     const isUnsupported = call === undefined || P11_CALLS[call].since > application.version;

@@ -17,6 +17,7 @@ import { encodeCall } from '../softhsm/encode-call.js';
 import type { Application, ObservedRequest } from './application.js';
 import { isJce } from './calls/handlers.js';
 import { SESSION_CALLS } from './calls/session-calls.js';
+import { fail } from './failure.js';
 import { findLosses, isExempt, nameError, toFailure } from './injected-errors.js';
 
 interface CallSteps {
@@ -37,10 +38,23 @@ export class InjectedFaults {
     this.#application = application;
   }
 
+  /** With `--faults`, a fault must hit its very call even in an application that is running. */
+  get needsEveryCall(): boolean {
+    return this.#faults.isForTests || this.#faults.needsEveryCall;
+  }
+
+  /** Whether a call has to pass through `perform`. */
+  concerns(call: P11CallName | undefined): boolean {
+    return this.#faults.isArmed || call === 'C_HasFaults';
+  }
+
   /** @returns the values of the reply, or a promise of them */
   perform(request: ObservedRequest, { work, explain }: CallSteps): unknown {
     if (request.call === 'C_HasFaults') {
-      return [Number(this.#hasFailed || this.#faults.needsEveryCall)];
+      if (this.#hasFailed || this.#faults.needsEveryCall) return [1];
+      if (this.#faults.isForTests) return [0];
+      // the module then does not ask again for a while
+      throw fail('FUNCTION_REJECTED');
     }
     if (isExempt(request.call) || !this.#application.isInitialized) return work();
     const handle = findHandle(request);

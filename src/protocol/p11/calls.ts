@@ -127,7 +127,7 @@ const END_OPERATION = { ...call(131, 'uu', ''), since: P11_DIALECT } as const;
 
 /**
  * Keyspan's module asks whether it must send the calls that it could answer itself, because of
- * injected faults. The reply is 1 if so. A daemon without `--faults` does not have this call.
+ * injected faults. The reply is 1 if so. Without `--faults`, no is CKR_FUNCTION_REJECTED.
  */
 const HAS_FAULTS = { ...call(132, '', 'u'), since: P11_DIALECT } as const;
 

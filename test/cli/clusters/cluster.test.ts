@@ -13,7 +13,7 @@ describe('a healthy cluster', () => {
   const onlyHsm = async (): Promise<string> => (await daemon.hsms())[0]?.id ?? '';
 
   test('gains, replaces and loses HSMs', async () => {
-    const line = await text('hsm add --az us-east-1c');
+    const line = await text('hsm add --az c');
     const added = (await daemon.hsms()).find(({ az }) => az === 'us-east-1c');
     expect(line).toBe(`${added?.id} is ACTIVE at ${added?.eniIp}`);
     let id = added?.id;
@@ -71,7 +71,7 @@ describe('a healthy cluster', () => {
 
     test('add strikes once, before the next operation of any kind', async () => {
       const added = await text('fault add --hsm next --drop');
-      expect(added).toMatch(/^Added fault \d+ to next for \*\.$/);
+      expect(added).toMatch(/^Added fault \d+ to next for \*\.\nIt fires once, at the next call, /);
       const rule = { hsm: 'next', operation: '*', when: 'before', nth: 1, times: 1 };
       expect(await json('fault list')).toMatchObject([rule]);
     });

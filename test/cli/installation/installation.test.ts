@@ -175,8 +175,8 @@ describe('hsm', () => {
   });
 });
 
-test('fault exits with 254 without `up --faults`', async () => {
-  expect(await run(['fault', 'list'])).toMatchObject({ code: 254 });
+test('fault needs no `up --faults`', async () => {
+  expect(await run(['fault', 'list'])).toMatchObject({ code: 0 });
 });
 
 describe('call', () => {

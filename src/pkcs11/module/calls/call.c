@@ -315,6 +315,7 @@ CK_RV call(enum call_id id, ...) {
   va_start(list, id);
   take_values(&request.values, id, list);
   va_end(list);
+  if (id != CALL_C_DirectUse) faults_note_route(false);
   CK_RV rv = has_bad_pointer(&request) ? bad_arguments(id) : perform(&request);
   return rv == CKR_NO_DAEMON && request.id != CALL_C_GetSlotList ? CKR_DEVICE_ERROR : rv;
 }
@@ -345,7 +346,9 @@ CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...) 
     if (is_frequent) set_init_route(&request, request_direct(&request));
     return rv == CKR_OK ? rv : report_refusal(&request, rv);
   }
-  if (part == LAST && direct_call(&request)) return CKR_OK;
+  bool is_done = part == LAST && direct_call(&request);
+  faults_note_route(is_done);
+  if (is_done) return CKR_OK;
   rv = perform(&request);
   return rv == CKR_NO_DAEMON ? CKR_DEVICE_ERROR : rv;
 }

@@ -9,7 +9,10 @@
 /* Records that a session was opened on a connection, whose daemon may be another one. */
 void faults_note_connection(unsigned long connection);
 
-/* Asks the daemon. One that was started without --faults is asked only once. */
+/* Records which way an operation went. An application on the direct route never asks. */
+void faults_note_route(bool went_directly);
+
+/* Asks the daemon. The no of one that was started without --faults holds for a moment. */
 bool faults_are_armed(void);
 
 #endif
