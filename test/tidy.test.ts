@@ -93,7 +93,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'pkcs11/module': rule('core protocol installation/native'),
   'pkcs11/softhsm': rule('core protocol cluster pkcs11'),
   'pkcs11/server': rule('core protocol audit cluster pkcs11 pkcs11/softhsm'),
-  'pkcs11/trace': rule(`core protocol ${PKCS11_SERVER}`),
+  'pkcs11/trace': rule(`core protocol audit ${PKCS11_SERVER}`),
   'pkcs11/watch': rule(`core protocol audit cluster ${PKCS11_SERVER} pkcs11/trace`),
   'pkcs11/check': rule(`core protocol ${PKCS11_SERVER} pkcs11/trace`),
   'hsm-users': rule('core protocol auth audit cluster'),

@@ -43,9 +43,12 @@ export interface HsmStateEvent {
   readonly reason?: string | undefined;
 }
 
-/** A login of an HSM user, successful or not. */
+/** A login of an HSM user or to a token, successful or not. */
 export interface LoginEvent {
-  readonly cluster: string;
+  /** absent for a token as in SoftHSM2, which has `token` instead */
+  readonly cluster?: string;
+  /** its label */
+  readonly token?: string | undefined;
   readonly hsm?: string | undefined;
   /** absent if the PIN names none */
   readonly user?: string;
@@ -121,6 +124,15 @@ export interface ConsoleEvent extends OperatorEvent {
 /** A completed request of any endpoint. */
 export type CompletedRequest = ApiCallEvent | RequestEvent;
 
+/** A request as the console counts it. PKCS #11 calls and refusals are not timed. */
+export type WatchedRequest = Partial<
+  Pick<
+    CompletedRequest,
+    'code' | 'hsm' | 'hsmMs' | 'attempts' | 'decideMs' | 'beganMs' | 'latencyMs'
+  >
+> &
+  Pick<CompletedRequest, 'requestId' | 'action'>;
+
 export interface DaemonEvent {
   readonly step: 'started' | 'stopping' | 'stopped';
   readonly version: string;
@@ -149,7 +161,7 @@ export class Events {
   /** the prefix of all event ids of this daemon run */
   readonly #eventIdPrefix = randomUUID().slice(0, 24);
   readonly #records = new CallRecords();
-  #watcher: ((request: CompletedRequest) => void) | undefined;
+  #watcher: ((request: WatchedRequest) => void) | undefined;
   #failureWatcher: ((record: string) => void) | undefined;
   #calls = 0;
   #timeMs = Number.NaN;
@@ -219,6 +231,13 @@ export class Events {
   refusalEvent(event: RefusalEvent): void {
     const { door, peer, code, call } = event;
     this.metrics.counter('keyspan_refusals_total', { door, code }).value += 1;
+    if (door !== 'console') {
+      this.#watcher?.({
+        requestId: call?.requestId ?? randomUUID(),
+        action: call?.action ?? 'Request',
+        code,
+      });
+    }
     if (!call) return this.#write('client.refused', { door, peer, code });
     const time = this.#now();
     const record = refusalRecord({ ...call, door, peer, code }, toSecond(time));
@@ -267,8 +286,13 @@ export class Events {
   }
 
   /** Sets or removes the one function that sees every request. It must be quick and not throw. */
-  watchRequests(watcher: ((request: CompletedRequest) => void) | undefined): void {
+  watchRequests(watcher: ((request: WatchedRequest) => void) | undefined): void {
     this.#watcher = watcher;
+  }
+
+  /** set while a console is open, for calls that are counted there but not recorded */
+  get watcher(): ((request: WatchedRequest) => void) | undefined {
+    return this.#watcher;
   }
 
   /** Sets the one function that gets the record of each failed AWS request, as JSON. */
@@ -305,7 +329,8 @@ export class Events {
   }
 
   #countRequest(event: CompletedRequest): void {
-    this.#watcher?.(event);
+    // the tracer shows every PKCS #11 call, and not only those that are audited
+    if (event.door !== 'pkcs11') this.#watcher?.(event);
     const { door, action, code = 'ok', latencyMs, decideMs, hsmMs } = event;
     const series = this.#requestSeries(door, action, code);
     series.counter.value += 1;

@@ -1,5 +1,5 @@
 import { roundMs } from '../../audit/api-call.js';
-import type { CompletedRequest } from '../../audit/events.js';
+import type { WatchedRequest } from '../../audit/events.js';
 import { monotonic } from '../../core/clock.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -56,20 +56,25 @@ export class RequestSampler {
   #skipMax = 0;
   #countAtFrame = 0;
   #failoversWanted: number = LIMITS.console_samples_per_frame_max;
+  /** one failure among many successes must not be missed */
+  #errorsWanted: number = LIMITS.console_samples_per_frame_max;
 
   /** This runs for every request while a page is open, so most calls must only count. */
-  observe(request: CompletedRequest): void {
+  observe(request: WatchedRequest): void {
     const { hsm, hsmMs, attempts } = request;
     this.count += 1;
     if (request.code !== undefined) this.#failed += 1;
-    this.#durations.add(request.latencyMs);
+    const ms = request.latencyMs ?? hsmMs;
+    if (ms !== undefined) this.#durations.add(ms);
     if (attempts !== undefined && attempts.length > 1) {
       this.#failedOver += 1;
       if (this.#failoversWanted-- > 0) this.failovers = withNewest(this.failovers, sample(request));
       return;
     }
     if (hsm !== undefined && hsmMs !== undefined) this.#findDurations(hsm).add(hsmMs);
-    if (this.#requestsWanted > 0 && this.count > this.#skipUntil) {
+    if (request.code !== undefined && this.#errorsWanted-- > 0) {
+      this.requests = withNewest(this.requests, sample(request));
+    } else if (this.#requestsWanted > 0 && this.count > this.#skipUntil) {
       this.#skipUntil = this.count + Math.floor(Math.random() * this.#skipMax);
       this.#requestsWanted -= 1;
       this.requests = withNewest(this.requests, sample(request));
@@ -81,6 +86,7 @@ export class RequestSampler {
     this.#skipMax = (this.count - this.#countAtFrame) / LIMITS.console_samples_per_frame_max;
     this.#skipUntil = this.#countAtFrame = this.count;
     this.#requestsWanted = this.#failoversWanted = LIMITS.console_samples_per_frame_max;
+    this.#errorsWanted = LIMITS.console_samples_per_frame_max;
     return { latency: this.#durations.read(), failed: this.#failed, failedOver: this.#failedOver };
   }
 
@@ -95,15 +101,17 @@ export class RequestSampler {
   }
 }
 
-function sample(request: CompletedRequest): SampledRequest {
-  const { requestId: id, action, code, latencyMs } = request;
-  const attempts = listAttempts(request);
-  return { id, atMs: Date.now(), action, code, durationMs: roundMs(latencyMs), attempts };
+function sample(request: WatchedRequest): SampledRequest {
+  const { requestId: id, action, code, hsm, attempts: [first] = [] } = request;
+  const latencyMs = request.latencyMs ?? (first ? monotonic() - first.beganMs : request.hsmMs);
+  const attempts = listAttempts(request, latencyMs ?? 0);
+  const durationMs = latencyMs === undefined ? undefined : roundMs(latencyMs);
+  return { id, atMs: Date.now(), action, code, hsm, durationMs, attempts };
 }
 
 /** Attempts are recorded only after one has failed. Otherwise the request's timings describe it. */
-function listAttempts(request: CompletedRequest): SampledAttempt[] {
-  const { attempts, hsm, hsmMs, decideMs = 0, latencyMs } = request;
+function listAttempts(request: WatchedRequest, latencyMs: number): SampledAttempt[] {
+  const { attempts, hsm, hsmMs, decideMs = 0 } = request;
   const { beganMs = monotonic() - latencyMs } = request;
   if (attempts) {
     return attempts.map(({ hsm, code, beganMs: start, endedMs }) => ({

@@ -32,10 +32,17 @@ class Rate {
   }
 }
 
+function findRate(rates: WeakMap<Member, Rate>, member: Member): Rate {
+  const rate = rates.get(member) ?? new Rate();
+  rates.set(member, rate);
+  return rate;
+}
+
 interface Watch {
   readonly sampler: RequestSampler;
   readonly rate: Rate;
   readonly hsmRates: WeakMap<Member, Rate>;
+  readonly directRates: WeakMap<Member, Rate>;
   readonly expiry: NodeJS.Timeout;
 }
 
@@ -51,21 +58,20 @@ export class TrafficMeter {
   }
 
   read(): TrafficReading {
-    const { sampler, rate, hsmRates, expiry } = (this.#watch ??= this.#start());
+    const { sampler, rate, hsmRates, directRates, expiry } = (this.#watch ??= this.#start());
     expiry.refresh();
-    const hsms = this.#clusters.all.flatMap(({ members }) =>
-      members.map((member) => {
-        const hsmRate = hsmRates.get(member) ?? new Rate();
-        hsmRates.set(member, hsmRate);
-        const { id, supervisor } = member;
-        return [
-          id,
-          { rate: hsmRate.read(supervisor.requestCount), latency: sampler.readLatency(id) },
-        ] as const;
-      }),
-    );
+    const members = this.#clusters.all.flatMap((cluster) => cluster.members);
+    const hsms = members.map((member) => {
+      const { id, supervisor } = member;
+      const hsmRate = findRate(hsmRates, member).read(supervisor.requestCount);
+      return [id, { rate: hsmRate, latency: sampler.readLatency(id) }] as const;
+    });
+    // applications send these to an HSM themselves, and its own machine counts them
+    const direct = members
+      .filter(({ supervisor }) => !supervisor.isFar)
+      .reduce((sum, one) => sum + findRate(directRates, one).read(one.supervisor.directCount), 0);
     const { requests, failovers } = sampler;
-    const traffic = { ...sampler.endFrame(), rate: rate.read(sampler.count) };
+    const traffic = { ...sampler.endFrame(), rate: rate.read(sampler.count) + direct };
     return { traffic, requests, failovers, hsms: Object.fromEntries(hsms) };
   }
 
@@ -77,7 +83,13 @@ export class TrafficMeter {
       this.#watch = undefined;
     };
     const expiry = setTimeout(stop, LIMITS.console_linger_ms).unref();
-    return { sampler, rate: new Rate(), hsmRates: new WeakMap(), expiry };
+    return {
+      sampler,
+      rate: new Rate(),
+      hsmRates: new WeakMap(),
+      directRates: new WeakMap(),
+      expiry,
+    };
   }
 }
 

@@ -15,7 +15,7 @@ export interface Tracing {
 /** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */
 export function createTracing(
   clusters: ClusterSet,
-  { log, tests, faults }: DaemonContext,
+  { events, log, tests, faults }: DaemonContext,
 ): Tracing {
   const revokeDirectUse = (): void => {
     for (const { members } of clusters.all) {
@@ -23,7 +23,7 @@ export function createTracing(
     }
   };
   faults?.onArmed.push(() => faults.needsEveryCall && revokeDirectUse());
-  const tracer = new Tracer({ revokeDirectUse, log });
+  const tracer = new Tracer({ revokeDirectUse, events, log });
   let check: CloudHsmCheck | undefined;
   let unseenBefore = 0;
   return {

@@ -77,6 +77,8 @@ export class Supervisor {
   #reason: string | undefined;
   /** the arguments of the last `noteDirect` call */
   #direct: { readonly boot?: BootId | undefined; readonly count: number } = { count: 0 };
+  /** how many of `requestCount` were direct calls */
+  directCount = 0;
   /** the number of the start that `#reason` refers to */
   #explained = 0;
   #crashes = 0;
@@ -148,7 +150,9 @@ export class Supervisor {
    * started.
    */
   noteDirect(boot: BootId | undefined, count: number): void {
-    this.#requested += this.#direct.boot === boot ? count - this.#direct.count : count;
+    const added = this.#direct.boot === boot ? count - this.#direct.count : count;
+    this.#requested += added;
+    this.directCount += added;
     this.#direct = { boot, count };
   }
 

@@ -48,6 +48,8 @@ export abstract class HsmLink<Hsm extends WatchedHsm = WatchedHsm> implements Hs
   #failure: { readonly reason: string; readonly count: number } | undefined;
   #requested = 0;
   #direct: { readonly boot?: BootId | undefined; readonly count: number } = { count: 0 };
+  /** how many of `requestCount` were direct calls */
+  directCount = 0;
   #shown: HsmState | undefined;
   #isStarted = false;
   #wasUnreachable = false;
@@ -137,7 +139,9 @@ export abstract class HsmLink<Hsm extends WatchedHsm = WatchedHsm> implements Hs
   }
 
   noteDirect(boot: BootId | undefined, count: number): void {
-    this.#requested += this.#direct.boot === boot ? count - this.#direct.count : count;
+    const added = this.#direct.boot === boot ? count - this.#direct.count : count;
+    this.#requested += added;
+    this.directCount += added;
     this.#direct = { boot, count };
   }
 

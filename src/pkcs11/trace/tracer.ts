@@ -1,7 +1,8 @@
+import type { Events } from '../../audit/events.js';
 import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import { CKR, ckrName } from '../../core/pkcs11.js';
+import { CKR, ckrName, CKU } from '../../core/pkcs11.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
@@ -38,6 +39,7 @@ export interface RecordSource {
 interface TracerOptions {
   /** revokes all permits to call an HSM directly */
   readonly revokeDirectUse: () => void;
+  readonly events: Pick<Events, 'loginEvent' | 'watcher'>;
   readonly log: Logger;
 }
 
@@ -84,6 +86,11 @@ export class Tracer implements CallObserver, AsyncDisposable {
    */
   get needsEveryCall(): boolean {
     return this.#calls.hasReader || this.#listeners.size > 0;
+  }
+
+  /** whether programs under `--softhsm` must also report the calls that succeed */
+  get needsEveryRecord(): boolean {
+    return this.needsEveryCall || this.#options.events.watcher !== undefined;
   }
 
   /** the number of calls since the daemon started */
@@ -184,6 +191,24 @@ export class Tracer implements CallObserver, AsyncDisposable {
       else this.#keepRefusal(call);
     } else if (isError) this.#errors.add(call);
     for (const listener of this.#listeners) listener({ application, request, result, rv });
+    const code = isKept ? ckrName(rv) : undefined;
+    if (code && request.call === 'C_Login') this.#auditTokenLogin(application, request, code);
+    this.#options.events.watcher?.({
+      requestId: request.hsmCall?.requestId ?? `call-${this.#total}`,
+      action: nameFunction(request),
+      code: mayBeValueProbe(request, rv) ? undefined : code,
+      hsm: findHsm({ application, request, result, rv }),
+      hsmMs: request.hsmCall?.hsmMs,
+      attempts: request.hsmCall?.attempts,
+    });
+  }
+
+  /** A cluster records the logins of its users itself. */
+  #auditTokenLogin({ softHsm }: Application, { args }: ObservedRequest, code: string): void {
+    if (!softHsm) return;
+    const { label: token, hsm } = softHsm.findSession(args[0] as number) ?? {};
+    const role = args[1] === CKU.SO ? 'security-officer' : 'user';
+    this.#options.events.loginEvent({ token, hsm, role, code });
   }
 
   /** An application that stops reading attributes after a refused value needed that value. */

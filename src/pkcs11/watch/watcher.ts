@@ -63,7 +63,7 @@ export class Watcher implements RecordSource, Disposable {
     const mustAsk = hasHsmFaults() || faults?.needsEveryCall === true || isAway;
     this.#control.setFlags(
       WATCH.RUNNING |
-        (tracer.needsEveryCall ? WATCH.EVERY_CALL : 0) |
+        (tracer.needsEveryRecord ? WATCH.EVERY_CALL : 0) |
         (tracer.hasListener ? WATCH.CHECK : 0) |
         (mustAsk ? WATCH.ASK : 0),
     );

@@ -33,6 +33,8 @@ export interface LiveCluster extends Omit<ClusterStatus, 'hsms'> {
   readonly isOwn: boolean;
   /** whether KMS keeps its own keys in it, which is also true of another region's cluster */
   readonly isForKms: boolean;
+  /** the name of the custom key store that it backs */
+  readonly keyStore?: string | undefined;
   readonly zones: readonly string[];
   readonly hsms: readonly LiveHsm[];
 }
@@ -62,7 +64,9 @@ export interface SampledRequest {
   readonly id: string;
   readonly atMs: number;
   readonly action: string;
-  readonly durationMs: number;
+  readonly hsm?: string | undefined;
+  /** absent if it was not timed */
+  readonly durationMs?: number | undefined;
   /** absent after a success */
   readonly code?: string | undefined;
   readonly attempts: readonly SampledAttempt[];

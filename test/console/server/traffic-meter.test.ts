@@ -4,7 +4,7 @@ import { addReadings, TrafficMeter } from '../../../src/console/server/traffic-m
 /** The reading of a daemon that has served one request on an HSM. */
 function read(hsm: string, latencyMs: number, code?: string) {
   let observe;
-  const members = ['a', 'b'].map((id) => ({ id, supervisor: { requestCount: 0 } }));
+  const members = ['a', 'b'].map((id) => ({ id, supervisor: { requestCount: 0, directCount: 0 } }));
   const events = { watchRequests: (watcher) => (observe = watcher) };
   const meter = new TrafficMeter(events, { all: [{ members }] } as never);
   meter.read();

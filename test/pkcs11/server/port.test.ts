@@ -22,7 +22,7 @@ async function openPort(given: { secret?: string | undefined; profile?: Profile 
   const version = readVersion();
   const endpoint = new P11Endpoint({
     clusters: () => [],
-    observer: new Tracer({ revokeDirectUse: () => undefined, log }),
+    observer: new Tracer({ revokeDirectUse: () => undefined, events: {} as Events, log }),
     events: {} as Events,
     log,
     version,

@@ -70,13 +70,13 @@ const Waterfall = ({ request }: { request: SampledRequest }) => (
       <span class="muted">{formatTime(request.atMs)} UTC</span>
       <span class="outcome">
         <Mark tone={request.code ? 'bad' : 'yes'}>
-          {request.code ?? 'Succeeded'} after {formatMs(request.durationMs)}
+          {request.code ?? 'Succeeded'} after {formatMs(request.durationMs ?? 0)}
         </Mark>
       </span>
     </div>
     <ol>
       {request.attempts.map((attempt, at) => (
-        <Attempt key={at} attempt={attempt} totalMs={request.durationMs} />
+        <Attempt key={at} attempt={attempt} totalMs={request.durationMs ?? 0} />
       ))}
     </ol>
   </li>

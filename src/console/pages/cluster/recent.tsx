@@ -27,13 +27,24 @@ const COLUMNS: readonly Column<SampledRequest>[] = [
   {
     title: 'Action',
     class: 'fill',
-    cell: ({ action, code }) => (code ? <Mark tone="bad">{action} failed</Mark> : action),
+    cell: ({ action, code }) =>
+      code ? (
+        <Mark tone="bad">
+          {action}: {code}
+        </Mark>
+      ) : (
+        action
+      ),
   },
   {
     title: 'Served by',
-    cell: ({ attempts: [first] }) => (first ? <HsmName id={first.hsm} /> : '–'),
+    cell: ({ attempts: [first], hsm = first?.hsm }) => (hsm ? <HsmName id={hsm} /> : '–'),
   },
-  { title: 'Time', class: 'end', cell: ({ durationMs }) => formatMs(durationMs) },
+  {
+    title: 'Time',
+    class: 'end',
+    cell: ({ durationMs }) => (durationMs === undefined ? '–' : formatMs(durationMs)),
+  },
 ];
 
 export const RecentRequests = ({ requests }: { requests: readonly SampledRequest[] }) => (
