@@ -94,6 +94,13 @@ export const PAGES: readonly [PageEntry, ...PageEntry[]] = [
     load: async () => (await import('./trace/trace-page.js')).TracePage,
   },
   {
+    path: 'faults',
+    title: 'Faults',
+    group: 'Applications',
+    icon: 'M9 1.5L3.5 9H8l-1 5.5L12.5 7H8z',
+    load: async () => (await import('./faults/faults-page.js')).FaultsPage,
+  },
+  {
     path: 'audit',
     title: 'Audit log',
     group: 'Installation',

@@ -82,6 +82,9 @@ export class LiveView {
       return state ? [{ ...hsm, state, rate: 0, ...(state === 'ACTIVE' && loads[hsm.id]) }] : [];
     });
     const zones = new Set([...Object.keys(cluster.record.subnets), ...hsms.map(({ az }) => az)]);
-    return [{ ...status, isForKms: cluster.holdsKmsKeys, zones: [...zones].sort(), hsms }];
+    const keyStore = this.#status?.keyStores?.find((one) => one.cluster === status.id)?.name;
+    return [
+      { ...status, isForKms: cluster.holdsKmsKeys, keyStore, zones: [...zones].sort(), hsms },
+    ];
   }
 }

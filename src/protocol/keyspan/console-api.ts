@@ -25,6 +25,7 @@ import { USER_VIEWS, type UserViewResults } from './user-views.js';
  */
 export const READING_ACTIONS = [
   'BackupList',
+  'FaultList',
   'KeyFind',
   'KeyList',
   'KeyShow',
@@ -41,6 +42,8 @@ export const BUTTON_ACTIONS = [
   'ClockAdvance',
   'ClockReset',
   'ClusterActivate',
+  'FaultAdd',
+  'FaultClear',
   'HsmAdd',
   'HsmKill',
   'HsmPause',

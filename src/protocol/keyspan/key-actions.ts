@@ -68,6 +68,7 @@ export interface KeySummary {
   readonly created: string;
   /** the id of its custom key store */
   readonly keyStore?: string | undefined;
+  readonly keyStoreName?: string | undefined;
   readonly deletionDate?: string | undefined;
 }
 

@@ -144,7 +144,7 @@ describe('initialization', () => {
   test('the commands do the same, and the page follows them', async () => {
     await tab.go('initialization');
     const { ClusterId: cluster } = JSON.parse(await runCommandOf('Create the cluster')).Cluster;
-    await link(cluster).click();
+    await tab.page.getByRole('link', { name: cluster }).first().click();
     await runCommandOf('Create the HSM');
     expect((await runCommandOf('Verify the certificates')).match(/: OK$/gm)).toHaveLength(2);
     for (const title of ['Sign the CSR', 'Initialize the cluster']) {

@@ -12,6 +12,63 @@ let tab: ConsolePage;
 
 beforeAll(() => void ({ scene, tab } = suite));
 
+describe('a key', () => {
+  test("has its aliases, tags, description and rotation edited, by button or by the button's command", async () => {
+    const show = () => scene.json('keyspan key show filler-7 --json');
+    await tab.go('keys?key=alias/filler-7');
+    await tab.field('New alias').fill('second');
+    await tab.press('Add the alias');
+    expect((await show()).aliases).toContain('alias/second');
+    await runCommandOf('Remove alias/second');
+    await tab.field('Setting').selectOption('Tags');
+    await tab.field('Tag name').fill('-team');
+    await tab.field('Tag value').fill('a b');
+    await runCommandOf('Set the tag');
+    expect((await show()).tags).toEqual({ '-team': 'a b' });
+    await tab.button('Remove -team=a b').waitFor();
+    await tab.expectAccessible();
+    await tab.press('Remove -team=a b');
+    await tab.field('Setting').selectOption('Description');
+    await tab.field('New description').fill('For letters');
+    await tab.press('Save the description');
+    await tab.field('Setting').selectOption('Rotation');
+    await tab.field('Days between rotations').fill('100');
+    await tab.press('Rotate automatically');
+    await tab.press('Remove every 100 days');
+    const { aliases, tags, description, rotation } = await show();
+    expect([aliases, tags, description, rotation]).toEqual([
+      ['alias/filler-7'],
+      {},
+      'For letters',
+      undefined,
+    ]);
+  });
+});
+
+test('a fault is added, seen firing, and cleared', async () => {
+  await tab.go('faults');
+  await tab.field('Action').fill('kms:Decript');
+  await tab.button('Add the fault').click();
+  const alert = tab.page.getByRole('alert');
+  await tab.sees('Did you mean', alert);
+  expect(await alert.innerText()).not.toMatch(/Keyspan[A-Z]|FaultAdd/);
+  await tab.field('Action').fill('kms:GenerateRandom');
+  await tab.press('Add the fault');
+  await tab.sees('Armed', tab.panel('Injected faults'));
+  await expect(run('keyspan call GenerateRandom \'{"NumberOfBytes":1}\'')).resolves.toContain(
+    'Plaintext',
+  );
+  await tab.sees('Used up', tab.panel('Injected faults'));
+  await tab.field('Target').selectOption((await listHsms())[0] ?? '');
+  await tab.field('Operation').fill('sign');
+  await tab.field('Effect').selectOption('crash');
+  await runCommandOf('Add the fault');
+  await tab.sees('kills the process', tab.panel('Injected faults'));
+  await tab.expectAccessible();
+  await tab.press('Clear all');
+  expect(await scene.json('keyspan fault list --json')).toEqual([]);
+});
+
 describe('keys', () => {
   const rows = (): Locator => tab.page.locator('tbody tr');
   const names = (): Promise<string[]> => rows().getByRole('link').allInnerTexts();

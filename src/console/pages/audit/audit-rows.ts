@@ -91,9 +91,9 @@ function describeCall(record: AuditRecord, name: NameResource): AuditRow {
 function describeEvent(record: AuditRecord, name: NameResource): AuditRow {
   const fields = record as Readonly<Record<string, string | undefined>>;
   const { event = '', time = '', principal, user, action, step, to, code, reason, hsm } = fields;
-  const { resource, target, key, cluster } = fields;
+  const { resource, target, key, cluster, token } = fields;
   const caller = event === 'operator.action' ? 'operator' : (principal ?? user ?? '');
-  const subject = name(resource ?? target ?? key ?? cluster ?? '');
+  const subject = name(resource ?? target ?? key ?? cluster ?? token ?? '');
   // the action itself has a record of its own, so this one is told apart from it
   const isButton = event === 'console.action';
   return {

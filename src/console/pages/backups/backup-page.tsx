@@ -4,6 +4,7 @@ import { Choice, useField } from '../components/fields.js';
 import { Details, Notice, Page, Panel } from '../components/layout.js';
 import { Status } from '../components/status.js';
 import { formatDateTime } from '../state/format.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { link } from '../state/route.js';
 import { createFromBackup, deleteBackup, undeleteBackup } from './backup-actions.js';
@@ -11,11 +12,7 @@ import { createFromBackup, deleteBackup, undeleteBackup } from './backup-actions
 /** The cluster that a backup was taken of. */
 export function Source({ id }: { id: string }) {
   if (clusters.value.some((one) => one.id === id)) {
-    return (
-      <a class="mono" href={link('cluster', { id })}>
-        {id}
-      </a>
-    );
+    return <a href={link('cluster', { id })}>{nameCluster(id)}</a>;
   }
   // an imported backup's cluster never existed here
   return (

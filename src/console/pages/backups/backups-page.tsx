@@ -10,6 +10,7 @@ import { Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { formatRegion } from '../state/callers.js';
 import { formatDateTime } from '../state/format.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
@@ -102,7 +103,12 @@ function CreateBackup({ onDone }: { onDone: () => void }) {
       {cluster ? (
         <ActionForm submit="Take the backup" action={createBackup(cluster)} onDone={onDone}>
           <div class="toolbar">
-            <Choice label="Cluster" choices={active} {...field} value={cluster} />
+            <Choice
+              label="Cluster"
+              choices={active.map((id) => [id, nameCluster(id)])}
+              {...field}
+              value={cluster}
+            />
           </div>
         </ActionForm>
       ) : (

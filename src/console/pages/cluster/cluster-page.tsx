@@ -4,6 +4,7 @@ import { Empty, Notice, Page, Tabs } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
 import { Mark, Status } from '../components/status.js';
 import { FailedStores } from '../components/failed-stores.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { frame } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
@@ -52,7 +53,11 @@ export function ClusterPage() {
       {clusters.length > 1 && (
         <Tabs
           label="Clusters"
-          tabs={clusters.map(({ id }) => [id, link('cluster', { id }), id === cluster.id])}
+          tabs={clusters.map(({ id }) => [
+            nameCluster(id),
+            link('cluster', { id }),
+            id === cluster.id,
+          ])}
         />
       )}
       {cluster.nextStep && (
@@ -98,10 +103,11 @@ const Badges = ({ cluster: { id, state, mtlsEnforced } }: { cluster: LiveCluster
   </>
 );
 
-const describe = ({ id, region, isOwn }: LiveCluster) => (
+const describe = ({ id, region, isForKms, keyStore }: LiveCluster) => (
   <>
     <span class="mono">{id}</span> in {region}
-    {isOwn && ', which holds the keys of KMS'}
+    {isForKms && ', which holds the keys of KMS'}
+    {keyStore !== undefined && `, which backs the key store ${keyStore}`}
   </>
 );
 

@@ -6,7 +6,7 @@ import { CurrentForm, FormButtons } from './form-buttons.js';
 
 interface ActionProps<T> {
   readonly action: Action<T>;
-  readonly onDone?: (result: T) => void;
+  readonly onDone?: ((result: T) => void) | undefined;
   /** why it cannot be used now */
   readonly blocked?: string | false | undefined;
 }

@@ -68,11 +68,22 @@ export const Notice = (props: { tone: Tone; role?: 'alert' | 'status'; children:
   </div>
 );
 
+/** An AWS error keeps its name, which programs see too. Keyspan's own names are left out. */
+function formatError({ code, message }: ApiError): string {
+  const text = code === 'ValidationException' ? message.replace(/^[A-Z]\w+: /, '') : message;
+  const sentence = text.replace(
+    /^(?:an?|no|the|there|this) /,
+    (word) => word.charAt(0).toUpperCase() + word.slice(1),
+  );
+  const isInternal = /^(?:Keyspan|Hsm|Vault|Store|Validation|InternalFailure)/.test(code);
+  return isInternal && sentence ? sentence : `${sentence} (${code})`;
+}
+
 /** Shows nothing without an error. */
 export const ErrorNotice = ({ error }: { error: ApiError | undefined }) =>
   error ? (
     <Notice tone="bad" role="alert">
-      <strong>{error.code}</strong> {error.message}
+      {formatError(error)}
     </Notice>
   ) : null;
 

@@ -1,6 +1,7 @@
 import { Page, Tabs } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { Steps } from './steps.js';
@@ -12,7 +13,7 @@ export function InitializationPage() {
     return <ClusterNotFound id={chosen} />;
   const cluster = customers.find(({ id }) => id === chosen);
   const tabs = customers.map(
-    ({ id }) => [id, link('initialization', { cluster: id }), id === chosen] as const,
+    ({ id }) => [nameCluster(id), link('initialization', { cluster: id }), id === chosen] as const,
   );
   const summary = (
     <>

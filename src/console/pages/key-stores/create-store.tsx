@@ -3,6 +3,7 @@ import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Empty, Panel } from '../components/layout.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters, frame, type Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
@@ -63,7 +64,12 @@ function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: rea
     >
       <div class="fields">
         {nameField}
-        <Choice label="Cluster" choices={free.map(({ id }) => id)} {...chosen} value={cluster.id} />
+        <Choice
+          label="Cluster"
+          choices={free.map(({ id }) => [id, nameCluster(id)])}
+          {...chosen}
+          value={cluster.id}
+        />
         {needsUser && (
           <TextField label="Password of the admin" type="password" required {...admin} />
         )}
@@ -89,7 +95,8 @@ const NoFreeCluster = () => (
     title="No cluster is available"
     action={<a href={link('initialization')}>Initialize a cluster</a>}
   >
-    Each CloudHSM key store needs an active cluster of your own, with HSMs in two zones.
+    Each CloudHSM key store needs an active cluster of your own, with HSMs in two zones.{' '}
+    <code>keyspan key-store create NAME</code> creates both at once.
   </Empty>
 );
 
@@ -106,8 +113,8 @@ function ExternalForm({ name, nameField, onDone }: FormProps) {
     >
       {fields}
       <p class="muted">
-        For Keyspan's own proxy, start it with <code>keyspan up --xks-port PORT</code>, and get a
-        file with <code>keyspan xks credential create -o xks.json</code>.
+        For Keyspan's own proxy, run <code>keyspan restart --xks-port PORT</code>, and get a file
+        with <code>keyspan xks credential create -o xks.json</code>.
       </p>
     </ActionForm>
   );

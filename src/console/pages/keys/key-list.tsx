@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { printableName } from '../../../core/text/printable-text.js';
 import type { ConsoleRequest } from '../../../protocol/keyspan/console-api.js';
 import type { KeySummary } from '../../../protocol/keyspan/key-actions.js';
 import { KeyName } from '../components/key-name.js';
@@ -12,7 +13,7 @@ import { formatDate, plural } from '../state/format.js';
 import { readOrder } from '../state/list-view.js';
 import { installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
-import { params } from '../state/route.js';
+import { link, params } from '../state/route.js';
 import { CreateKey } from './create-key.js';
 
 type Field = NonNullable<ConsoleRequest<'KeyList'>['order']>['by'];
@@ -21,6 +22,7 @@ const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
   { title: 'Key', field: 'name', cell: (key) => <KeyName {...key} /> },
   { title: 'State', field: 'state', cell: ({ state }) => <Status state={state} /> },
   { title: 'Spec', field: 'spec', class: 'wide mono', cell: ({ spec }) => spec },
+  { title: 'Key store', class: 'wide', cell: (key) => <KeyStoreName {...key} /> },
   {
     title: 'Description',
     field: 'description',
@@ -46,6 +48,13 @@ const COLUMNS: readonly (Column<KeySummary> & { field?: Field })[] = [
     cell: (key) => formatDate(key.created),
   },
 ];
+
+const KeyStoreName = ({ keyStore, keyStoreName }: KeySummary) =>
+  keyStore ? (
+    <a href={link('key-stores', { id: keyStore })}>{printableName(keyStoreName ?? keyStore)}</a>
+  ) : (
+    <>–</>
+  );
 
 export function KeyList({ tabs }: { tabs: ComponentChildren }) {
   const [isCreating, setCreating] = useState(false);

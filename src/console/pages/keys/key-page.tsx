@@ -13,6 +13,7 @@ import { formatDateTime, indentPolicy, shortenArn } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { sh } from '../state/shell-words.js';
+import { EditKey } from './edit-key.js';
 import { Materials } from './materials.js';
 import { TryKey } from './try-key.js';
 
@@ -34,6 +35,7 @@ export function KeyPage({ reference }: { reference: string }) {
             <Overview details={key} />
             <TryKey details={key} />
           </div>
+          {key.manager !== 'AWS' && <EditKey key={key.arn} details={key} />}
           <Materials details={key} />
           <div class="columns">
             <Panel
@@ -119,7 +121,12 @@ function Overview({ details: key }: { details: KeyDetails }) {
           ['Spec', <code>{key.spec}</code>],
           ['Usage', <code>{key.usage}</code>],
           ['Origin', <code>{key.origin}</code>],
-          ['Key store', keyStore && <a href={link('key-stores', { id: keyStore })}>{keyStore}</a>],
+          [
+            'Key store',
+            keyStore && (
+              <a href={link('key-stores', { id: keyStore })}>{key.keyStoreName ?? keyStore}</a>
+            ),
+          ],
           ['Managed by', key.manager === 'AWS' && 'AWS'],
           ['Multi-Region', key.multiRegion && 'Yes'],
           ['Created', `${formatDateTime(key.created)} UTC`],

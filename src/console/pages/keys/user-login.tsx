@@ -4,6 +4,7 @@ import { Choice, TextField, useField } from '../components/fields.js';
 import { Empty, Panel } from '../components/layout.js';
 import { defineAction } from '../state/actions.js';
 import { cloudhsmCli, type HsmUser } from '../state/callers.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
@@ -44,7 +45,12 @@ export function UserLogin() {
         onDone={({ session }) => (login.value = { user, session })}
       >
         <div class="fields">
-          <Choice label="Cluster" choices={active} {...clusterField} value={cluster} />
+          <Choice
+            label="Cluster"
+            choices={active.map((id) => [id, nameCluster(id)])}
+            {...clusterField}
+            value={cluster}
+          />
           <TextField label="User" required suggestions={names ?? []} {...name} />
           <TextField label="Password" required type="password" {...password} />
         </div>

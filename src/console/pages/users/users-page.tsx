@@ -6,6 +6,7 @@ import { NewButton } from '../components/new-button.js';
 import { ClusterNotFound, NotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import type { Column } from '../components/table.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters, type Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
@@ -58,7 +59,11 @@ function ClusterUsers({ cluster, all }: { cluster: Cluster; all: readonly Cluste
       {all.length > 1 && (
         <Tabs
           label="Clusters"
-          tabs={all.map(({ id }) => [id, link('users', { cluster: id }), id === cluster.id])}
+          tabs={all.map(({ id }) => [
+            nameCluster(id),
+            link('users', { cluster: id }),
+            id === cluster.id,
+          ])}
         />
       )}
       <ErrorNotice error={error} />

@@ -1,0 +1,145 @@
+import { ALIAS_RULE, toAliasName } from '../../../protocol/aws/key-creation.js';
+import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
+import { ActionButton, ActionForm } from '../components/action-button.js';
+import { Choice, TextField, useField } from '../components/fields.js';
+import { Panel } from '../components/layout.js';
+import type { Action } from '../state/actions.js';
+import { callerAt, kmsAction } from '../state/callers.js';
+import { link } from '../state/route.js';
+import { sh } from '../state/shell-words.js';
+
+interface Props {
+  readonly details: KeyDetails;
+}
+
+/** @param operand the last word of the command, which may look like an option */
+function change(
+  key: KeyDetails,
+  [action, params]: [string, object],
+  words: string,
+  operand?: string,
+): Action {
+  const { command, run } = kmsAction(action, params, callerAt(key), `keyspan key ${words}`);
+  const last =
+    operand === undefined ? '' : (operand.startsWith('-') ? ' --' : '') + sh` ${operand}`;
+  return { command: command + last, run };
+}
+
+export function EditKey({ details }: Props) {
+  const part = useField('Aliases');
+  const Form = FORMS[part.value as keyof typeof FORMS];
+  return (
+    <Panel title="Edit">
+      <div class="toolbar">
+        <Choice label="Setting" choices={Object.keys(FORMS)} {...part} />
+      </div>
+      <Form details={details} />
+    </Panel>
+  );
+}
+
+const Removals = (props: {
+  items: readonly (readonly [string, Action])[];
+  onDone?: () => void;
+}) => (
+  <ul class="copies">
+    {props.items.map(([name, action]) => (
+      <li key={name}>
+        <code>{name}</code>
+        <ActionButton class="quiet" label={`Remove ${name}`} action={action} onDone={props.onDone}>
+          Remove
+        </ActionButton>
+      </li>
+    ))}
+  </ul>
+);
+
+function Aliases({ details: key }: Props) {
+  const field = useField();
+  const typed = field.value.trim();
+  const name = toAliasName(typed);
+  const params = { AliasName: name, TargetKeyId: key.arn };
+  const remove = (AliasName: string) =>
+    [AliasName, change(key, ['DeleteAlias', { AliasName }], 'alias remove', AliasName)] as const;
+  // the address may name the key by the alias that is gone
+  const stay = (): void => location.replace(link('keys', { key: key.arn }));
+  return (
+    <ActionForm
+      submit="Add the alias"
+      action={change(key, ['CreateAlias', params], `alias add ${key.id}`, name ?? 'NAME')}
+      blocked={typed !== '' && !name && `An alias must be ${ALIAS_RULE}.`}
+      onDone={() => field.onInput('')}
+    >
+      {key.aliases.length > 0 && <Removals items={key.aliases.map(remove)} onDone={stay} />}
+      <div class="fields">
+        <TextField label="New alias" required {...field} />
+      </div>
+    </ActionForm>
+  );
+}
+
+function Tags({ details: key }: Props) {
+  const [name, value] = [useField(), useField()];
+  const params = { KeyId: key.arn, Tags: [{ TagKey: name.value, TagValue: value.value }] };
+  const items = Object.entries(key.tags).map(([tag, text]) => {
+    const request = { KeyId: key.arn, TagKeys: [tag] };
+    return [
+      `${tag}=${text}`,
+      change(key, ['UntagResource', request], `untag ${key.id}`, tag),
+    ] as const;
+  });
+  return (
+    <ActionForm
+      submit="Set the tag"
+      action={change(key, ['TagResource', params], `tag ${key.id}`, `${name.value}=${value.value}`)}
+      onDone={() => [name, value].forEach((field) => field.onInput(''))}
+    >
+      {items.length > 0 && <Removals items={items} />}
+      <div class="fields">
+        <TextField label="Tag name" required {...name} />
+        <TextField label="Tag value" {...value} />
+      </div>
+    </ActionForm>
+  );
+}
+
+function Description({ details: key }: Props) {
+  const field = useField(key.description);
+  const params = { KeyId: key.arn, Description: field.value };
+  return (
+    <ActionForm
+      submit="Save the description"
+      action={change(key, ['UpdateKeyDescription', params], `description ${key.id}`, field.value)}
+    >
+      <TextField label="New description" {...field} />
+    </ActionForm>
+  );
+}
+
+function Rotation({ details: key }: Props) {
+  const days = useField(String(key.rotation?.periodDays ?? 365));
+  const params = { KeyId: key.arn, RotationPeriodInDays: Number(days.value) };
+  const canRotate = key.spec === 'SYMMETRIC_DEFAULT' && key.origin === 'AWS_KMS';
+  if (!canRotate) {
+    return <p class="muted">KMS rotates only symmetric encryption keys whose material it made.</p>;
+  }
+  const off = change(key, ['DisableKeyRotation', { KeyId: key.arn }], `rotate ${key.id} --off`);
+  return (
+    <ActionForm
+      submit="Rotate automatically"
+      action={change(
+        key,
+        ['EnableKeyRotation', params],
+        sh`rotate ${key.id} --every ${days.value}`,
+      )}
+      blocked={!/^\d+$/.test(days.value) && 'Enter a whole number.'}
+    >
+      {key.rotation && <Removals items={[[`every ${key.rotation.periodDays} days`, off]]} />}
+      <div class="fields">
+        <TextField label="Days between rotations" {...days} />
+      </div>
+    </ActionForm>
+  );
+}
+
+const FORMS = { Aliases, Tags, Description, Rotation };
