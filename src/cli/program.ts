@@ -23,7 +23,11 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   const program = await loadProgram(args);
   exitOnOutputError(() => program.outcome.code);
   let current: AnyCommand = program;
-  Object.assign(errorStyle, { json: hasFlag(args, '--json'), command: program.name() });
+  Object.assign(errorStyle, {
+    json: hasFlag(args, '--json'),
+    command: program.name(),
+    home: undefined,
+  });
   const [first = 'help', ...words] = args.filter((arg) => arg !== '--all');
   if (args.length > 0 && first === 'help' && !words.some((word) => word.startsWith('-'))) {
     return (await import('./help/usage-error.js')).printHelp(program, words);
@@ -45,6 +49,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
       await reportUsageError(error, current, () => loadProgram([]));
       return EXIT.usage;
     }
+    errorStyle.home = current.optsWithGlobals<{ home?: string }>().home;
     printError(error);
     return getExitCode(error);
   }
@@ -130,7 +135,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
  * If the command line names a known command, only its noun is loaded, because loading all of them
  * takes longer than most commands take to run.
  */
-async function loadProgram(args: readonly string[]): Promise<Command> {
+export async function loadProgram(args: readonly string[]): Promise<Command> {
   const isShared = (word: string, at: number): boolean =>
     /^--(?:json$|home$|home=)/.test(word) || args[at - 1] === '--home';
   const first = args.find((word, at) => !isShared(word, at));

@@ -82,7 +82,10 @@ export class InstallationSnapshots implements AsyncDisposable {
     return this.#turns.run(async () => {
       if (this.#taken.size >= LIMITS.snapshots_max) {
         const message = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
-        throw new KeyspanError('KeyspanRefused', `${message} Delete one: keyspan snapshot delete`);
+        throw new KeyspanError(
+          'KeyspanRefused',
+          `${message} Delete one: keyspan snapshot delete ID`,
+        );
       }
       const clusters = await this.#servingClusters();
       await this.#options.kms.write();

@@ -52,11 +52,24 @@ function toSentence(message: string): string {
   return /[.?!]$/.test(opened) ? opened : `${opened}.`;
 }
 
-/** @param command the words of the command that failed, such as `keyspan hsm kill` */
+/** Without the `--home` of the command that failed, advice would reach another installation. */
+function addHome(text: string, home: string | undefined): string {
+  if (home === undefined) return text;
+  const word = /^[\w@%+=:,./-]+$/.test(home) ? home : `'${home.replaceAll("'", `'\\''`)}'`;
+  return text.replaceAll(/`keyspan (?!run |check |drill )([^`]+)`/g, (whole, words: string) =>
+    /--(?:home|help)\b/.test(words) ? whole : `\`keyspan --home ${word} ${words}\``,
+  );
+}
+
+/**
+ * @param command the words of the command that failed, such as `keyspan hsm kill`
+ * @param home its `--home`
+ */
 export function formatError(
   error: unknown,
   { code, message }: { readonly code: string; readonly message: string },
   command: string,
+  home?: string,
 ): string {
   const sentence = toSentence(message || (isErrorCode(code) ? ERRORS[code] : code));
   const hint =
@@ -64,7 +77,8 @@ export function formatError(
     HINTS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1] ??
     findGeneralHint(code, command);
   const name = code.startsWith('Keyspan') ? '' : ` (${code})`;
-  return `Error: ${printable(sentence + name)}\nHint: ${printable(hint)}`;
+  const show = (text: string): string => printable(addHome(text, home));
+  return `Error: ${show(sentence + name)}\nHint: ${show(hint)}`;
 }
 
 function findGeneralHint(code: string, command: string): string {

@@ -126,7 +126,10 @@ export function handleUncaughtErrors(): void {
 }
 
 /** How errors are printed: whether `--json` was given, and the command that hints refer to. */
-export const errorStyle = { json: false, command: 'keyspan' };
+export const errorStyle: { json: boolean; command: string; home?: string | undefined } = {
+  json: false,
+  command: 'keyspan',
+};
 
 /** Whether a person is reading the errors. */
 export const isErrorForPeople = (): boolean => process.stderr.isTTY && !errorStyle.json;
@@ -137,7 +140,8 @@ export const isErrorForPeople = (): boolean => process.stderr.isTTY && !errorSty
  */
 export function printError(error: unknown): void {
   const described = describeError(error);
-  if (isErrorForPeople()) note(formatError(error, described.error, errorStyle.command));
+  if (isErrorForPeople())
+    note(formatError(error, described.error, errorStyle.command, errorStyle.home));
   else note(JSON.stringify(described));
   if (readVariable('KEYSPAN_DEBUG') === undefined || !(error instanceof Error)) return;
   note(error.stack ?? '');

@@ -103,7 +103,7 @@ async function findKeyStore(options: CreateOptions): Promise<object> {
 
 function describeCreator(options: CreateOptions): KeyCreator {
   const account = findAccount(options);
-  const hint = 'Add it with `keyspan key alias add`, or use `keyspan key delete`.';
+  const hint = 'Add it with `keyspan key alias add KEY NAME`, or use `keyspan key delete KEY`.';
   return {
     callKms: (action, params) =>
       callKms(options, action, params).catch((error: unknown) => {

@@ -123,7 +123,7 @@ function faults(count: number | undefined): Finding[] {
 function tokens(all: readonly TokenStatus[]): Finding[] {
   if (all.length === 0) {
     return [
-      fine('the softhsm profile has no tokens yet', 'Create one: keyspan up --token LABEL:PIN'),
+      fine('the softhsm profile has no tokens yet', 'Create one: keyspan token create LABEL'),
     ];
   }
   const count = all.length === 1 ? '1 token' : `${all.length} tokens`;
