@@ -60,7 +60,7 @@ test('a fault is added, seen firing, and cleared', async () => {
   );
   await tab.sees('Used up', tab.panel('Injected faults'));
   await tab.field('Target').selectOption((await listHsms())[0] ?? '');
-  await tab.field('Operation').fill('sign');
+  await tab.field('Operation').fill('insert');
   await tab.field('Effect').selectOption('crash');
   await runCommandOf('Add the fault');
   await tab.sees('kills the process', tab.panel('Injected faults'));

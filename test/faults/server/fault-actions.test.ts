@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
 import type { FaultRule } from '../../../src/core/faults/fault-rules.js';
+import { CallFaults } from '../../../src/faults/server/call-faults.js';
 import {
   isFaultAction,
   performFault,
@@ -27,6 +28,9 @@ const control: FaultControl = {
   list: async () => [{ ...RULE, id: 3, seen: 0, hsm: 'next' }],
   clear: async () => void calls.push('clear'),
 };
+const createFaults = (options: { isForTests: boolean }): CallFaults =>
+  new CallFaults({ events: { faultEvent: () => undefined }, isFollower: false, ...options });
+const application = createFaults({ isForTests: true });
 beforeEach(() => {
   calls.length = 0;
 });
@@ -38,7 +42,7 @@ test('only AddFault, ListFaults and ClearFaults are fault actions', () => {
 
 describe('the account root', () => {
   const perform = (action: string, params: unknown = {}): ReturnType<typeof performFault> =>
-    performFault(control, root, { action, params });
+    performFault(control, root, { action, params }, application);
 
   test('adds, lists and clears faults', async () => {
     expect(await perform('AddFault', { Hsm: 'next', Rule: RULE })).toEqual({ Id: 1 });
@@ -67,12 +71,20 @@ describe('the account root', () => {
 });
 
 test.each(['AddFault', 'ListFaults', 'ClearFaults'])(
-  '%s is refused for other principals',
+  '%s is refused for other principals, and without --faults',
   async (action) => {
     const user = parsePrincipal('arn:aws:iam::123456789012:user/alice');
     const params = { Hsm: 'next', Rule: RULE };
-    await expectCode(performFault(control, user, { action, params }), 'AccessDeniedException');
-    const off = performFault(undefined, root, { action, params });
+    await expectCode(
+      performFault(control, user, { action, params }, application),
+      'AccessDeniedException',
+    );
+    const off = performFault(
+      control,
+      root,
+      { action, params },
+      createFaults({ isForTests: false }),
+    );
     await expectCode(off, 'UnsupportedOperationException');
     expect(calls).toEqual([]);
   },

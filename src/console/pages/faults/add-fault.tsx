@@ -19,7 +19,11 @@ const TARGETS = {
     calls: 'C_Sign C_Decrypt C_Encrypt C_Login C_OpenSession',
     errors: CKR,
   },
-  hsm: { label: 'Operation', calls: '* encrypt decrypt sign insert', errors: 'CKR_DEVICE_ERROR' },
+  hsm: {
+    label: 'Operation',
+    calls: '* encrypt decrypt data-key insert login',
+    errors: 'CKR_DEVICE_ERROR',
+  },
 } as const;
 
 const EFFECTS = [
