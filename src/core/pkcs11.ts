@@ -49,6 +49,7 @@ export const CKF = {
   OS_LOCKING_OK: 0x02,
   RW_SESSION: 0x02,
   SERIAL_SESSION: 0x04,
+  ASYNC_SESSION: 0x08,
   RNG: 0x01,
   WRITE_PROTECTED: 0x02,
   LOGIN_REQUIRED: 0x04,
@@ -66,6 +67,7 @@ export const CKA = {
   TOKEN: 0x001,
   PRIVATE: 0x002,
   LABEL: 0x003,
+  UNIQUE_ID: 0x004,
   APPLICATION: 0x010,
   VALUE: 0x011,
   OBJECT_ID: 0x012,
@@ -129,6 +131,10 @@ export const CKA = {
   MECHANISM_TYPE: 0x500,
   PROFILE_ID: 0x601,
   PARAMETER_SET: 0x61d,
+  ENCAPSULATE_TEMPLATE: 0x62a,
+  DECAPSULATE_TEMPLATE: 0x62b,
+  ENCAPSULATE: 0x633,
+  DECAPSULATE: 0x634,
   SEED: 0x637,
   WRAP_TEMPLATE: 0x40000211,
   UNWRAP_TEMPLATE: 0x40000212,
@@ -148,6 +154,8 @@ export const CKM = {
   RSA_X9_31_KEY_PAIR_GEN: 0x00a,
   RSA_PKCS_PSS: 0x00d,
   SHA1_RSA_PKCS_PSS: 0x00e,
+  ML_KEM_KEY_PAIR_GEN: 0x00f,
+  ML_KEM: 0x017,
   ML_DSA_KEY_PAIR_GEN: 0x01c,
   ML_DSA: 0x01d,
   HASH_ML_DSA: 0x01f,
@@ -253,7 +261,7 @@ export const CKM = {
   CLOUDHSM_AES_KEY_WRAP_ZERO_PAD: 0x8000_216f,
 } as const;
 
-/** Return values: all of 2.40, and those of 3.0 that Keyspan needs. */
+/** Return values: all of 2.40, and those of 3.0 and 3.2 that Keyspan needs. */
 export const CKR = {
   OK: 0x00,
   CANCEL: 0x01,
@@ -353,6 +361,8 @@ export const CKR = {
   TOKEN_RESOURCE_EXCEEDED: 0x201,
   OPERATION_CANCEL_FAILED: 0x202,
   KEY_EXHAUSTED: 0x203,
+  SESSION_ASYNC_NOT_SUPPORTED: 0x205,
+  PARAMETER_SET_NOT_SUPPORTED: 0x209,
   VENDOR_DEFINED: 0x80000000,
 } as const;
 

@@ -142,6 +142,22 @@ test('objects of PKCS #11 applications', async () => {
   expect((await readValue(CKO.DATA)).toString('utf8')).toBe(made.note);
 });
 
+test('each object gets a CKA_UNIQUE_ID, which is the same for every application', async () => {
+  const readIds = async (): Promise<string[]> => {
+    await using application = await P11Client.connect(daemon.home.pkcs11Socket);
+    const [slot = 0] = await application.slots();
+    const session = await application.open(slot);
+    await application.login(session, `${ALICE.username}:${ALICE.password}`);
+    const objects = await application.find(session);
+    const ids = objects.map((one) => application.attribute(session, one, CKA.UNIQUE_ID));
+    return (await Promise.all(ids)).map((id) => Buffer.from(id as Uint8Array).toString()).sort();
+  };
+  const ids = await readIds();
+  expect(ids.length).toBeGreaterThan(5);
+  expect([...new Set(ids)].filter((id) => /^[0-9a-f]{32}$/.test(id))).toEqual(ids);
+  expect(await readIds()).toEqual(ids);
+});
+
 test('an encrypted file, a backup, the audit log and the cluster itself', async () => {
   const home = daemon.home.root;
   const file = await keyspan(['decrypt', join(FOLDER, 'letter.enc')], { home });

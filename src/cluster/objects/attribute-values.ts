@@ -11,6 +11,7 @@ import {
 import { CURVES } from '../../core/cryptography/curves.js';
 import { getCkp } from '../../core/cryptography/post-quantum.js';
 import { attributeKind, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
+import { KEM_USES, type KemUse } from '../../protocol/hsm/kem-uses.js';
 import type { KeyObject } from '../../protocol/hsm/key-frames.js';
 import { FLAGS, hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
 import type { KnownObject, Unreadable } from './known-object.js';
@@ -70,8 +71,30 @@ export function encodeExtra(value: P11Value): Uint8Array {
   return bytes;
 }
 
+/** Encodes a nested template for `extra`: the type, length and value of each attribute. */
+export const encodeNested = (attributes: readonly P11Attribute[]): Uint8Array =>
+  Buffer.concat(
+    attributes.flatMap(({ type, value }) => {
+      const bytes = encodeExtra(value);
+      return [encodeExtra([type, bytes.length]), bytes];
+    }),
+  );
+
+const NESTED_HEAD_BYTES = 16;
+
+function decodeNested(bytes: Buffer): P11Attribute[] {
+  const attributes: P11Attribute[] = [];
+  for (let rest = bytes; rest.length >= NESTED_HEAD_BYTES;) {
+    const [type, end] = [rest.readUInt32LE(0), NESTED_HEAD_BYTES + rest.readUInt32LE(8)];
+    attributes.push({ type, value: decodeExtra(type, rest.subarray(NESTED_HEAD_BYTES, end)) });
+    rest = rest.subarray(end);
+  }
+  return attributes;
+}
+
 function decodeExtra(type: number, bytes: Uint8Array): P11Value {
   const kind = attributeKind(type);
+  if (kind === 'templates') return decodeNested(asBuffer(bytes));
   if (kind === 'byte') return bytes[0] === 1;
   if (kind !== 'ulong' && kind !== 'mechanisms') return bytes;
   const numbers = Array.from({ length: bytes.length >> 3 }, (_, at) =>
@@ -91,6 +114,12 @@ const readTemplate =
       value: hasFlag(template.flags, one as FlagName),
     }));
   };
+
+/** The flag is a byte string, because that is how the protocol carries it. */
+const kemUse = (use: KemUse): [number, Read][] => [
+  [KEM_USES[use].cka, (object) => encodeExtra(object.has(use))],
+  [KEM_USES[use].template, kept(KEM_USES[use].template, 'absent')],
+];
 
 const getSpki = ({ info }: KnownObject): Uint8Array | undefined => info.object.public;
 const fromSpki =
@@ -124,6 +153,8 @@ function modulusBits(spki: Uint8Array): number {
 
 const COMMON: readonly [number, Read][] = [
   [CKA.CLASS, ({ info }) => CLASSES[info.object.class]],
+  // an object has always had this id, on every HSM and in every backup
+  [CKA.UNIQUE_ID, ({ id }) => Buffer.from(id)],
   ...flags('token', 'private', 'modifiable', 'destroyable'),
   [CKA.COPYABLE, kept(CKA.COPYABLE, true)],
   [CKA.LABEL, ({ info }) => extraLabel(info.object) ?? Buffer.from(info.label, 'utf8')],
@@ -165,6 +196,7 @@ const PUBLIC: readonly [number, Read][] = [
   ...KEY,
   ...keep(CKA.SUBJECT),
   ...flags('encrypt', 'verify', 'wrap', 'trusted'),
+  ...kemUse('encapsulate'),
   [CKA.VERIFY_RECOVER, recovers(CKA.VERIFY_RECOVER, 'verify')],
   [CKA.WRAP_TEMPLATE, readTemplate('wrapTemplate')],
   [CKA.PUBLIC_KEY_INFO, fromSpki((spki) => spki)],
@@ -174,6 +206,7 @@ const PRIVATE: readonly [number, Read][] = [
   ...KEY,
   ...keep(CKA.SUBJECT),
   ...flags(...SECRETS, 'decrypt', 'sign', 'unwrap', 'wrap-with-trusted'),
+  ...kemUse('decapsulate'),
   [CKA.SIGN_RECOVER, recovers(CKA.SIGN_RECOVER, 'sign')],
   [CKA.ALWAYS_AUTHENTICATE, constant(false)],
   [CKA.UNWRAP_TEMPLATE, readTemplate('unwrapTemplate')],
@@ -215,6 +248,18 @@ const DATA: readonly [number, Read][] = [
   [CKA.VALUE, () => 'content'],
 ];
 
+const POST_QUANTUM_PUBLIC: readonly [number, Read][] = [
+  ...PUBLIC,
+  PARAMETER_SET,
+  [CKA.VALUE, fromSpki(extractPublicKeyBits)],
+];
+const POST_QUANTUM_PRIVATE: readonly [number, Read][] = [
+  ...PRIVATE,
+  PARAMETER_SET,
+  [CKA.SEED, secretValue],
+  [CKA.VALUE, secretValue],
+];
+
 /** The attributes of each object class and key type. */
 const TABLES: Readonly<Record<string, Table>> = {
   'public-key rsa': new Map([...PUBLIC, ...RSA_PUBLIC, [CKA.MODULUS_BITS, fromSpki(modulusBits)]]),
@@ -229,20 +274,10 @@ const TABLES: Readonly<Record<string, Table>> = {
     ...RSA_SECRETS.map((type): [number, Read] => [type, secretValue]),
   ]),
   'private-key ec': new Map([...PRIVATE, EC_PARAMS, [CKA.VALUE, secretValue]]),
-  'public-key ml-dsa': new Map([
-    ...PUBLIC,
-    PARAMETER_SET,
-    CLOUDHSM_PARAMETER_SET,
-    [CKA.VALUE, fromSpki(extractPublicKeyBits)],
-  ]),
-  'private-key ml-dsa': new Map([
-    ...PRIVATE,
-    PARAMETER_SET,
-    CLOUDHSM_PARAMETER_SET,
-    [CKA.SEED, secretValue],
-    [CKA.VALUE, secretValue],
-  ]),
-  'private-key ml-kem': new Map([...PRIVATE, PARAMETER_SET]),
+  'public-key ml-dsa': new Map([...POST_QUANTUM_PUBLIC, CLOUDHSM_PARAMETER_SET]),
+  'private-key ml-dsa': new Map([...POST_QUANTUM_PRIVATE, CLOUDHSM_PARAMETER_SET]),
+  'public-key ml-kem': new Map(POST_QUANTUM_PUBLIC),
+  'private-key ml-kem': new Map(POST_QUANTUM_PRIVATE),
   'secret-key aes': new Map([...SECRET, VALUE_LEN]),
   'secret-key des3': new Map(SECRET),
   'secret-key generic-secret': new Map([...SECRET, VALUE_LEN]),

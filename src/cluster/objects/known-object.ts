@@ -1,6 +1,7 @@
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import { hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
+import { hasKemUse, isKemUse, type KemUse } from '../../protocol/hsm/kem-uses.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { KeyFamily } from '../../protocol/p11/mechanism-table.js';
 
@@ -31,15 +32,14 @@ export class KnownObject {
     return kind === 'secret-key' || kind === 'private-key' || kind === 'public-key';
   }
 
-  has(flag: FlagName): boolean {
-    return hasFlag(this.info.object.flags, flag);
+  has(flag: FlagName | KemUse): boolean {
+    const { object } = this.info;
+    return isKemUse(flag) ? hasKemUse(object, flag) : hasFlag(object.flags, flag);
   }
 
   get family(): KeyFamily {
     const { type, curve } = this.info.object;
     if (type === 'ec') return curve === 'ed25519' ? 'edwards' : 'ec';
-    // no PKCS #11 mechanism here uses ML-KEM keys
-    if (type === 'ml-kem') return 'none';
     return this.isKey ? type : 'none';
   }
 }

@@ -1,3 +1,4 @@
+import { assert } from '../../core/assert.js';
 import { copyOutcome, type Call, type CallStep } from '../../core/call.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { newHsmKeyId, type HsmKeyId } from '../../core/ids.js';
@@ -221,6 +222,28 @@ export abstract class UserObjects<O extends ServedState = ServedState> {
   ): Promise<HsmKeyId> {
     const [made] = await this.createAll(session, planObject(session, operation, what), call);
     return (made as ObjectIds).keyId;
+  }
+
+  /**
+   * Creates a secret key by encapsulation. Each attempt has another secret, so the ciphertext is
+   * the one that came in the same response as the key that was kept.
+   */
+  async encapsulate(
+    session: ClusterSession,
+    what: ObjectRequest<'p11-derive'>,
+    call: Call,
+  ): Promise<{ readonly id: HsmKeyId; readonly ciphertext: Uint8Array }> {
+    const plan = planObject(session, 'p11-derive', what);
+    const ciphertexts = new Map<HsmKeyId | undefined, Uint8Array | undefined>();
+    const make: ObjectPlan['make'] = async (attempt, own) => {
+      const created: HsmResults['p11-derive'][] = await plan.make(attempt, own);
+      ciphertexts.set(attempt.names[0]?.keyId, created[0]?.ciphertext);
+      return created;
+    };
+    const [made] = await this.createAll(session, { ...plan, make }, call);
+    const ciphertext = ciphertexts.get(made?.keyId);
+    assert(made && ciphertext, 'an encapsulation has a ciphertext');
+    return { id: made.keyId, ciphertext };
   }
 
   /** Generates a key pair. Both keys become live together. */

@@ -9,8 +9,10 @@ export type MlKemSet = 'ML_KEM_512' | 'ML_KEM_768' | 'ML_KEM_1024';
 /** The parameter sets, named as in KMS. PKCS #11 uses the same names prefixed with `CKP_`. */
 export type ParameterSet = MlDsaSet | MlKemSet;
 
+export type PostQuantumType = 'ml-dsa' | 'ml-kem';
+
 interface ParameterSetInfo {
-  readonly type: 'ml-dsa' | 'ml-kem';
+  readonly type: PostQuantumType;
   /** CKP_ number (PKCS #11 3.2) */
   readonly ckp: number;
   /** the seed length in bytes */
@@ -23,6 +25,12 @@ interface ParameterSetInfo {
   readonly spkiBytes: number;
   /** the bytes that precede the seed in the seed-only PKCS #8 format of the same RFCs */
   readonly pkcs8: Buffer;
+  /** the length of the expanded private key in bytes */
+  readonly expanded: number;
+  /** the bytes that precede the seed in PKCS #8 that holds both the seed and the expanded key */
+  readonly beforeSeed: Buffer;
+  /** the bytes that precede the expanded key in that format */
+  readonly beforeExpanded: Buffer;
 }
 
 /** All object identifiers begin with 2.16.840.1.101.3.4. */
@@ -34,32 +42,46 @@ const SEED = 0x80;
 
 /** @param arcs the last two arcs of the object identifier */
 function buildSetInfo(
-  type: ParameterSetInfo['type'],
+  type: PostQuantumType,
   arcs: string,
-  { ckp, seed, key }: Pick<ParameterSetInfo, 'ckp' | 'seed'> & { readonly key: number },
+  { ckp, seed, key, expanded }: Readonly<Record<'ckp' | 'seed' | 'key' | 'expanded', number>>,
 ): ParameterSetInfo {
   const algorithm = sequence(der(0x06, Buffer.from(NIST + arcs, 'hex')));
   const spki = sequence(algorithm, bitString(Buffer.alloc(key)));
   const pkcs8 = sequence(VERSION, algorithm, octetString(der(SEED, Buffer.alloc(seed))));
   const beforeKey = { spki: spki.subarray(0, -key), pkcs8: pkcs8.subarray(0, -seed) };
-  return { type, ckp, seed, algorithm, spkiBytes: spki.length, ...beforeKey };
+  const last = octetString(Buffer.alloc(expanded));
+  const keys = sequence(octetString(Buffer.alloc(seed)), last);
+  const both = {
+    beforeSeed: sequence(VERSION, algorithm, octetString(keys)).subarray(0, -last.length - seed),
+    beforeExpanded: last.subarray(0, -expanded),
+  };
+  return { type, ckp, seed, expanded, algorithm, spkiBytes: spki.length, ...beforeKey, ...both };
 }
 
 const SETS: Readonly<Record<ParameterSet, ParameterSetInfo>> = {
-  ML_DSA_44: buildSetInfo('ml-dsa', '0311', { ckp: 1, seed: 32, key: 1_312 }),
-  ML_DSA_65: buildSetInfo('ml-dsa', '0312', { ckp: 2, seed: 32, key: 1_952 }),
-  ML_DSA_87: buildSetInfo('ml-dsa', '0313', { ckp: 3, seed: 32, key: 2_592 }),
-  ML_KEM_512: buildSetInfo('ml-kem', '0401', { ckp: 1, seed: 64, key: 800 }),
-  ML_KEM_768: buildSetInfo('ml-kem', '0402', { ckp: 2, seed: 64, key: 1_184 }),
-  ML_KEM_1024: buildSetInfo('ml-kem', '0403', { ckp: 3, seed: 64, key: 1_568 }),
+  ML_DSA_44: buildSetInfo('ml-dsa', '0311', { ckp: 1, seed: 32, key: 1_312, expanded: 2_560 }),
+  ML_DSA_65: buildSetInfo('ml-dsa', '0312', { ckp: 2, seed: 32, key: 1_952, expanded: 4_032 }),
+  ML_DSA_87: buildSetInfo('ml-dsa', '0313', { ckp: 3, seed: 32, key: 2_592, expanded: 4_896 }),
+  ML_KEM_512: buildSetInfo('ml-kem', '0401', { ckp: 1, seed: 64, key: 800, expanded: 1_632 }),
+  ML_KEM_768: buildSetInfo('ml-kem', '0402', { ckp: 2, seed: 64, key: 1_184, expanded: 2_400 }),
+  ML_KEM_1024: buildSetInfo('ml-kem', '0403', { ckp: 3, seed: 64, key: 1_568, expanded: 3_168 }),
 };
 export const PARAMETER_SETS = Object.keys(SETS) as readonly ParameterSet[];
 
-export const typeOfSet = (set: ParameterSet): ParameterSetInfo['type'] => SETS[set].type;
+export const typeOfSet = (set: ParameterSet): PostQuantumType => SETS[set].type;
 export const getCkp = (set: ParameterSet): number => SETS[set].ckp;
 export const seedBytes = (set: ParameterSet): number => SETS[set].seed;
 export const isMlDsa = (set: ParameterSet | undefined): set is MlDsaSet =>
   set !== undefined && SETS[set].type === 'ml-dsa';
+export const isMlKem = (set: ParameterSet | undefined): set is MlKemSet =>
+  set !== undefined && SETS[set].type === 'ml-kem';
+export const expandedKeyBytes = (set: ParameterSet): number => SETS[set].expanded;
+/** The standard's name of a parameter set, which CloudHSM uses: `ML-DSA-44`. */
+export const nameSet = (set: ParameterSet): string => set.replaceAll('_', '-');
+/** The parameter set with this CKP_ number. */
+export const findSet = (type: PostQuantumType, ckp: number): ParameterSet | undefined =>
+  PARAMETER_SETS.find((set) => typeOfSet(set) === type && getCkp(set) === ckp);
 
 /** Wraps an encoded public key in a DER SubjectPublicKeyInfo. */
 export const setSpki = (set: ParameterSet, publicKey: Uint8Array): Buffer =>
@@ -94,47 +116,14 @@ export function seedOfPkcs8(
   return undefined;
 }
 
-/** Properties specific to ML-DSA. */
-interface MlDsaInfo {
-  /** the signature length in bytes */
-  readonly signature: number;
-  /** the length of the expanded private key in bytes */
-  readonly expanded: number;
-  /**
-   * the bytes that precede the seed in PKCS #8 that holds both the seed and the expanded key (RFC
-   * 9881, section 6)
-   */
-  readonly beforeSeed: Buffer;
-  /** the bytes that precede the expanded key in that format */
-  readonly beforeExpanded: Buffer;
-}
+const SIGNATURE_BYTES = { ML_DSA_44: 2_420, ML_DSA_65: 3_309, ML_DSA_87: 4_627 } as const;
+export const ML_DSA_SETS = Object.keys(SIGNATURE_BYTES) as readonly MlDsaSet[];
+export const signatureBytes = (set: MlDsaSet): number => SIGNATURE_BYTES[set];
 
-function buildMlDsaInfo(set: MlDsaSet, signature: number, expanded: number): MlDsaInfo {
-  const last = octetString(Buffer.alloc(expanded));
-  const keys = sequence(octetString(Buffer.alloc(seedBytes(set))), last);
-  const whole = sequence(VERSION, SETS[set].algorithm, octetString(keys));
-  return {
-    signature,
-    expanded,
-    beforeSeed: whole.subarray(0, -last.length - seedBytes(set)),
-    beforeExpanded: last.subarray(0, -expanded),
-  };
-}
-
-const ML_DSA: Readonly<Record<MlDsaSet, MlDsaInfo>> = {
-  ML_DSA_44: buildMlDsaInfo('ML_DSA_44', 2_420, 2_560),
-  ML_DSA_65: buildMlDsaInfo('ML_DSA_65', 3_309, 4_032),
-  ML_DSA_87: buildMlDsaInfo('ML_DSA_87', 4_627, 4_896),
-};
-export const ML_DSA_SETS = Object.keys(ML_DSA) as readonly MlDsaSet[];
-
-export const signatureBytes = (set: MlDsaSet): number => ML_DSA[set].signature;
-export const expandedKeyBytes = (set: MlDsaSet): number => ML_DSA[set].expanded;
-/** The standard's name of a parameter set, which CloudHSM uses: `ML-DSA-44`. */
-export const mlDsaName = (set: MlDsaSet): string => set.replaceAll('_', '-');
-/** The parameter set with this CKP_ number. */
-export const mlDsaOfCkp = (ckp: number): MlDsaSet | undefined =>
-  ML_DSA_SETS.find((set) => getCkp(set) === ckp);
+const CIPHERTEXT_BYTES = { ML_KEM_512: 768, ML_KEM_768: 1_088, ML_KEM_1024: 1_568 } as const;
+export const ciphertextBytes = (set: MlKemSet): number => CIPHERTEXT_BYTES[set];
+/** the length of ML-KEM's shared secret */
+export const SHARED_SECRET_BYTES = 32;
 
 const shake256 = (): Hash => createHash('shake256', { outputLength: 64 });
 
@@ -162,8 +151,8 @@ export function muHash(
 }
 
 /** A private key as both seed and expanded key. */
-export interface MlDsaKeys {
-  readonly set: MlDsaSet;
+export interface ExpandedKey {
+  readonly set: ParameterSet;
   readonly seed: Uint8Array;
   readonly expanded: Uint8Array;
 }
@@ -172,15 +161,15 @@ export interface MlDsaKeys {
  * Encodes the seed and the expanded key in DER PKCS #8, as OpenSSL does. The caller wipes the
  * result.
  */
-export function pkcs8OfKeys({ set, seed, expanded }: MlDsaKeys): Buffer {
-  const { beforeSeed, beforeExpanded } = ML_DSA[set];
+export function pkcs8OfKeys({ set, seed, expanded }: ExpandedKey): Buffer {
+  const { beforeSeed, beforeExpanded } = SETS[set];
   return Buffer.concat([beforeSeed, seed, beforeExpanded, expanded]);
 }
 
 /** The inverse of `pkcs8OfKeys`. Returns undefined for any other key or format. */
-export function keysOfPkcs8(pkcs8: Uint8Array): MlDsaKeys | undefined {
-  for (const set of ML_DSA_SETS) {
-    const { beforeSeed, expanded: length } = ML_DSA[set];
+export function keysOfPkcs8(pkcs8: Uint8Array): ExpandedKey | undefined {
+  for (const set of PARAMETER_SETS) {
+    const { beforeSeed, expanded: length } = SETS[set];
     const seed = pkcs8.subarray(beforeSeed.length, beforeSeed.length + seedBytes(set));
     const expanded = pkcs8.subarray(-length);
     const keys = { set, seed, expanded };

@@ -33,6 +33,7 @@ const PKCS11_CHANGES = [
 ];
 const PKCS11_WORK = [
   /^C_(?:(?:Sign|Decrypt|Encrypt|Verify)(?:Final)?|WrapKey|UnwrapKey|Derive\w+|ExtractKey)$/,
+  /^C_(?:(?:En|De)capsulateKey|VerifySignature(?:Final)?)$/,
   ...PKCS11_CHANGES,
   /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
   /^C_FindObjectsInit$/,

@@ -4,7 +4,7 @@ import { CKR } from '../../core/pkcs11.js';
 import { findSimilarName } from '../../core/text/similar-name.js';
 import { findApiByName } from '../../aws/endpoint/query-dialects.js';
 import { KMS_ACTIONS } from '../../protocol/aws/kms.js';
-import { P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
+import { CALLS_OF_3_2, P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 
 /** The names that a rule may use for one interface. */
@@ -27,12 +27,13 @@ const ERRORS_WITHOUT_EFFECT: ReadonlySet<string | undefined> = new Set([
   'CKR_BUFFER_TOO_SMALL',
   'CKR_OPERATION_ACTIVE',
 ]);
-/** The last of the functions that Keyspan's module has. It has none of those for messages. */
+/** The last function of 3.0 that Keyspan's module sends. It sends none of those for messages. */
 const LAST_CALL_ID = P11_CALLS.C_SessionCancel.id;
 
 const PKCS11: Vocabulary = {
   operations: (Object.keys(P11_CALLS) as P11CallName[]).filter((name) => {
     const { id, since } = P11_CALLS[name];
+    if (Object.hasOwn(CALLS_OF_3_2, name)) return true;
     return id <= LAST_CALL_ID && since !== P11_DIALECT && !LOCAL_CALLS.has(name);
   }),
   errors: Object.keys(CKR).flatMap((name) => (name === 'OK' ? [] : `CKR_${name}`)),

@@ -4,6 +4,7 @@
 import { CURVES, type Curve } from '../../core/cryptography/curves.js';
 import { HASHES, type HashName } from '../../core/cryptography/hashes.js';
 import { findNeededHash } from '../../protocol/hsm/fips.js';
+import { hasKemUse, isKemUse, type KemUse } from '../../protocol/hsm/kem-uses.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import {
   newKeyFlags,
@@ -95,13 +96,12 @@ export const isSecretKey = ({ class: of }: KeyObject): boolean =>
   of === 'secret-key' || of === 'private-key';
 
 /** The uses of a key. */
-export type KeyUse = Extract<
-  FlagName,
-  'encrypt' | 'decrypt' | 'sign' | 'verify' | 'wrap' | 'unwrap' | 'derive'
->;
+export type KeyUse =
+  | KemUse
+  | Extract<FlagName, 'encrypt' | 'decrypt' | 'sign' | 'verify' | 'wrap' | 'unwrap' | 'derive'>;
 
 function allows({ object, usage }: KeyRecord, use: KeyUse): boolean {
-  if (object) return hasFlag(object.flags, use);
+  if (object) return isKemUse(use) ? hasKemUse(object, use) : hasFlag(object.flags, use);
   return (use === 'encrypt' || use === 'decrypt') && usage[use];
 }
 

@@ -1,30 +1,49 @@
+import { wipe } from '../../core/bytes.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Handle } from '../../token/token.js';
 
-/** A cache of session objects for sealed keys. When it is full, the oldest entry is evicted. */
+/** A session object or, for an algorithm that the token lacks, the expanded key. */
+type Loaded = { readonly handle: Handle } | { readonly expanded: Buffer };
+
+/** A cache of sealed keys that are ready for use. When it is full, the oldest entry is evicted. */
 export class HotSecrets {
   readonly #destroy: (handle: Handle) => void;
-  readonly #handles = new Map<HsmKeyId, Handle>();
+  readonly #loaded = new Map<HsmKeyId, Loaded>();
 
   constructor(destroy: (handle: Handle) => void) {
     this.#destroy = destroy;
   }
 
   get(id: HsmKeyId): Handle | undefined {
-    return this.#handles.get(id);
+    const loaded = this.#loaded.get(id);
+    return loaded && 'handle' in loaded ? loaded.handle : undefined;
   }
 
   put(id: HsmKeyId, handle: Handle): void {
-    const [oldest] = this.#handles.size >= LIMITS.hsm_hot_secrets_max ? this.#handles.keys() : [];
-    if (oldest !== undefined) this.drop(oldest);
-    this.#handles.set(id, handle);
+    this.#add(id, { handle });
+  }
+
+  /** Expanding an ML-KEM seed takes almost as long as a decapsulation. */
+  getExpanded(id: HsmKeyId, expand: () => Buffer): Buffer {
+    const loaded = this.#loaded.get(id);
+    if (loaded && 'expanded' in loaded) return loaded.expanded;
+    const expanded = expand();
+    this.#add(id, { expanded });
+    return expanded;
   }
 
   drop(id: HsmKeyId): void {
-    const handle = this.#handles.get(id);
-    if (!handle) return;
-    this.#handles.delete(id);
-    this.#destroy(handle);
+    const loaded = this.#loaded.get(id);
+    if (!loaded) return;
+    this.#loaded.delete(id);
+    if ('handle' in loaded) this.#destroy(loaded.handle);
+    else wipe(loaded.expanded);
+  }
+
+  #add(id: HsmKeyId, loaded: Loaded): void {
+    const [oldest] = this.#loaded.size >= LIMITS.hsm_hot_secrets_max ? this.#loaded.keys() : [];
+    if (oldest !== undefined) this.drop(oldest);
+    this.#loaded.set(id, loaded);
   }
 }

@@ -2,12 +2,16 @@
 import type { Detail } from '../../protocol/cloudhsm/rules.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 
+const NO_KEM = 'Use CKM_ECDH1_DERIVE, or wrap keys with CKM_RSA_PKCS_OAEP.';
+const NO_ASYNC = 'Use ordinary sessions, one for each thread.';
+
 /** The first pattern that matches the mechanism's name applies. */
 const MECHANISMS: readonly (readonly [RegExp, string])[] = [
   [/MD5_HMAC|HMAC_GENERAL/, 'Use CKM_SHA256_HMAC, and truncate the result if necessary.'],
   [/MD5_RSA/, 'Use CKM_SHA256_RSA_PKCS.'],
   [/MD5|RIPEMD|SHA3/, 'Use CKM_SHA256, or hash in the application.'],
-  [/ML_DSA/, 'Use CKM_CLOUDHSM_ML_DSA_KEY_PAIR_GEN and CKM_CLOUDHSM_ML_DSA.'],
+  [/ML_KEM/, NO_KEM],
+  [/ML_DSA|SLH_DSA/, 'Use CKM_CLOUDHSM_ML_DSA_KEY_PAIR_GEN and CKM_CLOUDHSM_ML_DSA.'],
   [/EDWARDS/, 'Generate Ed25519 keys with CKM_EC_KEY_PAIR_GEN.'],
   [/EDDSA/, 'Use CKM_CLOUDHSM_EDDSA with an Ed25519 key.'],
   [/^CKM_DSA/, 'Use CKM_EC_KEY_PAIR_GEN and CKM_ECDSA.'],
@@ -34,6 +38,15 @@ const CALLS: { readonly [N in P11CallName]?: string } = {
   C_LoginUser: 'Use C_Login with the PIN user:password.',
   C_SeedRandom: 'Leave the call out; the HSM seeds itself.',
   C_SessionCancel: 'Finish the operation, or close the session.',
+  C_EncapsulateKey: NO_KEM,
+  C_DecapsulateKey: NO_KEM,
+  C_VerifySignatureInit: 'Use C_VerifyInit, and pass the signature with the last call.',
+  C_GetSessionValidationFlags: "Leave the call out; the cluster's mode decides about FIPS.",
+  C_AsyncComplete: NO_ASYNC,
+  C_AsyncGetID: NO_ASYNC,
+  C_AsyncJoin: NO_ASYNC,
+  C_WrapKeyAuthenticated: 'Use C_WrapKey with CKM_AES_GCM.',
+  C_UnwrapKeyAuthenticated: 'Use C_UnwrapKey with CKM_AES_GCM.',
 };
 
 export const adviseOnCall = (call: P11CallName): Detail => toDetail(CALLS[call]);

@@ -15,7 +15,7 @@ import type { FinishedCall } from '../trace/tracer.js';
 import { findAnsweringProfile, findSession } from './caller.js';
 import { KnownObjects, type KnownObject, type ObjectHistory } from './known-objects.js';
 import { checkMechanism } from './mechanism-rules.js';
-import { checkReading } from './object-rules.js';
+import { checkReading, checkSearch } from './object-rules.js';
 import { OperationCheck } from './operation-check.js';
 import { checkCreation } from './template-rules.js';
 import { checkFunction, LOGIN_DETECTORS, LoginHistory } from './token-rules.js';
@@ -66,13 +66,14 @@ export class ApplicationCheck {
   check(finished: FinishedCall): Results {
     const { application, request, result } = finished;
     const { call, args } = request;
-    if (call === undefined || request.refusal !== undefined) return [];
+    if (call === undefined) return [];
+    const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
+    if (unsupported) return [[unsupported]];
+    if (request.refusal !== undefined) return [];
     if (call === 'C_OpenSession' && result.values) {
       const isReadOnly = ((args[1] as number) & CKF.RW_SESSION) === 0;
       this.#isReadOnly.set((result.values[0] as number).toString(), isReadOnly);
     }
-    const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
-    if (unsupported) return [[unsupported]];
     if (this.#logins.isRepeatedLogout(finished)) return [[{ rule: 'logout-without-login' }]];
     if (CALLS_WITHOUT_SESSION.has(call)) return [];
     const session = findSession(application, args[0] as number);
@@ -97,6 +98,8 @@ export class ApplicationCheck {
     switch (call) {
       case 'C_CreateObject':
         return [this.#checkCreation(call, undefined, finished)];
+      case 'C_FindObjectsInit':
+        return this.#profile === 'softhsm' ? [] : [checkSearch(request.args[1] as P11Attribute[])];
       case 'C_SetAttributeValue': {
         const judge = (known: KnownObject | undefined): Breach[] =>
           known?.class === 'certificate' ? [] : [{ rule: 'change-key', subject: call }];

@@ -3,6 +3,7 @@ import { CKA, CKK } from '../../core/pkcs11.js';
 import type { Breach } from '../../protocol/cloudhsm/rules.js';
 import { isKeyClass, type ObjectClass } from '../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
+import { ATTRIBUTES_NOT_IN_CLOUDHSM } from '../../protocol/p11/mechanism-table.js';
 import { nameAttribute, nameKeyType } from '../../protocol/p11/names.js';
 import { P11Failure } from '../failure.js';
 import {
@@ -71,6 +72,15 @@ const SECRET_VALUES: ReadonlySet<number> = new Set([
   CKA.SEED,
 ]);
 
+/** Unlike an attribute that is only read, one in a search changes what the application finds. */
+export const checkSearch = (template: readonly P11Attribute[]): Breach[] =>
+  template
+    .filter(({ type }) => ATTRIBUTES_NOT_IN_CLOUDHSM.has(type))
+    .map(({ type }) => ({
+      rule: 'attribute-unknown',
+      subject: `${nameAttribute(type)} in a search`,
+    }));
+
 /** @param answer the attributes that C_GetAttributeValue returned */
 export function checkReading(object: ObjectKind, answer: readonly P11Attribute[]): Breach[] {
   const isSecret = object.class === 'secret-key' || object.class === 'private-key';
@@ -78,7 +88,10 @@ export function checkReading(object: ObjectKind, answer: readonly P11Attribute[]
   return answer.flatMap(({ type, value }): Breach[] => {
     if (value === undefined) return [];
     if (isSecret && SECRET_VALUES.has(type)) return [{ rule: 'read-value' }];
-    if (!column || getCell(column, type) === 'allowed') return [];
+    const isKnown = column
+      ? getCell(column, type) === 'allowed'
+      : !ATTRIBUTES_NOT_IN_CLOUDHSM.has(type);
+    if (isKnown) return [];
     return [{ rule: 'read-attribute', subject: `reading ${nameAttribute(type)}` }];
   });
 }

@@ -14,7 +14,7 @@ import type { MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import { nameAttribute } from '../../protocol/p11/names.js';
 import { P11Failure } from '../server/failure.js';
 import { PUBLIC_PARTS, readPairSpec, readSecretSpec } from '../server/calls/generation-calls.js';
-import { readDerivedType } from '../server/calls/derivation-calls.js';
+import { readDerivedType, VALUE_LENGTH } from '../server/calls/derivation-calls.js';
 import { findColumn } from '../server/cloudhsm/attribute-tables.js';
 import { listDefaults, listNewObjects, type NewObject } from '../server/cloudhsm/creation.js';
 import { TEMPLATE_DETECTORS } from '../server/cloudhsm/template-rules.js';
@@ -43,8 +43,6 @@ export interface CheckedCreation {
   /** each new object, with the flags that CloudHSM would give it if it is a key */
   readonly objects: readonly (NewObject & { readonly flags: number | undefined })[];
 }
-
-const VALUE_LENGTH: Consumed = new Set([CKA.VALUE_LEN]);
 
 /**
  * Checks a call that creates objects. The `cloudhsm` profile stops at the first refusal, but this

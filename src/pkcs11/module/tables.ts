@@ -19,7 +19,12 @@ import {
   type P11Variant,
 } from '../../protocol/p11/parameter.js';
 import { PORT_ACCEPTED, PORT_GREETING, PORT_REFUSED } from '../../protocol/p11/port-greeting.js';
-import { NO_POINTER, P11_DIALECT, P11_STRICT_DIALECT } from '../../protocol/p11/wire.js';
+import {
+  NO_POINTER,
+  P11_DIALECT,
+  P11_HAS_3_2,
+  P11_STRICT_DIALECT,
+} from '../../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
 import { WATCH_CONSTANTS, watchTable } from './watch-tables.js';
 
@@ -51,6 +56,7 @@ export function tablesHeader(version: string): string {
     define('PACKAGE_VERSION', JSON.stringify(version)),
     define('DIALECT', P11_DIALECT),
     define('STRICT_DIALECT', P11_STRICT_DIALECT),
+    define('HAS_3_2', P11_HAS_3_2),
     define('UNANSWERED_OPTION', UNANSWERED_OPTION),
     define('NO_FAULTS_TRUSTED_MS', LIMITS.p11_no_faults_trusted_ms),
     define('LOGIN_TRUSTED_MS', LIMITS.p11_login_trusted_ms),

@@ -3,6 +3,7 @@ import type { P11CallName } from '../../protocol/p11/calls.js';
 import { Application } from './application.js';
 import { CRYPT_CALLS } from './calls/crypt-calls.js';
 import { DIRECT_CALLS } from './calls/direct-calls.js';
+import { ENCAPSULATION_CALLS } from './calls/encapsulation-calls.js';
 import { GENERAL_CALLS } from './calls/general-calls.js';
 import type { Handlers } from './calls/handlers.js';
 import { DERIVATION_CALLS } from './calls/derivation-calls.js';
@@ -22,6 +23,7 @@ const HANDLERS = {
   ...GENERATION_CALLS,
   ...WRAPPING_CALLS,
   ...DERIVATION_CALLS,
+  ...ENCAPSULATION_CALLS,
   ...CRYPT_CALLS,
   ...DIRECT_CALLS,
 } as Handlers as Readonly<Record<string, AnyHandler | undefined>>;
@@ -49,6 +51,7 @@ export const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
 /** Calls that read cached objects, so the cache must be up to date first. */
 export const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
   'C_CopyObject',
+  'C_DecapsulateKey',
   'C_DecryptInit',
   'C_DeriveKey',
   'C_DeriveKey2',
@@ -56,6 +59,7 @@ export const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
   'C_DestroyObject',
   'C_DigestKey',
   'C_DirectUse',
+  'C_EncapsulateKey',
   'C_EncryptInit',
   'C_ExtractKey',
   'C_FindObjectsInit',
@@ -65,5 +69,6 @@ export const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
   'C_SignInit',
   'C_UnwrapKey',
   'C_VerifyInit',
+  'C_VerifySignatureInit',
   'C_WrapKey',
 ]);

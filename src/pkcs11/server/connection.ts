@@ -25,6 +25,7 @@ import {
 } from '../../protocol/p11/frames.js';
 import {
   P11_DIALECT,
+  P11_HAS_3_2,
   P11_STRICT_DIALECT,
   P11WireError,
   type P11Version,
@@ -124,6 +125,7 @@ export class P11Connection {
   }
 
   #receive(chunk: Buffer): void {
+    if (!this.#application && chunk[0] === P11_HAS_3_2) return this.#answerHas32();
     this.#isReceiving = true;
     try {
       const rest = this.#application ? chunk : this.#greet(chunk);
@@ -142,6 +144,13 @@ export class P11Connection {
       this.#isReceiving = false;
       this.#flush();
     }
+  }
+
+  /** The module has not been initialized yet, so this is no application. */
+  #answerHas32(): void {
+    this.#stream.removeAllListeners('data');
+    this.#stream.write(Buffer.of(Number(this.#options.profile === 'pkcs11')));
+    this.#stall.start();
   }
 
   /**

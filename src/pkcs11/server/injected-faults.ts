@@ -119,7 +119,8 @@ export class InjectedFaults {
 
   /** As the standard requires of any error, ends the operation of which a call is a step. */
   async #endOperation(request: ObservedRequest): Promise<void> {
-    const name = request.call?.replace(/(?:Init|Update|Final|(?<=Digest)Key)$/, '') ?? '';
+    const name =
+      request.call?.replace(/(?:Signature)?(?:Init|Update|Final|(?<=Digest)Key)?$/, '') ?? '';
     if (!Object.hasOwn(OPERATION_KINDS, name)) return;
     const [call, handle] = [name as OperationCall, findHandle(request) ?? 0];
     const { tokens } = this.#application;

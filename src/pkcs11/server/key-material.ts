@@ -4,14 +4,7 @@ import { asBuffer, wipe } from '../../core/bytes.js';
 import { bitString, octetString, sequence } from '../../core/cryptography/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK } from '../../core/pkcs11.js';
-import {
-  keysOfPkcs8,
-  pkcs8OfKeys,
-  seedBytes,
-  seedPkcs8,
-  setOfSpki,
-  setSpki,
-} from '../../core/cryptography/post-quantum.js';
+import { keysOfPkcs8, type PostQuantumType } from '../../core/cryptography/post-quantum.js';
 import { CURVES, type Curve } from '../../core/cryptography/curves.js';
 import {
   recoverRsaPrimes,
@@ -25,10 +18,14 @@ import { nameKeyType } from '../../protocol/p11/names.js';
 import { LimitFailure } from '../failure.js';
 import { fail } from './failure.js';
 import {
+  isPostQuantum,
+  readPostQuantumPrivate,
+  readPostQuantumPublic,
+} from './post-quantum-keys.js';
+import {
   parseCurve,
   checkRsaBits,
   checkSecretLength,
-  readMlDsaSet,
   readSecretType,
   type Consumed,
   type Template,
@@ -110,19 +107,20 @@ function certificate(template: Template): ImportedObject {
 const RSA_PUBLIC = [CKA.MODULUS, CKA.MODULUS_BITS, CKA.PUBLIC_EXPONENT] as const;
 const EC_PUBLIC = [CKA.EC_PARAMS, CKA.EC_POINT] as const;
 
-type PairType = 'rsa' | 'ec' | 'ml-dsa';
+type PairType = 'rsa' | 'ec' | PostQuantumType;
 
 function pairType(template: Template): PairType {
   const type = template.requireNumber(CKA.KEY_TYPE);
   if (type === CKK.RSA) return 'rsa';
   if (type === CKK.EC || type === CKK.EC_EDWARDS) return 'ec';
   if (type === CKK.ML_DSA) return 'ml-dsa';
+  if (type === CKK.ML_KEM) return 'ml-kem';
   throw fail('ATTRIBUTE_VALUE_INVALID', `${nameKeyType(type)} keys are not supported`);
 }
 
 function publicKey(template: Template): ImportedObject {
   const type = pairType(template);
-  const own = type === 'ml-dsa' ? [CKA.PARAMETER_SET, CKA.VALUE] : [...RSA_PUBLIC, ...EC_PUBLIC];
+  const own = isPostQuantum(type) ? [CKA.PARAMETER_SET, CKA.VALUE] : [...RSA_PUBLIC, ...EC_PUBLIC];
   const consumed = new Set<number>([...own, CKA.PUBLIC_KEY_INFO]);
   const value = PUBLIC_KEYS[type](template);
   return { content: { kind: 'public-key', value }, type, consumed };
@@ -132,16 +130,9 @@ function publicKey(template: Template): ImportedObject {
 const PUBLIC_KEYS: Readonly<Record<PairType, (template: Template) => Buffer>> = {
   rsa: rsaPublic,
   ec: ecPublic,
-  'ml-dsa': mlDsaPublic,
+  'ml-dsa': (template) => readPostQuantumPublic(template, 'ml-dsa'),
+  'ml-kem': (template) => readPostQuantumPublic(template, 'ml-kem'),
 };
-
-function mlDsaPublic(template: Template): Buffer {
-  const set = readMlDsaSet(template);
-  const spki = setSpki(set, template.requireBytes(CKA.VALUE));
-  if (setOfSpki(spki) !== set)
-    throw fail('ATTRIBUTE_VALUE_INVALID', 'CKA_VALUE has the wrong length for CKA_PARAMETER_SET');
-  return spki;
-}
 
 export function countModulusBits(modulus: Uint8Array): number {
   const start = modulus.findIndex((byte) => byte !== 0);
@@ -217,7 +208,7 @@ function privateKey(template: Template): ImportedObject {
   const value = PRIVATE_KEYS[type](template);
   const consumed = new Set<number>([
     CKA.VALUE,
-    ...(type === 'ml-dsa' ? [CKA.PARAMETER_SET, CKA.SEED] : []),
+    ...(isPostQuantum(type) ? [CKA.PARAMETER_SET, CKA.SEED] : []),
     ...RSA_PUBLIC,
     ...EC_PUBLIC,
     CKA.PUBLIC_KEY_INFO,
@@ -230,21 +221,9 @@ function privateKey(template: Template): ImportedObject {
 const PRIVATE_KEYS: Readonly<Record<PairType, (template: Template) => Buffer>> = {
   rsa: rsaPrivate,
   ec: ecPrivate,
-  'ml-dsa': mlDsaPrivate,
+  'ml-dsa': (template) => readPostQuantumPrivate(template, 'ml-dsa'),
+  'ml-kem': (template) => readPostQuantumPrivate(template, 'ml-kem'),
 };
-
-/**
- * Requires the seed, because HSMs store it and it cannot be recovered from an expanded key. If both
- * are given, the HSM checks that they match.
- */
-function mlDsaPrivate(template: Template): Buffer {
-  const set = readMlDsaSet(template);
-  const seed = template.requireBytes(CKA.SEED);
-  const expanded = template.bytes(CKA.VALUE);
-  if (seed.length !== seedBytes(set))
-    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_SEED must have ${seedBytes(set)} bytes`);
-  return expanded ? pkcs8OfKeys({ set, seed, expanded }) : seedPkcs8(set, seed);
-}
 
 const toNumber = (bytes: Uint8Array): bigint => BigInt(`0x${asBuffer(bytes).toString('hex')}`);
 
@@ -308,7 +287,7 @@ export function splitSecretAttributes(
   type: KeyType,
   value: Uint8Array,
 ): ReadonlyMap<number, Uint8Array> {
-  if (type === 'ml-dsa') {
+  if (isPostQuantum(type)) {
     const { seed, expanded } = keysOfPkcs8(value) ?? {};
     return new Map(
       seed &&

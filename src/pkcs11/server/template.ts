@@ -4,8 +4,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { CURVES, CURVE_NAMES, type Curve } from '../../core/cryptography/curves.js';
-import { mlDsaOfCkp, type MlDsaSet } from '../../core/cryptography/post-quantum.js';
-import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
+import { KEM_ATTRIBUTES, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
 import type { FlagTemplate, KeyObject } from '../../protocol/hsm/key-frames.js';
 import { splitLabel } from '../../protocol/hsm/labels.js';
 import {
@@ -24,7 +23,8 @@ import { nameAttribute, nameClass, nameCurve, nameKeyType } from '../../protocol
 import { encodeExtra } from '../../cluster/objects/attribute-values.js';
 import { LimitFailure } from '../failure.js';
 import { fail } from './failure.js';
-import type { Profile } from '../../protocol/p11/mechanism-table.js';
+import { readKemAttribute } from './kem-attributes.js';
+import { ATTRIBUTES_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mechanism-table.js';
 
 const FLAG_BY_ATTRIBUTE: ReadonlyMap<number, FlagName> = new Map(
   FLAG_NAMES.map((name) => [FLAGS[name].cka, name]),
@@ -35,6 +35,7 @@ const READ_ONLY: ReadonlySet<number> = new Set([
   CKA.ALWAYS_SENSITIVE,
   CKA.NEVER_EXTRACTABLE,
   CKA.KEY_GEN_MECHANISM,
+  CKA.UNIQUE_ID,
 ]);
 /** Attributes that are stored unchanged. */
 const EXTRAS: ReadonlySet<number> = new Set([
@@ -73,6 +74,9 @@ const EXTRA_LABEL = String(CKA.LABEL);
 
 const missing = (type: number): Error =>
   fail('TEMPLATE_INCOMPLETE', `the template lacks ${nameAttribute(type)}`);
+
+const misplaced = (type: number): Error =>
+  fail('ATTRIBUTE_TYPE_INVALID', `${nameAttribute(type)} cannot be given for this object`);
 
 /** A parsed template. */
 export class Template {
@@ -201,19 +205,6 @@ export function parseCurve(parameters: Uint8Array): Curve {
   });
 }
 
-/** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
-export function readMlDsaSet(template: Template, type: number = CKA.PARAMETER_SET): MlDsaSet {
-  const number = template.requireNumber(type);
-  const set = mlDsaOfCkp(number);
-  if (!set)
-    throw new LimitFailure('ATTRIBUTE_VALUE_INVALID', {
-      rule: 'attribute-value',
-      subject: `${nameAttribute(type)} is ${number}`,
-      limit: 'ML-DSA takes 1, 2 or 3',
-    });
-  return set;
-}
-
 /** The default uses of a key. */
 const USES: Readonly<Record<ObjectClass, readonly FlagName[]>> = {
   'secret-key': ['encrypt', 'decrypt', 'sign', 'verify', 'wrap', 'unwrap'],
@@ -227,6 +218,7 @@ const USES: Readonly<Record<ObjectClass, readonly FlagName[]>> = {
 const UNSUPPORTED_USES: Readonly<Record<string, readonly FlagName[]>> = {
   ec: ['encrypt', 'decrypt', 'wrap', 'unwrap'],
   'ml-dsa': ['encrypt', 'decrypt', 'wrap', 'unwrap'],
+  'ml-kem': ['encrypt', 'decrypt', 'sign', 'verify', 'wrap', 'unwrap'],
   des3: ['wrap', 'unwrap'],
   'generic-secret': ['encrypt', 'decrypt', 'wrap', 'unwrap'],
 };
@@ -275,6 +267,7 @@ export function newObjectAttributes(
   let unwrapTemplate: FlagTemplate | undefined;
   for (const type of template.types) {
     if (CREATION_ATTRIBUTES.includes(type) || as.consumed.has(type)) continue;
+    if (as.profile === 'cloudhsm' && ATTRIBUTES_NOT_IN_CLOUDHSM.has(type)) throw misplaced(type);
     if (READ_ONLY.has(type))
       throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} is set only by the HSM`);
     const name = FLAG_BY_ATTRIBUTE.get(type);
@@ -285,12 +278,10 @@ export function newObjectAttributes(
     else if (type === CKA.UNWRAP_TEMPLATE) unwrapTemplate = flagTemplate(template.value(type));
     else if (NEVER_TRUE.has(type)) refuseTrue(type, template.flag(type));
     else if (RECOVERS.has(type)) recovers.push(type);
+    else if (KEM_ATTRIBUTES.has(type))
+      Object.assign(extra, readKemAttribute(template, type, as.class));
     else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
-    else
-      throw fail(
-        'ATTRIBUTE_TYPE_INVALID',
-        `${nameAttribute(type)} cannot be given for this object`,
-      );
+    else throw misplaced(type);
   }
   const { label, raw } = readLabel(template);
   if (raw) extra[EXTRA_LABEL] = raw;

@@ -12,10 +12,14 @@ import {
 } from '../../protocol/keyspan/cloudhsm-client.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import { KeyAvailability } from './availability.js';
-import { getAttribute, sameValue } from '../../cluster/objects/attribute-values.js';
+import {
+  getAttribute,
+  sameValue,
+  supportsAttribute,
+} from '../../cluster/objects/attribute-values.js';
 import type { Catalog, Catalogs } from '../../cluster/objects/catalog.js';
 import type { RuleSet } from '../../protocol/cloudhsm/rules.js';
-import type { Profile } from '../../protocol/p11/mechanism-table.js';
+import { ATTRIBUTES_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mechanism-table.js';
 import { readAsLibrary } from './cloudhsm/attribute-reading.js';
 import { selectRules } from './cloudhsm/refusal.js';
 import { fail } from './failure.js';
@@ -69,6 +73,8 @@ export class TokenView {
   /** random bytes for IVs */
   #ivs: Uint8Array = new Uint8Array(0);
   readonly #hasStableHandles: boolean;
+  /** the attributes that the profile does not have */
+  readonly #hidden: ReadonlySet<number> | undefined;
   readonly #getAttribute: typeof getAttribute;
   static #turn = 0;
   /** the HSM that the application connects to directly, bypassing the daemon */
@@ -82,6 +88,7 @@ export class TokenView {
     this.#hasStableHandles = hasStableHandles;
     this.rules = selectRules(options, cluster.record.mode);
     this.#getAttribute = this.rules.has('read-attribute') ? readAsLibrary : getAttribute;
+    if (options.profile === 'cloudhsm') this.#hidden = ATTRIBUTES_NOT_IN_CLOUDHSM;
     this.#catalogs = catalogs;
     this.#public = new PublicSession(
       () => cluster.members,
@@ -270,7 +277,12 @@ export class TokenView {
   attribute(object: KnownObject, type: number): P11Value | Unreadable {
     if (type === CKA_KEY_REFERENCE && this.#hasReferences && object.isKey)
       return parseHex(object.info.object.reference.slice('0x'.length));
-    return this.#getAttribute(object, type);
+    return this.#hidden?.has(type) ? 'absent' : this.#getAttribute(object, type);
+  }
+
+  /** Whether an object of this kind can have the attribute in this connection's profile. */
+  supports(object: KnownObject, type: number): boolean {
+    return !this.#hidden?.has(type) && supportsAttribute(object, type);
   }
 
   get #hasReferences(): boolean {

@@ -56,6 +56,9 @@ const ARGUMENT_NAMES: NamesByCall = {
   C_UnwrapKey: 'mechanism unwrappingKey wrappedKey',
   C_SessionCancel: 'flags',
   C_ExtractKey: 'key',
+  C_DecapsulateKey: 'mechanism key template ciphertext',
+  C_VerifySignatureInit: 'mechanism key signature',
+  C_GetSessionValidationFlags: 'type',
 };
 
 const DEFAULT_NAMES: Readonly<Record<P11RequestField['token'], string>> = {
@@ -85,6 +88,8 @@ const RESULT_NAMES: NamesByCall = {
   C_UnwrapKey: 'key',
   C_DeriveKey: 'key',
   C_DeriveKey2: '- - key',
+  C_DecapsulateKey: 'key',
+  C_GetSessionValidationFlags: 'flags',
 };
 
 /**
@@ -125,13 +130,15 @@ function describeArgument(name: string, arg: P11Arg): TraceValue {
   return describeList(arg as readonly P11AttributeBuffer[], ({ type }) => nameAttribute(type));
 }
 
+const hasOutput = (call: P11CallName): boolean => callNamed(call).reply.fields[0]?.token === 'ay';
+
 export function describeResults({ call }: P11Request, { values }: CallResult): TraceFields {
   if (call === undefined || values === undefined) return {};
-  const [first] = values;
-  if (callNamed(call).reply.signature === 'ay') {
-    return typeof first === 'number'
-      ? { length: first }
-      : { output: describeLength(first as Uint8Array) };
+  const [first, second] = values;
+  if (hasOutput(call)) {
+    if (typeof first === 'number') return { length: first };
+    const output = describeLength(first as Uint8Array);
+    return call === 'C_EncapsulateKey' ? { output, key: second as number } : { output };
   }
   const fields: Record<string, TraceValue> = {};
   for (const [i, name] of (RESULT_NAMES[call]?.split(' ') ?? []).entries()) {
@@ -154,7 +161,7 @@ export function findReturnValue({ call, args }: P11Request, result: CallResult):
   const capacity = args.at(-1);
   // a reply with a length instead of output means that the buffer was too small, unless the caller
   // passed none to query the length
-  const isLength = signature === 'ay' || (signature === 'au' && capacity !== 0);
+  const isLength = hasOutput(call) || (signature === 'au' && capacity !== 0);
   const isTooSmall = isLength && typeof capacity === 'number' && capacity < first;
   return isTooSmall ? CKR.BUFFER_TOO_SMALL : CKR.OK;
 }

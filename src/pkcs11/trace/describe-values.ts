@@ -17,14 +17,20 @@ function shorten(bytes: Uint8Array, encoding: 'utf8' | 'hex'): string {
 export const describeText = (bytes: Uint8Array): string => shorten(bytes, 'utf8');
 const describeHex = (bytes: Uint8Array): string => `0x${shorten(bytes, 'hex')}`;
 
+/** The protocol does not know that some attributes are booleans, so they arrive as bytes. */
+const describeFlag = (bytes: Uint8Array): TraceValue =>
+  bytes.length === 1 ? bytes[0] !== 0 : describeLength(bytes);
+
 const SHOWN_BYTES = new Map<number, (bytes: Uint8Array) => TraceValue>([
   [CKA.LABEL, describeText],
   [CKA.APPLICATION, describeText],
   [CKA.ID, describeHex],
   [CKA.PUBLIC_EXPONENT, describeHex],
   [CKA.EC_PARAMS, names.nameCurve],
-  // the protocol does not know that this attribute is a boolean, so it arrives as bytes
-  [CKA.DESTROYABLE, (bytes) => (bytes.length === 1 ? bytes[0] !== 0 : describeLength(bytes))],
+  [CKA.UNIQUE_ID, describeText],
+  [CKA.DESTROYABLE, describeFlag],
+  [CKA.ENCAPSULATE, describeFlag],
+  [CKA.DECAPSULATE, describeFlag],
 ]);
 
 const NAMED_NUMBERS = new Map<number, (value: number) => string>([

@@ -52,6 +52,8 @@ const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   SESSION_COUNT: 'the application has too many open sessions',
   SESSION_HANDLE_INVALID: 'no open session has this handle',
   SESSION_PARALLEL_NOT_SUPPORTED: 'the flags must include CKF_SERIAL_SESSION',
+  SESSION_ASYNC_NOT_SUPPORTED:
+    'the token has no asynchronous sessions; leave out CKF_ASYNC_SESSION',
   SESSION_READ_ONLY: 'changing the token needs a session opened with CKF_RW_SESSION',
   SESSION_EXISTS: 'a token cannot be initialized while it has open sessions',
   SESSION_READ_ONLY_EXISTS: 'the security officer cannot log in while a read-only session is open',
@@ -78,6 +80,7 @@ const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   RANDOM_SEED_NOT_SUPPORTED: "the HSM's random number generator accepts no seed",
   DOMAIN_PARAMS_INVALID: 'the domain parameters are invalid',
   CURVE_NOT_SUPPORTED: 'the token does not have this curve',
+  PARAMETER_SET_NOT_SUPPORTED: 'the token does not have this parameter set',
   BUFFER_TOO_SMALL: 'the buffer is too small for the result',
   STATE_UNSAVEABLE: 'the state of an operation cannot be saved',
   CRYPTOKI_NOT_INITIALIZED: 'C_Initialize was not called, or C_Finalize was',

@@ -121,6 +121,8 @@ export const cryptoFields = {
     length: optional(int({ min: 1, max: SECRET_LENGTH_MAX })),
     counterKdf: optional(counterKdf),
     hkdf: optional(hkdf),
+    /** ML-KEM: decapsulates `ciphertext`, or else encapsulates a new secret */
+    kem: optional(object({ ciphertext: optional(p11Data) })),
     /** ECDH: CKD_ number */
     kdf: optional(number),
     sharedData: optional(bytes({ max: 1_024 })),
@@ -144,5 +146,6 @@ export interface CryptoResults {
   /** `value` for the purposes digest and sign, `valid` for verify */
   'stream-final': { readonly value?: Uint8Array | undefined; readonly valid?: boolean | undefined };
   'stream-close': Record<string, never>;
-  'p11-derive': CreatedKey;
+  /** `ciphertext` for an encapsulation */
+  'p11-derive': CreatedKey & { readonly ciphertext?: Uint8Array | undefined };
 }

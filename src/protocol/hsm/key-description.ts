@@ -1,7 +1,8 @@
 import { formatHex } from '../../core/bytes.js';
 import { octetString } from '../../core/cryptography/der.js';
-import { expandedKeyBytes, isMlDsa, mlDsaName } from '../../core/cryptography/post-quantum.js';
+import { expandedKeyBytes, isMlDsa, nameSet } from '../../core/cryptography/post-quantum.js';
 import { extractPublicKeyBits, extractRsaParts } from '../../core/cryptography/spki.js';
+import { hasKemUse } from './kem-uses.js';
 import type { FlagTemplate, KeyObject } from './key-frames.js';
 import type { AttributeValue } from './session-results.js';
 import { FLAG_NAMES, hasFlag, type FlagName } from './objects.js';
@@ -35,8 +36,8 @@ export function describeAttributes(
 }
 
 /**
- * For ML-DSA keys, reports the length of the standard encoding, although HSMs store only a private
- * key's seed.
+ * For ML-DSA and ML-KEM keys, reports the length of the standard encoding, although HSMs store only
+ * a private key's seed.
  */
 function getReportedLength({
   class: of,
@@ -44,7 +45,7 @@ function getReportedLength({
   parameterSet: set,
   public: spki,
 }: KeyObject): number {
-  if (!isMlDsa(set) || !spki) return length;
+  if (!set || !spki) return length;
   return of === 'public-key' ? extractPublicKeyBits(spki).length : expandedKeyBytes(set);
 }
 
@@ -52,8 +53,12 @@ function getReportedLength({
 function publicPart(object: KeyObject): Record<string, AttributeValue> {
   const { public: spki, type, curve, parameterSet: set } = object;
   if (!spki) return {};
-  if (isMlDsa(set)) return { 'mldsa-algorithm': mlDsaName(set) };
-  // CloudHSM has no ML-KEM
+  if (isMlDsa(set)) return { 'mldsa-algorithm': nameSet(set) };
+  if (set) {
+    // CloudHSM has no ML-KEM, so these names are Keyspan's
+    const use = object.class === 'public-key' ? 'encapsulate' : 'decapsulate';
+    return { [use]: hasKemUse(object, use), 'mlkem-algorithm': nameSet(set) };
+  }
   if (type !== 'rsa') {
     return curve ? { 'ec-point': hex(octetString(extractPublicKeyBits(spki))), curve } : {};
   }

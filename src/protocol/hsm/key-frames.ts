@@ -35,7 +35,7 @@ const flags = int({ min: 0, max: FLAGS_MAX });
  */
 const template = object({ mask: flags, flags });
 export type FlagTemplate = Infer<typeof template>;
-/** attributes that are stored but not interpreted, keyed by their decimal PKCS #11 number */
+/** attributes that CloudHSM lacks, keyed by their decimal PKCS #11 number */
 const extra = optional(mapOf(bytes({ max: LIMITS.p11_extra_max_bytes })));
 const approvals = int({ min: 0, max: LIMITS.quorum_approvals_max });
 /** A key, certificate or data object with its attributes. */
@@ -149,7 +149,7 @@ export const keyFields = {
     wrappingId: keyId,
     mechanism: anyWrapMechanism,
     data,
-    kind: oneOf(...UNWRAP_KINDS, 'ml-dsa-private'),
+    kind: oneOf(...UNWRAP_KINDS, 'ml-dsa-private', 'ml-kem-private'),
     /** expected length of a secret key in bytes */
     length: optional(int({ min: 1, max: LIMITS.p11_object_max_bytes })),
     /** with `length`: a longer secret key is accepted, up to this many bytes */

@@ -87,7 +87,7 @@ export const pairSpec = object({
   parameterSet: optional(oneOf(...ML_DSA_SETS)),
 });
 export type PairSpec = Infer<typeof pairSpec>;
-/** Adds ML-KEM, which only KMS supports. */
+/** Adds ML-KEM, which CloudHSM lacks. */
 export const anyPairSpec = object({
   type: oneOf('rsa', 'ec', 'ml-dsa', 'ml-kem'),
   ...pairParameters,

@@ -7,7 +7,6 @@ import { CKA } from '../../core/pkcs11.js';
 const KEY_CLASSES = ['secret-key', 'private-key', 'public-key'] as const;
 export type KeyClass = (typeof KEY_CLASSES)[number];
 
-/** Only KMS keys can be ML-KEM keys. */
 const KEY_TYPES = ['aes', 'des3', 'generic-secret', 'rsa', 'ec', 'ml-dsa', 'ml-kem'] as const;
 export type KeyType = (typeof KEY_TYPES)[number];
 

@@ -1,6 +1,12 @@
 import { LIMITS } from '../../core/limits.js';
 import { CKA } from '../../core/pkcs11.js';
-import { P11WireError, type P11Reader, type P11Version, type P11Writer } from './wire.js';
+import {
+  P11_DIALECT,
+  P11WireError,
+  type P11Reader,
+  type P11Version,
+  type P11Writer,
+} from './wire.js';
 
 /**
  * How an attribute value is encoded. Types that the protocol does not know are sent as `bytes`, so
@@ -108,6 +114,8 @@ export const ATTRIBUTE_KINDS: ReadonlyMap<number, P11Kind> = new Map<number, P11
   [CKA.WRAP_TEMPLATE, 'templates'],
   [CKA.UNWRAP_TEMPLATE, 'templates'],
   [CKA.DERIVE_TEMPLATE, 'templates'],
+  [CKA.ENCAPSULATE_TEMPLATE, 'templates'],
+  [CKA.DECAPSULATE_TEMPLATE, 'templates'],
   [CKA.ALLOWED_MECHANISMS, 'mechanisms'],
   [CKA.START_DATE, 'date'],
   [CKA.END_DATE, 'date'],
@@ -117,6 +125,14 @@ export const ATTRIBUTE_KINDS: ReadonlyMap<number, P11Kind> = new Map<number, P11
 export function attributeKind(type: number): P11Kind {
   return ATTRIBUTE_KINDS.get(type) ?? 'bytes';
 }
+
+/** Only Keyspan's dialect has these. p11-kit's client sends them as bytes. */
+export const KEM_ATTRIBUTES: ReadonlySet<number> = new Set([
+  CKA.ENCAPSULATE,
+  CKA.DECAPSULATE,
+  CKA.ENCAPSULATE_TEMPLATE,
+  CKA.DECAPSULATE_TEMPLATE,
+]);
 
 const ULONG_BYTES = 8;
 /** sizeof(CK_ATTRIBUTE) where a CK_ULONG has 64 bits */
@@ -134,7 +150,17 @@ export function attributeLength(value: P11Value): number {
 /** How many more attributes a list may have, including those in nested templates. */
 interface Budget {
   left: number;
+  /** whether the list comes from p11-kit's client */
+  readonly isStock: boolean;
 }
+
+const startBudget = (version: P11Version): Budget => ({
+  left: LIMITS.p11_attributes_max,
+  isStock: version !== P11_DIALECT,
+});
+
+const findSentKind = (type: number, { isStock }: Budget): P11Kind =>
+  isStock && KEM_ATTRIBUTES.has(type) ? 'bytes' : attributeKind(type);
 
 const ATTRIBUTE_MIN_BYTES = 5;
 const BUFFER_ENTRY_BYTES = 8;
@@ -151,8 +177,11 @@ function countWithin(reader: P11Reader, itemBytes: number, budget: Budget, depth
  * Reads a list of attributes with their values (`aA`).
  * @throws P11WireError
  */
-export function readAttributes(reader: P11Reader): P11Attribute[] {
-  return readTemplate(reader, { left: LIMITS.p11_attributes_max }, 1);
+export function readAttributes(
+  reader: P11Reader,
+  version: P11Version = P11_DIALECT,
+): P11Attribute[] {
+  return readTemplate(reader, startBudget(version), 1);
 }
 
 function readTemplate(reader: P11Reader, budget: Budget, depth: number): P11Attribute[] {
@@ -173,7 +202,7 @@ function readTemplate(reader: P11Reader, budget: Budget, depth: number): P11Attr
 }
 
 function readValue(reader: P11Reader, type: number, budget: Budget, depth: number): P11Value {
-  switch (attributeKind(type)) {
+  switch (findSentKind(type, budget)) {
     case 'byte':
       return reader.u8() !== 0;
     case 'ulong':
@@ -250,21 +279,21 @@ type Nesting = 'withBuffer' | 'none' | 'all';
  * @throws P11WireError
  */
 export function readAttributeBuffers(reader: P11Reader, version: P11Version): P11AttributeBuffer[] {
-  if (version === 0) return readBufferList(reader, 'none');
-  if (version !== 1) return readBufferList(reader, 'withBuffer');
+  if (version === 0) return readBufferList(reader, 'none', version);
+  if (version !== 1) return readBufferList(reader, 'withBuffer', version);
   const start = reader.at;
   for (const nesting of ['withBuffer', 'all', 'none'] as const) {
     const buffers = tryBufferList(reader, nesting);
     if (buffers !== undefined) return buffers;
     reader.rewind(start);
   }
-  return readBufferList(reader, 'withBuffer');
+  return readBufferList(reader, 'withBuffer', version);
 }
 
-/** The list, if this nesting consumes the whole body. */
+/** The list of a version 1 client, if this nesting consumes the whole body. */
 function tryBufferList(reader: P11Reader, nesting: Nesting): P11AttributeBuffer[] | undefined {
   try {
-    const buffers = readBufferList(reader, nesting);
+    const buffers = readBufferList(reader, nesting, 1);
     return reader.left === 0 ? buffers : undefined;
   } catch (error) {
     if (error instanceof P11WireError) return undefined;
@@ -272,8 +301,12 @@ function tryBufferList(reader: P11Reader, nesting: Nesting): P11AttributeBuffer[
   }
 }
 
-function readBufferList(reader: P11Reader, nesting: Nesting): P11AttributeBuffer[] {
-  return readBuffersWithin(reader, nesting, { left: LIMITS.p11_attributes_max }, 1);
+function readBufferList(
+  reader: P11Reader,
+  nesting: Nesting,
+  version: P11Version,
+): P11AttributeBuffer[] {
+  return readBuffersWithin(reader, nesting, startBudget(version), 1);
 }
 
 function readBuffersWithin(
@@ -289,7 +322,7 @@ function readBuffersWithin(
     const capacity = reader.u32();
     const follows = nesting === 'all' || (nesting === 'withBuffer' && capacity !== 0);
     const nested =
-      follows && attributeKind(type) === 'templates'
+      follows && findSentKind(type, budget) === 'templates'
         ? readBuffersWithin(reader, nesting, budget, depth + 1)
         : undefined;
     buffers.push({ type, capacity, nested });

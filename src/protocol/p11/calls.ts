@@ -137,6 +137,29 @@ const EXTRACT_KEY = { ...call(133, 'uu', 'ay'), since: P11_DIALECT } as const;
 /** The JCE provider runs ECDH without a KDF, and gets the secret instead of a key. */
 const DERIVE_SECRET = { ...call(134, 'uMu', 'ay'), since: P11_DIALECT } as const;
 
+/** A function of PKCS #11 3.2, which p11-kit's protocol lacks. */
+const call32 = <const Q extends string, const R extends string>(
+  id: number,
+  request: Q,
+  response: R,
+) => ({ ...call(id, request, response), since: P11_DIALECT }) as const;
+
+/** The unsupported ones carry only their session, so that the trace and the check see them. */
+export const CALLS_OF_3_2 = {
+  C_EncapsulateKey: call32(135, 'uMuaAfy', 'ayu'),
+  C_DecapsulateKey: call32(136, 'uMuaAay', 'u'),
+  C_VerifySignatureInit: call32(137, 'uMuay', ''),
+  C_VerifySignature: call32(138, 'uay', ''),
+  C_VerifySignatureUpdate: call32(139, 'uay', ''),
+  C_VerifySignatureFinal: call32(140, 'u', ''),
+  C_GetSessionValidationFlags: call32(141, 'uu', 'u'),
+  C_AsyncComplete: call32(142, 'u', ''),
+  C_AsyncGetID: call32(143, 'u', ''),
+  C_AsyncJoin: call32(144, 'u', ''),
+  C_WrapKeyAuthenticated: call32(145, 'u', ''),
+  C_UnwrapKeyAuthenticated: call32(146, 'u', ''),
+} as const;
+
 /** Every call of the protocol. */
 export const P11_CALLS = {
   C_Initialize: call(1, 'ayyay', ''),
@@ -235,6 +258,7 @@ export const P11_CALLS = {
   C_HasFaults: HAS_FAULTS,
   C_ExtractKey: EXTRACT_KEY,
   C_DeriveSecret: DERIVE_SECRET,
+  ...CALLS_OF_3_2,
 } as const;
 
 export type P11CallName = keyof typeof P11_CALLS;
@@ -260,7 +284,7 @@ export type OperationCall = keyof typeof OPERATION_KINDS;
 
 /** Names the operation of which a call is a step: C_Sign for C_SignUpdate, for example. */
 export function findOperation(id: number): OperationCall | undefined {
-  const name = findCallById(id)?.name.replace(/(?:Update|Final)$/, '') ?? '';
+  const name = findCallById(id)?.name.replace(/(?:Signature)?(?:Update|Final)?$/, '') ?? '';
   return Object.hasOwn(OPERATION_KINDS, name) ? (name as OperationCall) : undefined;
 }
 
@@ -301,6 +325,8 @@ export const MANAGEMENT: ReadonlySet<P11CallName> = new Set<P11CallName>([
   'C_DeriveKey2',
   'C_DeriveSecret',
   'C_ExtractKey',
+  'C_EncapsulateKey',
+  'C_DecapsulateKey',
 ]);
 
 /** The values of a call's request, in the order of its signature. */

@@ -92,7 +92,7 @@ function readArg(reader: P11Reader, field: P11RequestField, version: P11Version)
     case 'M':
       return readMechanism(reader, version);
     case 'aA':
-      return readAttributes(reader);
+      return readAttributes(reader, version);
     case 'fA':
       return readAttributeBuffers(reader, version);
     case 'fu':

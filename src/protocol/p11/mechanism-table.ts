@@ -1,6 +1,8 @@
-import { CKM } from '../../core/pkcs11.js';
+import { CKA, CKM } from '../../core/pkcs11.js';
 import { HASHES, HASH_NAMES, type HashName } from '../../core/cryptography/hashes.js';
 import type { HsmFields } from '../hsm/frames.js';
+import { KEM_ATTRIBUTES } from './attributes.js';
+import { CALLS_OF_3_2 } from './calls.js';
 import type { P11Parameter } from './mechanism.js';
 
 /** Flags of CK_MECHANISM_INFO (PKCS #11 2.40, 3.4). */
@@ -19,6 +21,8 @@ export const CKF_MECHANISM = {
   EC_F_P: 0x10_0000,
   EC_NAMED: 0x80_0000,
   EC_UNCOMPRESSED: 0x100_0000,
+  ENCAPSULATE: 0x1000_0000,
+  DECAPSULATE: 0x2000_0000,
 } as const;
 
 /** The kind of keys that a mechanism uses; `secret`: AES keys and generic secrets. */
@@ -29,6 +33,7 @@ export type KeyFamily =
   | 'ec'
   | 'edwards'
   | 'ml-dsa'
+  | 'ml-kem'
   | 'generic-secret'
   | 'secret'
   | 'none';
@@ -80,6 +85,8 @@ const {
   EC_F_P,
   EC_NAMED,
   EC_UNCOMPRESSED,
+  ENCAPSULATE,
+  DECAPSULATE,
 } = CKF_MECHANISM;
 const CIPHER = ENCRYPT | DECRYPT;
 const SIGNS = SIGN | VERIFY;
@@ -90,6 +97,7 @@ const EC = { family: 'ec', min: 224, max: 521 } as const;
 const EDWARDS = { family: 'edwards', min: 255, max: 255 } as const;
 /** the sizes are those of the public key */
 const ML_DSA = { family: 'ml-dsa', min: 1_312, max: 2_592 } as const;
+const ML_KEM = { family: 'ml-kem', min: 800, max: 1_568 } as const;
 const AES = { family: 'aes', min: 16, max: 32 } as const;
 const DES3 = { family: 'des3', min: 24, max: 24 } as const;
 const SECRET = { family: 'generic-secret', min: 1, max: 800 } as const;
@@ -168,6 +176,8 @@ const ALL: readonly MechanismInfo[] = [
   one(CKM.CLOUDHSM_ML_DSA, ML_DSA, SIGNS, { pieces: 'hashed' }),
   // an HSM's CKM_ML_DSA takes μ, not the message
   one(CKM.CLOUDHSM_EXT_MU_ML_DSA, ML_DSA, SIGNS, { hsmType: CKM.ML_DSA }),
+  one(CKM.ML_KEM_KEY_PAIR_GEN, ML_KEM, GENERATE_KEY_PAIR),
+  one(CKM.ML_KEM, ML_KEM, ENCAPSULATE | DECAPSULATE),
   one(CKM.GENERIC_SECRET_KEY_GEN, SECRET_BITS, GENERATE),
   one(CKM.AES_KEY_GEN, AES, GENERATE),
   one(CKM.AES_ECB, AES, CIPHER, { pieces: 'blocks' }),
@@ -223,6 +233,8 @@ const NOT_IN_CLOUDHSM: ReadonlySet<number> = new Set([
   CKM.HKDF_DERIVE,
   CKM.HKDF_DATA,
   ...HASH_NAMES.map((hash) => HASHES[hash].hmacGeneral),
+  CKM.ML_KEM_KEY_PAIR_GEN,
+  CKM.ML_KEM,
   // CloudHSM uses its own numbers for ML-DSA
   CKM.ML_DSA_KEY_PAIR_GEN,
   CKM.ML_DSA,
@@ -272,6 +284,13 @@ export const CALLS_NOT_IN_CLOUDHSM: ReadonlySet<string> = new Set([
   'C_SeedRandom',
   'C_SessionCancel',
   'C_SetPIN',
+  ...Object.keys(CALLS_OF_3_2),
+]);
+
+/** The attributes of PKCS #11 3.0 and 3.2 that no object has on CloudHSM. */
+export const ATTRIBUTES_NOT_IN_CLOUDHSM: ReadonlySet<number> = new Set([
+  CKA.UNIQUE_ID,
+  ...KEM_ATTRIBUTES,
 ]);
 
 /**

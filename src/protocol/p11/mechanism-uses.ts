@@ -20,4 +20,7 @@ export const MECHANISM_USES: { readonly [N in P11CallName]?: MechanismUse } = {
   C_DeriveKey: 'DERIVE',
   C_DeriveKey2: 'DERIVE',
   C_DeriveSecret: 'DERIVE',
+  C_EncapsulateKey: 'ENCAPSULATE',
+  C_DecapsulateKey: 'DECAPSULATE',
+  C_VerifySignatureInit: 'VERIFY',
 };

@@ -24,6 +24,9 @@ const OTHER_MECHANISMS: Constants = {
   DSA_SHA256: 0x14,
   DSA_SHA384: 0x15,
   DSA_SHA512: 0x16,
+  SLH_DSA_KEY_PAIR_GEN: 0x2d,
+  SLH_DSA: 0x2e,
+  HASH_SLH_DSA: 0x34,
   DES_KEY_GEN: 0x120,
   DES_ECB: 0x121,
   DES_CBC: 0x122,
@@ -48,7 +51,7 @@ const OTHER_MECHANISMS: Constants = {
 export const nameMechanism = createNamer('CKM', OTHER_MECHANISMS, CKM);
 export const nameAttribute = createNamer('CKA', { PRIME_BITS: 0x133, SUBPRIME_BITS: 0x134 }, CKA);
 export const nameClass = createNamer('CKO', CKO);
-export const nameKeyType = createNamer('CKK', { MD5_HMAC: 0x27 }, CKK);
+export const nameKeyType = createNamer('CKK', { MD5_HMAC: 0x27, SLH_DSA: 0x4b }, CKK);
 export const nameUser = createNamer('CKU', CKU);
 export const nameMgf = createNamer('CKG', {
   MGF1_SHA1: 1,

@@ -21,6 +21,11 @@ export const P11_DIALECT = 0x4b;
  * session has only one operation at a time, and each Init must fail exactly when SoftHSM2's does.
  */
 export const P11_STRICT_DIALECT = 0x4c;
+/**
+ * In place of a version, the module asks with this byte whether to offer the interface of PKCS #11
+ * 3.2. The answer is one byte, 1 for yes, and the connection has no other use.
+ */
+export const P11_HAS_3_2 = 0x4d;
 
 /**
  * In Keyspan's dialect, the size of a buffer when a pointer that the call needs is NULL: the

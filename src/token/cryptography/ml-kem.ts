@@ -2,20 +2,40 @@
 // the seed stay in memory until they are garbage collected.
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { MlKemSet } from '../../core/cryptography/post-quantum.js';
+import { ciphertextBytes, type MlKemSet } from '../../core/cryptography/post-quantum.js';
 import { mlKemModule } from './noble-post-quantum.js';
 
 const KEMS = {
-  ML_KEM_512: { name: 'ml_kem512', ciphertextBytes: 768 },
-  ML_KEM_768: { name: 'ml_kem768', ciphertextBytes: 1_088 },
-  ML_KEM_1024: { name: 'ml_kem1024', ciphertextBytes: 1_568 },
+  ML_KEM_512: 'ml_kem512',
+  ML_KEM_768: 'ml_kem768',
+  ML_KEM_1024: 'ml_kem1024',
 } as const;
+
+const getKem = (set: MlKemSet) => mlKemModule()[KEMS[set]];
 
 /** The encoded public key of a seed. */
 export function mlKemPublicKey(set: MlKemSet, seed: Uint8Array): Buffer {
-  const { publicKey, secretKey } = mlKemModule()[KEMS[set].name].keygen(seed);
+  const { publicKey, secretKey } = getKem(set).keygen(seed);
   wipe(secretKey);
   return asBuffer(publicKey);
+}
+
+/** The expanded private key of a seed. The caller wipes it. */
+export const mlKemExpandedKey = (set: MlKemSet, seed: Uint8Array): Buffer =>
+  asBuffer(getKem(set).keygen(seed).secretKey);
+
+const MODULUS = 3_329;
+/** the length of ρ, which ends a public key */
+const RHO_BYTES = 32;
+
+/** The modulus check of FIPS 203, section 7.2. Three bytes hold two coefficients. */
+export function isValidMlKemKey(publicKey: Uint8Array): boolean {
+  const bytes = asBuffer(publicKey);
+  for (let at = 0; at < bytes.length - RHO_BYTES; at += 3) {
+    const pair = bytes.readUIntLE(at, 3);
+    if ((pair & 0xfff) >= MODULUS || pair >> 12 >= MODULUS) return false;
+  }
+  return true;
 }
 
 /** @param random 32 bytes; the caller wipes it */
@@ -24,30 +44,23 @@ export function encapsulate(
   publicKey: Uint8Array,
   random: Uint8Array,
 ): { readonly secret: Uint8Array; readonly ciphertext: Uint8Array } {
-  const kem = mlKemModule()[KEMS[set].name];
-  const { cipherText: ciphertext, sharedSecret: secret } = kem.encapsulate(publicKey, random);
+  const { cipherText: ciphertext, sharedSecret: secret } = getKem(set).encapsulate(
+    publicKey,
+    random,
+  );
   return { secret, ciphertext };
 }
 
 /**
  * Recovers the shared secret from a ciphertext. An invalid ciphertext yields a different secret
  * (implicit rejection).
- * @param key `seed` is 64 bytes; the caller wipes it
  * @throws KeyspanError HsmDataInvalid if the ciphertext has the wrong length
  */
 export function decapsulate(
-  { set, seed }: { readonly set: MlKemSet; readonly seed: Uint8Array },
+  { set, expanded }: { readonly set: MlKemSet; readonly expanded: Uint8Array },
   ciphertext: Uint8Array,
 ): Uint8Array {
-  const { name, ciphertextBytes } = KEMS[set];
-  if (ciphertext.length !== ciphertextBytes) {
-    throw new KeyspanError('HsmDataInvalid', `the ciphertext is not ${ciphertextBytes} bytes long`);
-  }
-  const kem = mlKemModule()[name];
-  const { secretKey } = kem.keygen(seed);
-  try {
-    return kem.decapsulate(ciphertext, secretKey);
-  } finally {
-    wipe(secretKey);
-  }
+  const length = ciphertextBytes(set);
+  if (ciphertext.length === length) return getKem(set).decapsulate(ciphertext, expanded);
+  throw new KeyspanError('HsmDataInvalid', `the ciphertext is not ${length} bytes long`);
 }

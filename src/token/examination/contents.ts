@@ -13,7 +13,7 @@ import {
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { CKA, CKF, CKM, CKR } from '../../core/pkcs11.js';
+import { CKA, CKF, CKK, CKM, CKR } from '../../core/pkcs11.js';
 import type {
   MechanismReport,
   ModuleReport,
@@ -102,11 +102,15 @@ function readToken(slot: Slot, { pin, token: chosen }: ShowQuestion): TokenRepor
   };
 }
 
+/** graphene's names end with PKCS #11 2.40. */
+const USES = { ...MechanismFlag, ENCAPSULATE: 0x1000_0000, DECAPSULATE: 0x2000_0000 };
+const KEY_TYPES = { ...KeyType, [CKK.ML_DSA]: 'ML_DSA', [CKK.ML_KEM]: 'ML_KEM' };
+
 function readMechanisms(slot: Slot): MechanismReport[] {
   const all = slot.getMechanisms();
   return Array.from({ length: all.length }, (_, index) => {
     const { type, minKeySize: min, maxKeySize: max, flags } = all.items(index);
-    return { name: mechanismName(type), min, max, uses: flagNames(MechanismFlag, flags) };
+    return { name: mechanismName(type), min, max, uses: flagNames(USES, flags) };
   });
 }
 
@@ -143,7 +147,7 @@ function readObject(object: SessionObject): ObjectReport {
   const type = isKey ? readNumber(object, CKA.KEY_TYPE) : undefined;
   return {
     class: formatEnum(ObjectClass, kind),
-    type: formatEnum(KeyType, type),
+    type: formatEnum(KEY_TYPES, type),
     label: attribute(object, CKA.LABEL)?.toString('utf8') ?? '',
     id: attribute(object, CKA.ID)?.toString('hex') ?? '',
   };

@@ -7,13 +7,12 @@ import { splitElements, valueStart } from '../../core/cryptography/der.js';
 import {
   isMlDsa,
   pkcs8OfKeys,
-  seedPkcs8,
   setSpki,
   type ParameterSet,
 } from '../../core/cryptography/post-quantum.js';
 import { deriveSpki } from '../../core/cryptography/spki.js';
 import { mlDsaExpandedKey, mlDsaPublicKey } from '../cryptography/ml-dsa.js';
-import { mlKemPublicKey } from '../cryptography/ml-kem.js';
+import { mlKemExpandedKey, mlKemPublicKey } from '../cryptography/ml-kem.js';
 import type { KeyKind } from '../key-kind.js';
 import type { Handle, Token } from '../token.js';
 
@@ -89,13 +88,16 @@ export function ed25519FromSeed(seed: Uint8Array): { readonly spki: Buffer } {
 export const spkiFromSeed = (set: ParameterSet, seed: Uint8Array): Buffer =>
   setSpki(set, isMlDsa(set) ? mlDsaPublicKey(set, seed) : mlKemPublicKey(set, seed));
 
+/** The expanded private key of an ML-DSA or ML-KEM seed. The caller wipes it. */
+export const expandSeed = (set: ParameterSet, seed: Uint8Array): Buffer =>
+  isMlDsa(set) ? mlDsaExpandedKey(set, seed) : mlKemExpandedKey(set, seed);
+
 /**
- * PKCS #8 of an ML-DSA or ML-KEM seed. With ML-DSA it also has the expanded key, which other tokens
- * may need. The caller wipes it.
+ * PKCS #8 of an ML-DSA or ML-KEM seed. It also has the expanded key, which other tokens may need.
+ * The caller wipes it.
  */
 export function pkcs8FromSeed(set: ParameterSet, seed: Uint8Array): Buffer {
-  if (!isMlDsa(set)) return seedPkcs8(set, seed);
-  const expanded = mlDsaExpandedKey(set, seed);
+  const expanded = expandSeed(set, seed);
   try {
     return pkcs8OfKeys({ set, seed, expanded });
   } finally {

@@ -5,7 +5,7 @@ import {
   PARAMETER_SETS,
   getCkp,
   keysOfPkcs8,
-  mlDsaOfCkp,
+  findSet,
   muHash,
   seedBytes,
   seedOfPkcs8,
@@ -100,6 +100,6 @@ test.each(ML_DSA_SETS)('%s is written with its expanded key as OpenSSL writes it
 });
 
 test('only the CKP_ numbers of ML-DSA map to a parameter set', () => {
-  expect(ML_DSA_SETS.map((set) => mlDsaOfCkp(getCkp(set)))).toEqual(ML_DSA_SETS);
-  expect([0, 4].map(mlDsaOfCkp)).toEqual([undefined, undefined]);
+  expect(ML_DSA_SETS.map((set) => findSet('ml-dsa', getCkp(set)))).toEqual(ML_DSA_SETS);
+  expect([0, 4].map((ckp) => findSet('ml-dsa', ckp))).toEqual([undefined, undefined]);
 });

@@ -144,18 +144,24 @@ static void run_interfaces(const char *path) {
   CK_INTERFACE all[4], *found = NULL;
   CK_ULONG count = 0;
   CHECK(CKR_OK, list(NULL, &count));
-  CHECK(2, count);
+  CHECK(3, count);
   count = 1;
   CHECK(CKR_BUFFER_TOO_SMALL, list(all, &count));
   CHECK(CKR_OK, list(all, &count));
   CHECK(0, (CK_ULONG)strcmp((char *)all[0].pInterfaceName, "PKCS 11"));
   CHECK(CKR_OK, get(NULL, NULL, &found, 0));
-  CK_FUNCTION_LIST_3_0 *latest = found->pFunctionList;
+  CK_FUNCTION_LIST_3_2 *latest = found->pFunctionList;
   CK_INFO info;
   CHECK(3, latest->version.major);
+  CHECK(2, latest->version.minor);
   CHECK(CKR_OK, latest->C_Initialize(NULL));
   CHECK(CKR_OK, latest->C_GetInfo(&info));
   CHECK(3, info.cryptokiVersion.major);
+  CHECK(2, info.cryptokiVersion.minor);
+  CHECK(CKR_OK, get(NULL, &(CK_VERSION){3, 0}, &found, 0));
+  CHECK(CKR_OK, ((CK_FUNCTION_LIST_3_0 *)found->pFunctionList)->C_GetInfo(&info));
+  CHECK(3, info.cryptokiVersion.major);
+  CHECK(0, info.cryptokiVersion.minor);
   CHECK(CKR_OK, p11->C_GetInfo(&info));
   CHECK(2, info.cryptokiVersion.major);
   for (int i = 0; i < CK_MESSAGE_FUNCTIONS; i++) {

@@ -33,6 +33,16 @@ static inline CK_FUNCTION_LIST *load(const char *path, int flags) {
   return list;
 }
 
+/* Loads a module and returns its default interface, which has 3.2's functions only if it says so. */
+static inline CK_FUNCTION_LIST_3_2 *load_default(const char *path) {
+  load(path, 0);
+  CK_RV (*get)(CK_UTF8CHAR *, CK_VERSION *, CK_INTERFACE **, CK_FLAGS);
+  *(void **)&get = dlsym(dlopen(path, RTLD_NOW), "C_GetInterface");
+  CK_INTERFACE *found = NULL;
+  CHECK(CKR_OK, get(NULL, NULL, &found, 0));
+  return found->pFunctionList;
+}
+
 static inline CK_SLOT_ID first_slot(CK_FUNCTION_LIST *p11) {
   CK_SLOT_ID slots[8];
   CK_ULONG count = 8;

@@ -47,14 +47,16 @@ static void *output_buffer(CK_ULONG_PTR *length) {
 
 static CK_ATTRIBUTE *template(CK_ULONG *length, bool is_filled, int depth) {
   static const CK_ATTRIBUTE_TYPE TYPES[] = {
-      0, 1, 3, 0x11, 0x100, 0x103, 0x161, 0x162, 0x40000211, 0x40000600, 0x80000001, 0x110};
+      0, 1, 3, 0x11, 0x100, 0x103, 0x161, 0x162, 0x40000211, 0x40000600, 0x80000001, 0x110,
+      CKA_ENCAPSULATE, CKA_DECAPSULATE_TEMPLATE};
   CK_ULONG size = roll(&dice, 5);
   CK_ATTRIBUTE *all = make(size * sizeof *all);
   for (CK_ULONG i = 0; i < size; i++) {
     CK_ATTRIBUTE *one = all + i;
-    one->type = roll(&dice, 20) == 0 ? HUGE[roll(&dice, 6)] : TYPES[roll(&dice, 12)];
+    one->type = roll(&dice, 20) == 0 ? HUGE[roll(&dice, 6)] : TYPES[roll(&dice, 14)];
     bool is_number = one->type == 0 || one->type == 0x100 || one->type == 0x161;
-    if (one->type == 0x40000211 && depth < 10) {
+    bool is_nested = one->type == 0x40000211 || one->type == CKA_DECAPSULATE_TEMPLATE;
+    if (is_nested && depth < 10) {
       one->pValue = template(&one->ulValueLen, is_filled, depth + 1);
       if (one->ulValueLen < 100) one->ulValueLen *= sizeof *one;
     } else if (is_filled || is_number) {
@@ -135,7 +137,7 @@ static _Thread_local CK_SESSION_HANDLE session;
 static _Thread_local unsigned long right, broken;
 
 /* Repeats an operation, so that the module eventually sends it directly to an HSM. */
-static CK_RV repeat(CK_FUNCTION_LIST *p11, CK_BYTE *data, CK_ULONG length) {
+static CK_RV repeat(CK_FUNCTION_LIST_3_2 *p11, CK_BYTE *data, CK_ULONG length) {
   CK_MECHANISM how = {CKM_ECDSA, NULL, 0};
   CK_RV rv = CKR_OK;
   for (int i = 0; i < 8; i++) {
@@ -147,7 +149,7 @@ static CK_RV repeat(CK_FUNCTION_LIST *p11, CK_BYTE *data, CK_ULONG length) {
 }
 
 /* Makes one random call, with every argument that it may need. */
-static CK_RV one_call(CK_FUNCTION_LIST *p11) {
+static CK_RV one_call(CK_FUNCTION_LIST_3_2 *p11) {
   CK_ULONG a, b, t, u;
   CK_ULONG_PTR out;
   void *first = data(&a), *second = data(&b), *into = output_buffer(&out);
@@ -156,7 +158,7 @@ static CK_RV one_call(CK_FUNCTION_LIST *p11) {
   CK_ULONG *made = roll(&dice, 20) == 0 ? NULL : make(sizeof *made);
   CK_ULONG key = roll(&dice, 3), slots = roll(&dice, 9);
   CK_SESSION_HANDLE s = roll(&dice, 50) == 0 ? HUGE[roll(&dice, 6)] : session;
-  switch (roll(&dice, 48)) {
+  switch (roll(&dice, 57)) {
     case 0: return p11->C_GetSlotList(1, make(slots * 8), &slots);
     case 1: return p11->C_GetSlotInfo(key, make(sizeof(CK_SLOT_INFO)));
     case 2: return p11->C_GetTokenInfo(key, make(sizeof(CK_TOKEN_INFO)));
@@ -204,11 +206,20 @@ static CK_RV one_call(CK_FUNCTION_LIST *p11) {
     case 44: return p11->C_SeedRandom(s, first, a);
     case 45:
     case 46: return repeat(p11, first, a);
+    case 47: return p11->C_EncapsulateKey(s, how, key, given, t, into, out, made);
+    case 48: return p11->C_DecapsulateKey(s, how, key, given, t, first, a, made);
+    case 49: return p11->C_VerifySignatureInit(s, how, key, first, a);
+    case 50: return p11->C_VerifySignature(s, first, a);
+    case 51: return p11->C_VerifySignatureUpdate(s, first, a);
+    case 52: return p11->C_VerifySignatureFinal(s);
+    case 53: return p11->C_GetSessionValidationFlags(s, key, made);
+    case 54: return p11->C_AsyncJoin(s, first, key, second, b);
+    case 55: return p11->C_WrapKeyAuthenticated(s, how, key, key, first, a, into, out);
     default: return p11->C_GenerateRandom(s, make(slots), slots);
   }
 }
 
-static CK_FUNCTION_LIST *p11;
+static CK_FUNCTION_LIST_3_2 *p11;
 static unsigned long calls, all_right, all_broken;
 static pthread_mutex_t sums = PTHREAD_MUTEX_INITIALIZER;
 
@@ -237,7 +248,8 @@ int main(int words, char **word) {
   uintptr_t seed = strtoul(word[4], NULL, 10) * 2 + 1;
   start_liar(word[2], seed);
   setenv("KEYSPAN_PKCS11_SOCKET", word[2], 1);
-  p11 = load(word[1], 0);
+  p11 = load_default(word[1]);
+  CHECK(2, p11->version.minor);
   CHECK(CKR_OK, p11->C_Initialize(NULL));
   pthread_t threads[THREADS];
   for (uintptr_t i = 0; i < THREADS; i++) {

@@ -47,7 +47,7 @@ static void put_attributes(struct buffer *to, struct reader *capacities) {
     put_u8(to, roll(&dice, 8) != 0);
     put_u32(to, length);
     if (length > 4096) length = 4096;
-    if (type >= 0x40000211 && type <= 0x40000213) {
+    if ((type >= 0x40000211 && type <= 0x40000213) || type == CKA_DECAPSULATE_TEMPLATE) {
       if (capacity == 0) put_u32(to, 0);
       else put_attributes(to, capacities);
     } else if (type == 0x40000600) {
@@ -178,6 +178,13 @@ static void talk(int peer) {
   unsigned char first, ticket[TICKET_CHARS];
   dice.state = ++seeds * 2 + 1;
   bool goes_on = read_all(peer, &first, 1), is_direct = first != DIALECT;
+  /* the first connection is the module's question, and an HSM's ticket may begin like it */
+  static _Atomic bool is_asked;
+  if (goes_on && first == HAS_3_2 && !is_asked) {
+    is_asked = true;
+    send(peer, "\1", 1, MSG_NOSIGNAL);
+    goes_on = false;
+  }
   if (is_direct) goes_on = goes_on && read_all(peer, ticket, sizeof ticket - 1);
   for (bool is_first = !is_direct; goes_on; is_first = false) {
     goes_on = answer(peer, is_first);

@@ -5,6 +5,7 @@ import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
+import { kemClient } from '../../support/pkcs11/kem-client.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
@@ -67,6 +68,32 @@ describe("with Keyspan's module, the cloudhsm profile", () => {
     aes = await own.create(work, aesKey(randomBytes(32), uses));
   });
   afterAll(() => own.close());
+
+  test('has nothing of PKCS #11 3.2', async () => {
+    expect(await own.mechanisms(slot)).not.toContain(CKM.ML_KEM);
+    const kem = kemClient({ client: own, session: work });
+    expect(await refusal(kem.generate())).toBe(CKR.MECHANISM_INVALID);
+    expect(await refusal(kem.encapsulate(aes))).toBe(CKR.FUNCTION_NOT_SUPPORTED);
+    expect(await own.code('C_VerifySignatureFinal', [work])).toBe(CKR.FUNCTION_NOT_SUPPORTED);
+    const key = { [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.KEY_TYPE]: CKK.ML_KEM };
+    const seeded = template({ ...key, [CKA.PARAMETER_SET]: 1, [CKA.SEED]: randomBytes(64) });
+    expect(await own.code('C_CreateObject', [work, seeded])).not.toBe(CKR.OK);
+    const content = {
+      [CKA.CLASS]: CKO.CERTIFICATE,
+      [CKA.CERTIFICATE_TYPE]: 0,
+      [CKA.SUBJECT]: Buffer.from('3000', 'hex'),
+      [CKA.VALUE]: new X509Certificate(readFileSync(daemon.home.customerCa)).raw,
+    };
+    const certificate = await own.create(work, template(content));
+    for (const object of [aes, certificate]) {
+      expect(await own.attribute(work, object, CKA.UNIQUE_ID)).toBeUndefined();
+    }
+    const id = { [CKA.UNIQUE_ID]: 'mine' };
+    const invalid = CKR.ATTRIBUTE_TYPE_INVALID;
+    expect(await own.code('C_SetAttributeValue', [work, certificate, template(id)])).toBe(invalid);
+    expect(await own.code('C_CreateObject', [work, template({ ...content, ...id })])).toBe(invalid);
+    await own.destroy(work, certificate);
+  });
 
   const gcm = (iv: Uint8Array): P11Mechanism => ({
     type: CKM.AES_GCM,

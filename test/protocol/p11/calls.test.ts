@@ -10,18 +10,10 @@ import {
 const names = Object.keys(P11_CALLS) as P11CallName[];
 
 describe('the calls of the protocol', () => {
-  test("are numbered 1 to 89 in order, and our module's extra calls are 128 to 134", () => {
-    const numbers = Array.from({ length: 89 }, (_, i) => i + 1);
-    expect(names.map((name) => P11_CALLS[name].id)).toEqual([
-      ...numbers,
-      128,
-      129,
-      130,
-      131,
-      132,
-      133,
-      134,
-    ]);
+  test("are numbered 1 to 89 in order, and our module's extra calls are 128 to 146", () => {
+    const count = (first: number, last: number): number[] =>
+      Array.from({ length: last - first + 1 }, (_, i) => first + i);
+    expect(names.map((name) => P11_CALLS[name].id)).toEqual([...count(1, 89), ...count(128, 146)]);
   });
 
   test('are found by number and by name', () => {

@@ -48,6 +48,10 @@ export class RunningProgram {
     });
   }
 
+  get output(): string {
+    return this.#output;
+  }
+
   signal(name: NodeJS.Signals): void {
     this.#child.kill(name);
   }

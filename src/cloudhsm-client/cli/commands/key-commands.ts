@@ -2,7 +2,7 @@ import { readInputFile } from '../../../core/text/input-file.js';
 import { readPublicKeyPem } from '../../../core/text/input-keys.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CURVE_NAMES, curveNamed, isCurve } from '../../../core/cryptography/curves.js';
-import { ML_DSA_SETS, mlDsaName } from '../../../core/cryptography/post-quantum.js';
+import { ML_DSA_SETS, nameSet } from '../../../core/cryptography/post-quantum.js';
 import type { KeyQuorum, PairSpec } from '../../../protocol/hsm/session.js';
 import type { HsmSessionResults } from '../../../protocol/hsm/session-results.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
@@ -222,7 +222,7 @@ export async function generateMlDsa(
   context: Context,
   options: PairOptions & { readonly mldsaAlgorithm: string },
 ): Promise<unknown> {
-  const parameterSet = ML_DSA_SETS.find((set) => mlDsaName(set) === options.mldsaAlgorithm);
+  const parameterSet = ML_DSA_SETS.find((set) => nameSet(set) === options.mldsaAlgorithm);
   return await generatePair(context, { type: 'ml-dsa', parameterSet }, options);
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { HASH_NAMES } from '../../../core/cryptography/hashes.js';
-import { ML_DSA_SETS, mlDsaName } from '../../../core/cryptography/post-quantum.js';
+import { ML_DSA_SETS, nameSet } from '../../../core/cryptography/post-quantum.js';
 import { UNWRAP_KINDS, WRAP_MECHANISMS } from '../../../protocol/hsm/mechanisms.js';
 import { unwrap, wrap } from './crypto-commands.js';
 import {
@@ -98,7 +98,7 @@ function addGeneration(key: Command, { context, run }: Tree): void {
     .action((options: Parameters<typeof generateEc>[1]) =>
       run(options, () => generateEc(context, options)),
     );
-  const algorithms = ML_DSA_SETS.map(mlDsaName);
+  const algorithms = ML_DSA_SETS.map(nameSet);
   pair('ml-dsa', 'generate an ML-DSA key pair')
     .addOption(
       choiceOption('--mldsa-algorithm <algorithm>', 'the ML-DSA parameter set', algorithms),

@@ -1,6 +1,7 @@
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { hashNamed } from '../../../core/cryptography/hashes.js';
+import { SHARED_SECRET_BYTES } from '../../../core/cryptography/post-quantum.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { counterKdf, hkdf, type Prf } from '../../../token/cryptography/kdf.js';
 import { sign } from '../../../token/cryptography/signature.js';
@@ -20,6 +21,7 @@ import { workingHandle } from '../../state/held-keys.js';
 import type { Machine } from '../../state/machine.js';
 import { readContent, keyFromBytes, objectFromContent } from '../objects/object-content.js';
 import { finishObject, planObject } from '../objects/object-creation.js';
+import { decapsulateWith, encapsulateWith } from './encapsulation.js';
 import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operations.js';
 
 type Fields = HsmFields<'p11-derive'>;
@@ -41,36 +43,53 @@ export function deriveKey(
   session: Session,
   fields: Fields,
 ): HsmResults['p11-derive'] {
-  const { baseId, key, type } = fields;
-  const base = baseKey(machine, session, baseId);
-  const derive = selectDerivation(machine, session, base, fields);
+  const { key, type } = fields;
+  const derive = (fields.kem ? selectKem : selectDerivation)(machine, session, fields);
   const common = fields;
   const of = type === 'data' ? 'data' : 'secret-key';
   const plan = planObject(machine, session, key, { class: of, local: false, common });
-  const secret = derive();
+  const { secret, ciphertext } = derive();
   try {
     const derived =
       type === 'data'
         ? objectFromContent(machine, { kind: type, value: secret }, key.keyId)
         : keyFromBytes(machine, type, secret, key.keyId);
-    return finishObject(machine, session, key, derived, { plan, common });
+    const created = finishObject(machine, session, key, derived, { plan, common });
+    return ciphertext ? { ...created, ciphertext } : created;
   } finally {
     wipe(secret);
   }
 }
 
+type Derivation = () => { readonly secret: Uint8Array; readonly ciphertext?: Uint8Array };
+
+/** As with unwrapping, the users with whom a key is shared may do this too. */
+function selectKem(machine: Machine, session: Session, fields: Fields): Derivation {
+  const { baseId, kem, length = SHARED_SECRET_BYTES } = fields;
+  const ciphertext = kem?.ciphertext;
+  const key = authorizeKey(machine, session, baseId, ciphertext ? 'decapsulate' : 'encapsulate');
+  if (length > SHARED_SECRET_BYTES) {
+    throw new KeyspanError('HsmAttributeRefused', 'The key is longer than the shared secret');
+  }
+  return () => {
+    const shared = ciphertext
+      ? { secret: decapsulateWith(machine, key, ciphertext) }
+      : encapsulateWith(machine, key);
+    wipe(shared.secret.subarray(length));
+    return { ...shared, secret: shared.secret.subarray(0, length) };
+  };
+}
+
 /** @throws KeyspanError HsmMechanismInvalid if the derivation function does not support the key */
-function selectDerivation(
-  machine: Machine,
-  session: Session,
-  base: AuthorizedKey,
-  fields: Fields,
-): () => Buffer {
+function selectDerivation(machine: Machine, session: Session, fields: Fields): Derivation {
+  const base = baseKey(machine, session, fields.baseId);
   const { class: of, type, curve } = base.object;
   const isEcdh = !fields.counterKdf && !fields.hkdf;
   if (!isEcdh) {
     if (of !== 'secret-key') throw mechanismInvalid();
-    return () => (fields.hkdf ? byHkdf : byCounterKdf)(machine, session, base, fields);
+    return () => ({
+      secret: (fields.hkdf ? byHkdf : byCounterKdf)(machine, session, base, fields),
+    });
   }
   const { kdf, sharedData, publicData, length } = fields;
   if (of !== 'private-key' || type !== 'ec' || !curve || curve === 'ed25519') {
@@ -78,7 +97,9 @@ function selectDerivation(
   }
   if (!publicData) throw new KeyspanError('HsmMechanismParamInvalid');
   const agreement = { curve, kdf, sharedData, publicData, length };
-  return () => deriveEcdh(machine.token, workingHandle(machine, base.held), agreement);
+  return () => ({
+    secret: deriveEcdh(machine.token, workingHandle(machine, base.held), agreement),
+  });
 }
 
 function byHkdf(

@@ -1,55 +1,86 @@
-// ML-KEM. Both encapsulation and decapsulation require the private key's `derive` attribute.
+// ML-KEM. KMS gets the shared secret itself, with a private key that has the `derive` attribute.
+// For PKCS #11 the secret becomes a key (derive-operations.ts).
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
-import { isMlDsa, type MlKemSet } from '../../../core/cryptography/post-quantum.js';
+import { isMlKem, type MlKemSet } from '../../../core/cryptography/post-quantum.js';
 import { extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import { decapsulate, encapsulate } from '../../../token/cryptography/ml-kem.js';
+import { decapsulate, encapsulate, mlKemExpandedKey } from '../../../token/cryptography/ml-kem.js';
 import type { Session } from '../../authority/authority.js';
-import type { KeyObject } from '../../authority/records.js';
 import { openSealed } from '../../state/held-keys.js';
 import type { Machine } from '../../state/machine.js';
-import { authorizeKey } from './p11-operations.js';
+import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operations.js';
 
 /** the length of m in FIPS 203, algorithm 20 */
 const RANDOM_BYTES = 32;
 
-/** @throws KeyspanError HsmMechanismInvalid if the key is not an ML-KEM private key */
-function requireMlKemSet({ class: of, parameterSet }: KeyObject): MlKemSet {
-  if (of === 'private-key' && parameterSet && !isMlDsa(parameterSet)) return parameterSet;
-  throw new KeyspanError('HsmMechanismInvalid');
+/** @throws KeyspanError HsmMechanismInvalid if it is not an ML-KEM key */
+function requireMlKemSet({ object: { parameterSet } }: AuthorizedKey): MlKemSet {
+  if (isMlKem(parameterSet)) return parameterSet;
+  throw mechanismInvalid();
 }
 
-/** Creates a shared secret using the public half of a key. */
-export function encapsulateSecret(
+/** Creates a shared secret with a public key, or the public half of a private key. */
+export function encapsulateWith(
   machine: Machine,
-  session: Session,
-  { keyId }: HsmFields<'key-encapsulate'>,
-): HsmResults['key-encapsulate'] {
-  const { object } = authorizeKey(machine, session, keyId, 'derive');
-  const set = requireMlKemSet(object);
-  if (!object.public) throw new KeyspanError('HsmUsageRefused');
+  key: AuthorizedKey,
+): ReturnType<typeof encapsulate> {
+  const set = requireMlKemSet(key);
+  const { public: spki } = key.object;
+  if (!spki) throw new KeyspanError('HsmUsageRefused');
   const random = machine.token.random(RANDOM_BYTES);
   try {
-    const { secret, ciphertext } = encapsulate(set, extractPublicKeyBits(object.public), random);
-    return { secret, data: ciphertext };
+    return encapsulate(set, extractPublicKeyBits(spki), random);
   } finally {
     wipe(random);
   }
 }
 
 /** @throws KeyspanError HsmDataInvalid if the ciphertext has the wrong length */
+export function decapsulateWith(
+  machine: Machine,
+  key: AuthorizedKey,
+  ciphertext: Uint8Array,
+): Uint8Array {
+  const set = requireMlKemSet(key);
+  const expanded = machine.hotSecrets.getExpanded(key.held.record.id, () => {
+    const seed = openSealed(machine, key.held);
+    try {
+      return mlKemExpandedKey(set, seed);
+    } finally {
+      wipe(seed);
+    }
+  });
+  return decapsulate({ set, expanded }, ciphertext);
+}
+
+function authorizePrivateKey(
+  machine: Machine,
+  session: Session,
+  { keyId }: HsmFields<'key-encapsulate'>,
+): AuthorizedKey {
+  const key = authorizeKey(machine, session, keyId, 'derive');
+  if (key.object.class !== 'private-key') throw mechanismInvalid();
+  return key;
+}
+
+export function encapsulateSecret(
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<'key-encapsulate'>,
+): HsmResults['key-encapsulate'] {
+  const { secret, ciphertext } = encapsulateWith(
+    machine,
+    authorizePrivateKey(machine, session, fields),
+  );
+  return { secret, data: ciphertext };
+}
+
 export function decapsulateSecret(
   machine: Machine,
   session: Session,
-  { keyId, data }: HsmFields<'key-decapsulate'>,
+  fields: HsmFields<'key-decapsulate'>,
 ): HsmResults['key-decapsulate'] {
-  const { held, object } = authorizeKey(machine, session, keyId, 'derive');
-  const set = requireMlKemSet(object);
-  const seed = openSealed(machine, held);
-  try {
-    return { secret: decapsulate({ set, seed }, data) };
-  } finally {
-    wipe(seed);
-  }
+  const key = authorizePrivateKey(machine, session, fields);
+  return { secret: decapsulateWith(machine, key, fields.data) };
 }

@@ -3,15 +3,20 @@ import { asBuffer, equalConstantTime, wipe } from '../../../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { ecCurveNamed, type Curve } from '../../../core/cryptography/curves.js';
 import {
-  isMlDsa,
+  isMlKem,
   keysOfPkcs8,
   seedOfPkcs8,
   setOfSpki,
   typeOfSet,
-  type MlDsaKeys,
+  type ExpandedKey,
   type ParameterSet,
 } from '../../../core/cryptography/post-quantum.js';
-import { checkPoint, importPublicKey, deriveSpki } from '../../../core/cryptography/spki.js';
+import {
+  checkPoint,
+  importPublicKey,
+  deriveSpki,
+  extractPublicKeyBits,
+} from '../../../core/cryptography/spki.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import {
   AES_LENGTHS,
@@ -20,8 +25,13 @@ import {
   SECRET_LENGTH_MAX,
   type KeyType,
 } from '../../../protocol/hsm/objects.js';
-import { mlDsaExpandedKey } from '../../../token/cryptography/ml-dsa.js';
-import { ed25519Pkcs8, pkcs8FromSeed, privateKeyKind } from '../../../token/keys/key-import.js';
+import { isValidMlKemKey } from '../../../token/cryptography/ml-kem.js';
+import {
+  ed25519Pkcs8,
+  expandSeed,
+  pkcs8FromSeed,
+  privateKeyKind,
+} from '../../../token/keys/key-import.js';
 import { exportKeyBytes, importKey } from '../../../token/keys/key-transport.js';
 import type { Handle } from '../../../token/token.js';
 import { wrapKey } from '../../../token/keys/wrapping.js';
@@ -160,10 +170,11 @@ export function keyFromBytes(
 ): NewObject {
   if (kind === 'rsa-private') return privateKeyFromBytes(machine, bytes, keyId, 'rsa');
   if (kind === 'ec-private') return privateKeyFromBytes(machine, bytes, keyId, 'ec');
-  if (kind === 'ml-dsa-private') {
+  if (kind === 'ml-dsa-private' || kind === 'ml-kem-private') {
+    const type = kind === 'ml-dsa-private' ? 'ml-dsa' : 'ml-kem';
     const seeded = extractSeed(bytes);
-    if (isMlDsa(seeded?.set)) return seedKey(machine, seeded, keyId);
-    throw new KeyspanError('HsmDataInvalid', 'the data is not an ML-DSA seed');
+    if (seeded && typeOfSet(seeded.set) === type) return seedKey(machine, seeded, keyId);
+    throw new KeyspanError('HsmDataInvalid', `the data is not an ${type.toUpperCase()} seed`);
   }
   if (kind === 'aes') {
     const lengthBytes = AES_LENGTHS.find((length) => length === bytes.length);
@@ -196,8 +207,8 @@ function extractSeed(pkcs8: Uint8Array): ReturnType<typeof seedOfPkcs8> {
   throw new KeyspanError('HsmDataInvalid', 'the private key does not match its seed');
 }
 
-function expandedKeyMatchesSeed({ set, seed, expanded }: MlDsaKeys): boolean {
-  const own = mlDsaExpandedKey(set, seed);
+function expandedKeyMatchesSeed({ set, seed, expanded }: ExpandedKey): boolean {
+  const own = expandSeed(set, seed);
   try {
     return equalConstantTime(own, expanded);
   } finally {
@@ -245,6 +256,9 @@ export function readPublic(der: Uint8Array): {
   readonly spki: Buffer;
 } {
   const set = setOfSpki(der);
+  if (isMlKem(set) && !isValidMlKemKey(extractPublicKeyBits(der))) {
+    throw new KeyspanError('HsmDataInvalid', "the public key fails FIPS 203's modulus check");
+  }
   if (set) return { type: typeOfSet(set), parameterSet: set, spki: asBuffer(der) };
   const key = parsePublic(der);
   const spki = key.export({ format: 'der', type: 'spki' });

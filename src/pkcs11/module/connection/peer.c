@@ -112,15 +112,45 @@ static int keep_if_greeted(int socket, bool *is_strict) {
   return -1;
 }
 
+/* Connects to a daemon's socket or port. Returns the socket, or -1. */
+static int open_address(const struct address *address, bool *is_refused) {
+  *is_refused = false;
+  if (address->host_port[0] != '\0') return port_connect(address, is_refused);
+  return address->path[0] == '\0' ? -1 : open_socket(address);
+}
+
 /* Connects to a daemon and greets it. Returns the socket, or -1. */
 static int open_daemon(const struct address *address, bool *is_strict) {
-  if (address->host_port[0] != '\0') {
-    bool is_refused;
-    int found = port_connect(address, &is_refused);
-    if (is_refused) refusal = CKR_DEVICE_ERROR;
-    return keep_if_greeted(found, is_strict);
+  bool is_refused;
+  int found = open_address(address, &is_refused);
+  if (is_refused) refusal = CKR_DEVICE_ERROR;
+  return keep_if_greeted(found, is_strict);
+}
+
+static bool ask_for_3_2(void) {
+  static const unsigned char QUESTION = HAS_3_2;
+  struct address address;
+  bool is_refused;
+  int found = -1;
+  for (unsigned turn = 0; found < 0 && find_address(turn, &address); turn++) {
+    found = open_address(&address, &is_refused);
   }
-  return keep_if_greeted(address->path[0] == '\0' ? -1 : open_socket(address), is_strict);
+  wipe(&address, sizeof address);
+  if (found < 0) return true;
+  unsigned char answer = 1;
+  int64_t deadline = now_ms() + CONNECT_TIMEOUT_MS;
+  if (socket_send(found, "", 0, &QUESTION, 1, deadline) == 1) {
+    socket_receive(found, &answer, 1, deadline);
+  }
+  close(found);
+  return answer == 1;
+}
+
+static _Atomic enum { NOT_ASKED, YES, NO } has_3_2;
+
+bool peer_has_3_2(void) {
+  if (has_3_2 == NOT_ASKED) has_3_2 = ask_for_3_2() ? YES : NO;
+  return has_3_2 != NO;
 }
 
 int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
@@ -140,7 +170,10 @@ int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
  */
 static struct address last;
 
-void peer_forget(void) { wipe(&last, sizeof last); }
+void peer_forget(void) {
+  wipe(&last, sizeof last);
+  has_3_2 = NOT_ASKED;
+}
 
 bool peer_is_remote(void) { return last.host_port[0] != '\0'; }
 

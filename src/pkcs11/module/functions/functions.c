@@ -1,6 +1,7 @@
 /* The entry points through which applications get the function lists. Nothing else is exported. */
 #include <stdbool.h>
 #include <string.h>
+#include "peer.h"
 #include "tables.h"
 
 #define EXPORTED __attribute__((visibility("default")))
@@ -19,41 +20,48 @@ EXPORTED CK_RV C_GetFunctionList(CK_FUNCTION_LIST **list) {
 /* The message-based functions take parameters that cannot be sent to another process. */
 static CK_RV unsupported(void) { return CKR_FUNCTION_NOT_SUPPORTED; }
 
-/* C_GetInfo for the 3.0 interface, which reports that version. */
-static CK_RV get_info_3_0(CK_INFO *info) {
+/* C_GetInfo reports the version of the interface through which it is called. */
+static CK_RV get_info(CK_INFO *info, CK_VERSION version) {
   CK_RV rv = C_GetInfo(info);
-  if (rv == CKR_OK) info->cryptokiVersion = (CK_VERSION){3, 0};
+  if (rv == CKR_OK) info->cryptokiVersion = version;
   return rv;
 }
 
+static CK_RV get_info_3_0(CK_INFO *info) { return get_info(info, (CK_VERSION){3, 0}); }
+static CK_RV get_info_3_2(CK_INFO *info) { return get_info(info, (CK_VERSION){3, 2}); }
+
+#define FIVE unsupported, unsupported, unsupported, unsupported, unsupported
+#define FUNCTIONS_UP_TO_3_0 CK_FUNCTIONS(ENTRY) CK_FUNCTIONS_3_0(ENTRY){FIVE, FIVE, FIVE, FIVE}
+
 #define C_GetInfo get_info_3_0
-static CK_FUNCTION_LIST_3_0 list_3_0 = {
-    {3, 0},
-    CK_FUNCTIONS(ENTRY) CK_FUNCTIONS_3_0(ENTRY){
-        unsupported, unsupported, unsupported, unsupported, unsupported, unsupported, unsupported,
-        unsupported, unsupported, unsupported, unsupported, unsupported, unsupported, unsupported,
-        unsupported, unsupported, unsupported, unsupported, unsupported, unsupported}};
+static CK_FUNCTION_LIST_3_0 list_3_0 = {{3, 0}, FUNCTIONS_UP_TO_3_0};
+#undef C_GetInfo
+#define C_GetInfo get_info_3_2
+static CK_FUNCTION_LIST_3_2 list_3_2 = {{3, 2}, FUNCTIONS_UP_TO_3_0, CK_FUNCTIONS_3_2(ENTRY)};
 #undef C_GetInfo
 
 static CK_UTF8CHAR name[] = "PKCS 11";
-/* The first one is the default. */
-static CK_INTERFACE interfaces[] = {{name, &list_3_0, 0}, {name, &list_2_40, 0}};
-#define INTERFACES (sizeof interfaces / sizeof *interfaces)
+static CK_INTERFACE interfaces[] = {{name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
+#define END (interfaces + sizeof interfaces / sizeof *interfaces)
+
+/* The newest interface that the daemon's profile has, which is the default. */
+static CK_INTERFACE *find_first(void) { return peer_has_3_2() ? interfaces : interfaces + 1; }
 
 EXPORTED CK_RV C_GetInterfaceList(CK_INTERFACE *list, CK_ULONG_PTR count) {
   if (count == NULL) return CKR_ARGUMENTS_BAD;
   CK_ULONG capacity = *count;
-  *count = INTERFACES;
+  CK_INTERFACE *first = find_first();
+  *count = (CK_ULONG)(END - first);
   if (list == NULL) return CKR_OK;
-  if (capacity < INTERFACES) return CKR_BUFFER_TOO_SMALL;
-  memcpy(list, interfaces, sizeof interfaces);
+  if (capacity < *count) return CKR_BUFFER_TOO_SMALL;
+  memcpy(list, first, *count * sizeof *first);
   return CKR_OK;
 }
 
 EXPORTED CK_RV C_GetInterface(CK_UTF8CHAR *wanted, CK_VERSION *version, CK_INTERFACE **found,
                               CK_FLAGS flags) {
   if (found == NULL) return CKR_ARGUMENTS_BAD;
-  for (CK_INTERFACE *one = interfaces; one < interfaces + INTERFACES; one++) {
+  for (CK_INTERFACE *one = find_first(); one < END; one++) {
     const CK_VERSION *own = one->pFunctionList;
     bool is_named = wanted == NULL || strcmp((const char *)wanted, (const char *)name) == 0;
     bool is_version =

@@ -1,4 +1,4 @@
-/* The types and functions of PKCS #11 2.40 and 3.0 that the module uses. */
+/* The types and functions of PKCS #11 2.40, 3.0 and 3.2 that the module uses. */
 #ifndef PKCS11_H
 #define PKCS11_H
 
@@ -190,11 +190,36 @@ typedef struct CK_FUNCTION_LIST CK_FUNCTION_LIST;
 /* C_MessageEncryptInit to C_MessageVerifyFinal */
 #define CK_MESSAGE_FUNCTIONS 20
 
+/* The functions that 3.2 added. */
+#define CK_FUNCTIONS_3_2(F) \
+  F(C_EncapsulateKey, \
+    (CK_SESSION_HANDLE, CK_MECHANISM *, CK_OBJECT_HANDLE, CK_ATTRIBUTE *, CK_ULONG, CK_BYTE_PTR, \
+     CK_ULONG_PTR, CK_OBJECT_HANDLE *)) \
+  F(C_DecapsulateKey, \
+    (CK_SESSION_HANDLE, CK_MECHANISM *, CK_OBJECT_HANDLE, CK_ATTRIBUTE *, CK_ULONG, CK_BYTE_PTR, \
+     CK_ULONG, CK_OBJECT_HANDLE *)) \
+  F(C_VerifySignatureInit, \
+    (CK_SESSION_HANDLE, CK_MECHANISM *, CK_OBJECT_HANDLE, CK_BYTE_PTR, CK_ULONG)) \
+  F(C_VerifySignature, (CK_SESSION_HANDLE, CK_BYTE_PTR, CK_ULONG)) \
+  F(C_VerifySignatureUpdate, (CK_SESSION_HANDLE, CK_BYTE_PTR, CK_ULONG)) \
+  F(C_VerifySignatureFinal, (CK_SESSION_HANDLE)) \
+  F(C_GetSessionValidationFlags, (CK_SESSION_HANDLE, CK_ULONG, CK_FLAGS *)) \
+  F(C_AsyncComplete, (CK_SESSION_HANDLE, CK_UTF8CHAR *, CK_VOID_PTR)) \
+  F(C_AsyncGetID, (CK_SESSION_HANDLE, CK_UTF8CHAR *, CK_ULONG_PTR)) \
+  F(C_AsyncJoin, (CK_SESSION_HANDLE, CK_UTF8CHAR *, CK_ULONG, CK_BYTE_PTR, CK_ULONG)) \
+  F(C_WrapKeyAuthenticated, \
+    (CK_SESSION_HANDLE, CK_MECHANISM *, CK_OBJECT_HANDLE, CK_OBJECT_HANDLE, CK_BYTE_PTR, CK_ULONG, \
+     CK_BYTE_PTR, CK_ULONG_PTR)) \
+  F(C_UnwrapKeyAuthenticated, \
+    (CK_SESSION_HANDLE, CK_MECHANISM *, CK_OBJECT_HANDLE, CK_BYTE_PTR, CK_ULONG, CK_ATTRIBUTE *, \
+     CK_ULONG, CK_BYTE_PTR, CK_ULONG, CK_OBJECT_HANDLE *))
+
 #define CK_PROTOTYPE(name, parameters) CK_RV name parameters;
 #define CK_MEMBER(name, parameters) CK_RV(*name) parameters;
 
 CK_FUNCTIONS(CK_PROTOTYPE)
 CK_FUNCTIONS_3_0(CK_PROTOTYPE)
+CK_FUNCTIONS_3_2(CK_PROTOTYPE)
 
 struct CK_FUNCTION_LIST {
   CK_VERSION version;
@@ -207,5 +232,13 @@ typedef struct {
   CK_FUNCTIONS_3_0(CK_MEMBER)
   CK_RV (*messages[CK_MESSAGE_FUNCTIONS])(void);
 } CK_FUNCTION_LIST_3_0;
+
+typedef struct {
+  CK_VERSION version;
+  CK_FUNCTIONS(CK_MEMBER)
+  CK_FUNCTIONS_3_0(CK_MEMBER)
+  CK_RV (*messages[CK_MESSAGE_FUNCTIONS])(void);
+  CK_FUNCTIONS_3_2(CK_MEMBER)
+} CK_FUNCTION_LIST_3_2;
 
 #endif

@@ -1,5 +1,4 @@
 import { LIMITS } from '../../../core/limits.js';
-import type { Call } from '../../../core/call.js';
 import { CKM } from '../../../core/pkcs11.js';
 import { findOperation, OPERATION_KINDS, type P11BufferSize } from '../../../protocol/p11/calls.js';
 import type { P11Mechanism } from '../../../protocol/p11/mechanism.js';
@@ -270,35 +269,72 @@ const SIGN_CALLS: Handlers = {
   C_SignUpdate: update('sign'),
   C_SignFinal: final('sign'),
   C_VerifyInit: keyInit('verify'),
-  C_Verify: async (application, [handle, data, signature]) => {
+  C_Verify: (application, [handle, data, signature]) =>
+    verify(application, handle, { data: data ?? EMPTY, signature: signature ?? EMPTY }),
+  C_VerifyUpdate: verifyUpdate('C_VerifyInit'),
+  C_VerifyFinal: (application, [handle, signature]) =>
+    verify(application, handle, { signature: signature ?? EMPTY }),
+  C_VerifySignatureInit: (application, [handle, mechanism, key, signature]) => {
+    keyInit('verify')(application, [handle, mechanism, key]);
     const session = application.session(handle);
-    const operation = wholeOperation(session, 'verify');
-    return await verify(session, operation, signature ?? EMPTY, application.call(), data ?? EMPTY);
+    const operation = session.operations.verify;
+    if (!operation) return [];
+    requireSignatureLength(session, operation, signature ?? EMPTY);
+    // a copy does not keep the whole request in memory
+    operation.signature = Uint8Array.from(signature ?? EMPTY);
+    return [];
   },
-  C_VerifyUpdate: update('verify'),
-  C_VerifyFinal: async (application, [handle, signature]) => {
-    const session = application.session(handle);
-    const operation = session.activeOperation('verify');
-    return await verify(session, operation, signature ?? EMPTY, application.call());
-  },
+  C_VerifySignature: (application, [handle, data]) =>
+    verify(application, handle, { data: data ?? EMPTY }),
+  C_VerifySignatureUpdate: verifyUpdate('C_VerifySignatureInit'),
+  C_VerifySignatureFinal: (application, [handle]) => verify(application, handle, {}),
 };
 
-async function verify(
+type VerifyInit = 'C_VerifyInit' | 'C_VerifySignatureInit';
+
+/** A session has one verification, which only the functions of its own Init can continue. */
+function activeVerification(session: P11Session, init: VerifyInit): SignOperation {
+  const operation = session.activeOperation('verify');
+  if ((operation.signature === undefined) === (init === 'C_VerifyInit')) return operation;
+  throw fail('OPERATION_NOT_INITIALIZED', `the session's verification did not begin with ${init}`);
+}
+
+function verifyUpdate(init: VerifyInit): ReturnType<typeof update> {
+  return (application, args) => {
+    activeVerification(application.session(args[0]), init);
+    return update('verify')(application, args);
+  };
+}
+
+function requireSignatureLength(
   session: P11Session,
   operation: SignOperation,
-  signature: Uint8Array,
-  call: Call,
-  data?: Uint8Array,
+  { length }: Uint8Array,
+): void {
+  if (length === operation.length) return;
+  session.end('verify');
+  throw fail(
+    'SIGNATURE_LEN_RANGE',
+    `the signature has ${length} bytes; it must have ${operation.length}`,
+  );
+}
+
+/** @param given `data` for a single-part call; `signature` unless the Init had it */
+async function verify(
+  application: Application,
+  handle: number,
+  given: { readonly data?: Uint8Array; readonly signature?: Uint8Array },
 ): Promise<[]> {
-  if (signature.length !== operation.length) {
-    session.end('verify');
-    throw fail(
-      'SIGNATURE_LEN_RANGE',
-      `the signature has ${signature.length} bytes; it must have ${operation.length}`,
-    );
-  }
-  const valid = await step(session, 'verify', operation.verify(call, signature, data), true);
-  if (!valid) throw fail('SIGNATURE_INVALID');
+  const session = application.session(handle);
+  const operation = activeVerification(
+    session,
+    given.signature ? 'C_VerifyInit' : 'C_VerifySignatureInit',
+  );
+  const { data, signature = operation.signature ?? EMPTY } = given;
+  if (data) wholeOperation(session, 'verify');
+  requireSignatureLength(session, operation, signature);
+  const verifying = operation.verify(application.call(), signature, data);
+  if (!(await step(session, 'verify', verifying, true))) throw fail('SIGNATURE_INVALID');
   return [];
 }
 

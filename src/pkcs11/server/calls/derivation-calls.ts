@@ -51,7 +51,7 @@ const DERIVE_ERRORS = {
   HsmBadFrame: 'MECHANISM_PARAM_INVALID',
 } as const;
 
-const CONSUMED: ReadonlySet<number> = new Set([CKA.VALUE_LEN]);
+export const VALUE_LENGTH: ReadonlySet<number> = new Set([CKA.VALUE_LEN]);
 
 /** The type of the secret key that a template asks to derive. Pure. */
 export function readDerivedType(template: Template): SecretType {
@@ -66,7 +66,7 @@ function derivedBy({ type: by }: MechanismInfo, template: Template, profile: Pro
   const length = template.number(CKA.VALUE_LEN) || undefined;
   if (length !== undefined && length > SECRET_LENGTH_MAX)
     throw fail('KEY_SIZE_RANGE', `CKA_VALUE_LEN is ${length}; the limit is ${SECRET_LENGTH_MAX}`);
-  const common = { consumed: CONSUMED, profile };
+  const common = { consumed: VALUE_LENGTH, profile };
   if (by === CKM.HKDF_DATA) {
     template.requireValue(CKA.CLASS, CLASS_NUMBERS.data);
     const named = newObjectAttributes(template, { ...common, class: 'data', type: 'none' });

@@ -15,13 +15,13 @@ import { requireMechanismFlag } from '../operations/key-use.js';
 import type { MechanismInfo } from '../../../protocol/p11/mechanism-table.js';
 import { registerObjects, CREATION_ERRORS } from './object-calls.js';
 import { getMechanismInfo, frameMechanism } from '../operations/parameters.js';
+import { isPostQuantum, readParameterSet } from '../post-quantum-keys.js';
 import {
   CLASS_NUMBERS,
   Template,
   parseCurve,
   checkRsaBits,
   isToken,
-  readMlDsaSet,
   newObjectAttributes,
 } from '../template.js';
 import {
@@ -114,6 +114,7 @@ const PAIR_TYPES: Readonly<Record<number, number>> = {
   [CKM.EC_EDWARDS_KEY_PAIR_GEN]: CKK.EC_EDWARDS,
   [CKM.ML_DSA_KEY_PAIR_GEN]: CKK.ML_DSA,
   [CKM.CLOUDHSM_ML_DSA_KEY_PAIR_GEN]: CKK.ML_DSA,
+  [CKM.ML_KEM_KEY_PAIR_GEN]: CKK.ML_KEM,
 };
 export const PUBLIC_PARTS: ReadonlySet<number> = new Set([
   CKA.MODULUS_BITS,
@@ -173,13 +174,14 @@ export function readPairSpec(
   requireKind(publicKey, 'public-key', keyType);
   requireKind(privateKey, 'private-key', keyType);
   if (info.family === 'rsa') return rsaSpec(publicKey);
-  if (info.family !== 'ml-dsa') return ecSpec(publicKey, info);
-  const isStandard = info.type === CKM.ML_DSA_KEY_PAIR_GEN || publicKey.has(CKA.PARAMETER_SET);
+  if (!isPostQuantum(info.family)) return ecSpec(publicKey, info);
+  const isStandard =
+    info.type !== CKM.CLOUDHSM_ML_DSA_KEY_PAIR_GEN || publicKey.has(CKA.PARAMETER_SET);
   const attribute = isStandard ? CKA.PARAMETER_SET : CKA.CLOUDHSM_PARAMETER_SET;
-  const parameterSet = readMlDsaSet(publicKey, attribute);
+  const parameterSet = readParameterSet(publicKey, info.family, attribute);
   // the private key's template need not repeat the parameter set, but it must match if it does
   privateKey.requireValue(attribute, getCkp(parameterSet));
-  return { type: 'ml-dsa', parameterSet };
+  return { type: info.family, parameterSet };
 }
 
 function rsaSpec(template: Template): PairSpec {

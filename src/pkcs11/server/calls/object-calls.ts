@@ -5,6 +5,7 @@ import type { Call } from '../../../core/call.js';
 import {
   attributeKind,
   attributeLength,
+  KEM_ATTRIBUTES,
   type P11Attribute,
   type P11AttributeBuffer,
   type P11Value,
@@ -27,6 +28,7 @@ import {
 import { fail, withReturnValues } from '../failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
 import { KnownObject } from '../../../cluster/objects/known-object.js';
+import { readKemAttribute } from '../kem-attributes.js';
 import { importedObject, splitSecretAttributes } from '../key-material.js';
 import { nameObject } from '../operations/key-use.js';
 import {
@@ -177,7 +179,7 @@ export const OBJECT_CALLS: Handlers = {
     const object = writableObject(session, at);
     if (!object.has('modifiable'))
       throw fail('ACTION_PROHIBITED', `CKA_MODIFIABLE is false on ${nameObject(object)}`);
-    const changes = toRecordChanges(object, new Template(attributes));
+    const changes = toRecordChanges(view, object, new Template(attributes));
     const call = application.call();
     for (const change of changes) {
       const changing = view.cluster.objects.change(view.session, object.id, { change }, call);
@@ -260,23 +262,41 @@ function answer(
 ): [P11Attribute[], number] {
   const { view, version, content } = how;
   let rv: number = CKR.OK;
-  const attributes = buffers.map(({ type, capacity }): P11Attribute => {
-    // protocol version 0 clients crash if they receive a template
-    const isCarried = version > 0 || attributeKind(type) !== 'templates';
-    const read = isCarried ? view.attribute(object, type) : 'absent';
+  const fill = (
+    type: number,
+    value: P11Value,
+    { capacity, nested }: P11AttributeBuffer,
+  ): P11Attribute => {
+    const length = attributeLength(value);
+    if (capacity === 0) return { type, value: null, length };
+    if (capacity < length) {
+      rv = CKR.BUFFER_TOO_SMALL;
+      return { type, value: undefined };
+    }
+    // the other nested templates have only flags, which fit into any buffer
+    if (!nested || !KEM_ATTRIBUTES.has(type)) return { type, value };
+    const inner = (value as readonly P11Attribute[]).map((one, at) =>
+      fill(one.type, one.value, nested[at] ?? { type: one.type, capacity: 0 }),
+    );
+    return { type, value: inner };
+  };
+  const attributes = buffers.map((buffer): P11Attribute => {
+    const { type } = buffer;
+    const read = isCarried(type, version) ? view.attribute(object, type) : 'absent';
     const value = read === 'content' ? (content?.get(type) ?? 'absent') : read;
     if (value === 'sensitive' || value === 'absent' || value === undefined) {
       rv = value === 'sensitive' ? CKR.ATTRIBUTE_SENSITIVE : CKR.ATTRIBUTE_TYPE_INVALID;
       return { type, value: undefined };
     }
-    const filled = asWire(type, value);
-    const length = attributeLength(filled);
-    if (capacity === 0) return { type, value: null, length };
-    if (capacity >= length) return { type, value: filled };
-    rv = CKR.BUFFER_TOO_SMALL;
-    return { type, value: undefined };
+    return fill(type, asWire(type, value), buffer);
   });
   return [attributes, rv];
+}
+
+function isCarried(type: number, version: P11Version): boolean {
+  if (KEM_ATTRIBUTES.has(type)) return version === P11_DIALECT;
+  // protocol version 0 clients crash if they receive a template
+  return version > 0 || attributeKind(type) !== 'templates';
 }
 
 /** The protocol transmits attributes that it does not know, such as CKA_DESTROYABLE, as bytes. */
@@ -349,12 +369,12 @@ const FIXED_ON_COPY: ReadonlySet<number> = new Set([CKA.CLASS, CKA.KEY_TYPE, CKA
  * Converts the template of C_SetAttributeValue to record changes.
  * @throws P11Failure for attributes that cannot be changed this way
  */
-function toRecordChanges(object: KnownObject, template: Template): RecordChange[] {
+function toRecordChanges(view: TokenView, object: KnownObject, template: Template): RecordChange[] {
   const changes: RecordChange[] = [];
   const extra: Record<string, Uint8Array> = {};
   for (const type of template.types) {
     const flag = flagNamed(type);
-    if (!supportsAttribute(object, type) && type < 0x8000_0000)
+    if (!view.supports(object, type))
       throw fail('ATTRIBUTE_TYPE_INVALID', `${nameObject(object)} has no ${nameAttribute(type)}`);
     if (flag !== undefined) {
       const value = template.flag(type) ?? false;
@@ -370,6 +390,8 @@ function toRecordChanges(object: KnownObject, template: Template): RecordChange[
       changes.push({ wrapTemplate: flagTemplate(template.value(type)) });
     } else if (type === CKA.UNWRAP_TEMPLATE) {
       changes.push({ unwrapTemplate: flagTemplate(template.value(type)) });
+    } else if (KEM_ATTRIBUTES.has(type)) {
+      Object.assign(extra, readKemAttribute(template, type, object.info.object.class));
     } else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
     else throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} cannot be changed`);
   }

@@ -8,6 +8,8 @@ import type { Handlers } from './handlers.js';
 import type { P11Session } from '../session.js';
 import type { P11User } from '../token-view.js';
 
+const CKS_LAST_VALIDATION_OK = 1;
+
 interface Pin {
   readonly username: string;
   readonly password: string;
@@ -101,6 +103,9 @@ export const SESSION_CALLS: Handlers = {
   C_OpenSession: (application, [id, flags]) => {
     const slot = application.slot(id);
     if ((flags & CKF.SERIAL_SESSION) === 0) throw fail('SESSION_PARALLEL_NOT_SUPPORTED');
+    if ((flags & CKF.ASYNC_SESSION) !== 0 && application.options.profile === 'pkcs11') {
+      throw fail('SESSION_ASYNC_NOT_SUPPORTED');
+    }
     const isReadWrite = (flags & CKF.RW_SESSION) !== 0;
     if (!isReadWrite && application.view(slot).user === 'so') {
       throw fail('SESSION_READ_WRITE_SO_EXISTS');
@@ -119,6 +124,12 @@ export const SESSION_CALLS: Handlers = {
   C_GetSessionInfo: (application, [handle]) => {
     const session = application.session(handle);
     return [session.slot, session.state, session.flags, 0];
+  },
+  // no token is validated, so no operation has any flags
+  C_GetSessionValidationFlags: (application, [handle, type]) => {
+    application.session(handle);
+    if (type === CKS_LAST_VALIDATION_OK) return [0];
+    throw fail('ARGUMENTS_BAD', 'the only type of flags is CKS_LAST_VALIDATION_OK');
   },
   C_HasLogin: (application, [handle]) => [application.session(handle).view.user ? 1 : 0],
   C_Login: async (application, [handle, userType, pin]) => {

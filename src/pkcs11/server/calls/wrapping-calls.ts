@@ -165,8 +165,9 @@ function unwrapKind(template: Template): {
   if (given === CLASS_NUMBERS['private-key']) {
     const type = template.requireNumber(CKA.KEY_TYPE);
     if (type === CKK.RSA) return { kind: 'rsa-private', as: { class: 'private-key', type: 'rsa' } };
-    if (type === CKK.ML_DSA) {
-      return { kind: 'ml-dsa-private', as: { class: 'private-key', type: 'ml-dsa' } };
+    if (type === CKK.ML_DSA || type === CKK.ML_KEM) {
+      const name = type === CKK.ML_DSA ? 'ml-dsa' : 'ml-kem';
+      return { kind: `${name}-private`, as: { class: 'private-key', type: name } };
     }
     if (type !== CKK.EC && type !== CKK.EC_EDWARDS)
       throw fail('ATTRIBUTE_VALUE_INVALID', `${nameKeyType(type)} keys are not supported`);

@@ -1,5 +1,6 @@
-import { CKA } from '../../../core/pkcs11.js';
+import { CKA, type CKR } from '../../../core/pkcs11.js';
 import { CURVES } from '../../../core/cryptography/curves.js';
+import type { KemUse } from '../../../protocol/hsm/kem-uses.js';
 import type { FlagName } from '../../../protocol/hsm/objects.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { getAttribute } from '../../../cluster/objects/attribute-values.js';
@@ -17,15 +18,25 @@ const USES = {
   wrap: { flag: 'WRAP', classes: ['secret-key', 'public-key'] },
   unwrap: { flag: 'UNWRAP', classes: ['secret-key', 'private-key'] },
   derive: { flag: 'DERIVE', classes: ['secret-key', 'private-key'] },
-} as const satisfies Partial<Record<FlagName, { flag: string; classes: readonly string[] }>>;
+  encapsulate: { flag: 'ENCAPSULATE', classes: ['public-key'] },
+  decapsulate: { flag: 'DECAPSULATE', classes: ['private-key'] },
+} as const satisfies Partial<
+  Record<FlagName | KemUse, { flag: string; classes: readonly string[] }>
+>;
 
 export type KeyUse = keyof typeof USES;
 
-/** C_WrapKey and C_UnwrapKey have separate return values for unsuitable keys. */
-const WRAPPING_KEY_ERRORS = {
-  wrap: { handle: 'WRAPPING_KEY_HANDLE_INVALID', type: 'WRAPPING_KEY_TYPE_INCONSISTENT' },
-  unwrap: { handle: 'UNWRAPPING_KEY_HANDLE_INVALID', type: 'UNWRAPPING_KEY_TYPE_INCONSISTENT' },
+const UNWRAPPING = {
+  handle: 'UNWRAPPING_KEY_HANDLE_INVALID',
+  type: 'UNWRAPPING_KEY_TYPE_INCONSISTENT',
 } as const;
+
+/** The uses that have separate return values for unsuitable keys. */
+const KEY_ERRORS: { readonly [U in KeyUse]?: Record<'handle' | 'type', keyof typeof CKR> } = {
+  wrap: { handle: 'WRAPPING_KEY_HANDLE_INVALID', type: 'WRAPPING_KEY_TYPE_INCONSISTENT' },
+  unwrap: UNWRAPPING,
+  decapsulate: UNWRAPPING,
+};
 
 const isOfFamily = ({ family }: KnownObject, info: MechanismInfo): boolean =>
   family === info.family ||
@@ -58,7 +69,7 @@ export function keyFor(
   use: KeyUse,
 ): KnownObject {
   const { flag, classes } = USES[use];
-  const errors = use === 'wrap' || use === 'unwrap' ? WRAPPING_KEY_ERRORS[use] : undefined;
+  const errors = KEY_ERRORS[use];
   const key = view.objectAt(handle);
   if (!key?.isKey) throw fail(errors?.handle ?? 'KEY_HANDLE_INVALID');
   requireMechanismFlag(info, flag);

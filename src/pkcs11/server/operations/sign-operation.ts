@@ -42,6 +42,8 @@ export class SignOperation {
   #mu: MessageRepresentative | undefined;
   #taken = 0;
   isMultiPart = false;
+  /** set if C_VerifySignatureInit began the operation */
+  signature: Uint8Array | undefined;
 
   constructor(options: SignOptions) {
     this.#options = options;

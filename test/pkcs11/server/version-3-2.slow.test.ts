@@ -1,0 +1,64 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { CKA } from '../../../src/core/pkcs11.js';
+import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { kemClient, READABLE } from '../../support/pkcs11/kem-client.js';
+import { P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';
+
+let fixture: P11Fixture;
+beforeAll(async () => {
+  fixture = await P11Fixture.start({ hsms: 2, faults: true });
+});
+afterAll(() => fixture[Symbol.asyncDispose]());
+
+const open = () => fixture.open({ offer: P11_DIALECT, pin: fixture.pin });
+const onToken = (label: string) => ({ [CKA.TOKEN]: true, [CKA.LABEL]: label });
+
+test.each([
+  ['session', false],
+  ['token', true],
+])('after a failover, the ciphertext belongs to the %s key that was kept', async (_, isToken) => {
+  const { home } = fixture.daemon;
+  const kem = kemClient(await open());
+  const { publicKey, privateKey } = await kem.generate(onToken('open'), onToken('secret'));
+  // each HSM does the work once and dies before it answers, so only a third attempt succeeds
+  const rule = {
+    operation: 'p11-derive',
+    when: 'after',
+    nth: 1,
+    times: 1,
+    action: { do: 'crash' },
+  } as const;
+  for (const { id } of await fixture.daemon.allActive()) {
+    await callOperator(home, 'FaultAdd', { hsm: id, rule });
+  }
+  const { ciphertext, secret } = await kem.encapsulate(publicKey, {
+    ...READABLE,
+    [CKA.TOKEN]: isToken,
+  });
+  expect(await kem.read(await kem.decapsulate(privateKey, ciphertext))).toEqual(
+    await kem.read(secret),
+  );
+  expect((await callOperator(home, 'FaultList')).faults).toEqual([]);
+});
+
+test('a key and its CKA_UNIQUE_ID survive a snapshot, and the replacement of every HSM', async () => {
+  const { home } = fixture.daemon;
+  const first = await open();
+  const kem = kemClient(first);
+  const { publicKey, privateKey } = await kem.generate({}, onToken('lasting'));
+  const { ciphertext, secret } = await kem.encapsulate(publicKey);
+  const expected = await kem.read(secret);
+  const id = await first.client.attribute(first.session, privateKey, CKA.UNIQUE_ID);
+  const snapshot = await callOperator(home, 'SnapshotTake');
+  await first.client.destroy(first.session, privateKey);
+  await callOperator(home, 'SnapshotRestore', { id: snapshot.id });
+  for (const one of await fixture.daemon.allActive()) {
+    await callOperator(home, 'HsmReplace', { id: one.id });
+    await fixture.daemon.allActive();
+  }
+  const second = await open();
+  const [key = 0] = await second.client.find(second.session, template({ [CKA.UNIQUE_ID]: id }));
+  const restored = kemClient(second);
+  expect(await restored.read(await restored.decapsulate(key, ciphertext))).toEqual(expected);
+});
