@@ -20,6 +20,7 @@ import { jce } from './jce.mjs';
 import { http, https, manyKeys, policies } from './kms.mjs';
 import { keyStores } from './key-stores.mjs';
 import { logs } from './logs.mjs';
+import { mlKem } from './ml-kem.mjs';
 import { pkcs11 } from './pkcs11.mjs';
 import { pkcs11Port } from './pkcs11-port.mjs';
 import { pytest } from './pytest.mjs';
@@ -201,6 +202,7 @@ BENCHMARKS.https = () => https({ env, ca: join(home, 'public', 'customerCA.crt')
 BENCHMARKS.policies = () => policies({ root, cli, env });
 BENCHMARKS.pkcs11 = () => pkcs11({ root, status, credentials });
 BENCHMARKS['pkcs11-port'] = () => pkcs11Port({ root, cli: cliAt });
+BENCHMARKS['ml-kem'] = async () => mlKem({ env });
 BENCHMARKS.jce = () => jce({ root, home });
 BENCHMARKS.softhsm = () => softhsm({ root, cli: cliAt, program: CLI });
 BENCHMARKS.redirect = () => redirect({ root, cli: cliAt });
