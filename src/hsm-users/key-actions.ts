@@ -401,7 +401,7 @@ export function cryptography<C extends ServedCluster>(
     KeySign: (params, call) => {
       const { session: token, key, mechanism, data, digested = false, approval } = params;
       const { cluster, session } = sessions.use(token);
-      return cluster.keys.use(session, 'key-sign', [key], call, ([keyId]) => ({
+      return cluster.keys.use(session, 'sign', [key], call, ([keyId]) => ({
         keyId,
         mechanism,
         data,
@@ -413,7 +413,7 @@ export function cryptography<C extends ServedCluster>(
     KeyVerify: (params, call) => {
       const { session: token, key, mechanism, data, digested = false, signature } = params;
       const { cluster, session } = sessions.use(token);
-      return cluster.keys.use(session, 'key-verify', [key], call, ([keyId]) => ({
+      return cluster.keys.use(session, 'verify', [key], call, ([keyId]) => ({
         keyId,
         mechanism,
         data,

@@ -5,6 +5,7 @@ import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { listenPrivately } from '../core/system/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';
+import { nameForFaults } from '../protocol/fault-names.js';
 import { accept } from '../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../protocol/hsm/frame-codec.js';
 import {
@@ -192,7 +193,7 @@ class Connection {
 
   /** Like `perform`, with injected faults. */
   async #performWithFaults(faults: FaultRules, request: OperationRequest): Promise<unknown> {
-    const { operation } = request;
+    const operation = nameForFaults(request.operation, request.fields);
     if (operation.startsWith('fault-')) return perform(this.#machine, request);
     await injectFault(faults, operation, 'before');
     const result = await perform(this.#machine, request);

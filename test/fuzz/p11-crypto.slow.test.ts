@@ -113,13 +113,13 @@ test('the token neither fails nor crashes, whatever the mechanism and the data',
     const mechanism = anyMechanism(dice, family);
     const length = dice.pick(dice.chance(0.7) ? LENGTHS : RSA_LENGTHS);
     const data = Buffer.from(dice.bytes(length));
-    const signed = await tried('p11-sign', { keyId: does, mechanism, data });
+    const signed = await tried('sign', { keyId: does, mechanism, data });
     if (signed) {
       const check = { keyId: undoes, mechanism, data, signature: signed.signature };
-      expect(await hsm.alice('p11-verify', check)).toEqual({ valid: true });
+      expect(await hsm.alice('verify', check)).toEqual({ valid: true });
     }
     const signature = Buffer.from(dice.bytes(dice.pick([0, 1, 16, 64, 132, 256, 257])));
-    await tried('p11-verify', { keyId: undoes, mechanism, data, signature });
+    await tried('verify', { keyId: undoes, mechanism, data, signature });
     await tried('p11-cipher', { keyId: does, direction: 'decrypt', mechanism, data });
     const asked = { keyId: undoes, direction: 'encrypt', mechanism, data };
     const sealed = await tried('p11-cipher', asked);
@@ -129,6 +129,6 @@ test('the token neither fails nor crashes, whatever the mechanism and the data',
     const whole = mechanism['type'] === CKM.RSA_X_509 ? opened.subarray(256 - length) : opened;
     expect(whole.equals(data)).toBe(true);
   }
-  for (const operation of ['p11-sign', 'p11-cipher'])
+  for (const operation of ['sign', 'p11-cipher'])
     expect(done.get(operation), `${operation}, FUZZ_SEED=${seed}`).toBeGreaterThan(ROUNDS / 50);
 });

@@ -116,16 +116,14 @@ describe('permissions', () => {
 describe('ownership of keys', () => {
   test("another user's key appears not to exist in all operations", async () => {
     const { keyId } = await client.newKey(sessions.alice);
-    const own = await client.newKey(sessions.bob);
     const sealed = await client.encrypt(sessions.alice, keyId, 'hers');
     const { iv, data } = sealed;
     const asks: [HsmOperation, object][] = [
       ['encrypt', { keyId, aad: NO_AAD, data }],
       ['decrypt', { keyId, iv, aad: NO_AAD, data }],
       ['data-key', { keyId, aad: NO_AAD, length: 32, withPlaintext: true }],
-      ['reencrypt', { keyId, iv, aad: NO_AAD, data, toKeyId: own.keyId, toAad: NO_AAD }],
       ['extract', { keyId }],
-      ['destroy', { keyId }],
+      ['key-destroyable', { keyId }],
     ];
     const absent = newHsmKeyId();
     for (const [operation, fields] of asks) {
@@ -144,20 +142,20 @@ describe('ownership of keys', () => {
   test("data can be re-encrypted only with one's own keys", async () => {
     const [hers, his] = [await client.newKey(sessions.alice), await client.newKey(sessions.bob)];
     const { iv, data } = await client.encrypt(sessions.bob, his.keyId, 'his');
-    const fields = { keyId: his.keyId, iv, aad: NO_AAD, data, toAad: NO_AAD };
-    const over = client.ask(
-      'reencrypt',
-      { ...fields, toKeyId: hers.keyId },
-      { session: sessions.bob },
-    );
-    await expect(over).rejects.toEqual(refused('HsmKeyNotFound'));
+    const reencrypt = (from: string, keyId: string, session: number) =>
+      client.ask<'reencrypt'>(
+        'reencrypt',
+        { from: { keyId: from, iv, data }, to: { keyId } },
+        { session },
+      );
+    for (const session of [sessions.alice, sessions.bob]) {
+      const over = reencrypt(his.keyId, hers.keyId, session);
+      await expect(over).rejects.toEqual(refused('HsmKeyNotFound'));
+    }
     const again = await client.newKey(sessions.bob);
-    const moved = await client.ask<'reencrypt'>(
-      'reencrypt',
-      { ...fields, toKeyId: again.keyId },
-      { session: sessions.bob },
-    );
-    expect(await client.decrypt(sessions.bob, again.keyId, moved)).toBe('his');
+    const moved = await reencrypt(his.keyId, again.keyId, sessions.bob);
+    const sealed = { iv: moved.iv ?? expect.unreachable(), data: moved.data };
+    expect(await client.decrypt(sessions.bob, again.keyId, sealed)).toBe('his');
   });
 
   test('users insert and find only their own keys', async () => {
@@ -166,18 +164,17 @@ describe('ownership of keys', () => {
     const { masked } = await client.ask<'extract'>('extract', { keyId }, as);
     const insert = client.ask('insert', { masked }, { session: sessions.bob });
     await expect(insert).rejects.toEqual(refused('HsmKeyNotFound'));
-    const found = await client.ask<'find'>(
-      'find',
-      { after: '', limit: 2_000 },
-      { session: sessions.bob },
-    );
-    expect(found.keys.map(({ id }) => id)).not.toContain(keyId);
-    const hers = await client.ask<'find'>(
-      'find',
-      { after: '', limit: 2_000 },
-      { session: sessions.alice },
-    );
-    expect(hers.keys).toContainEqual({ id: keyId, label: 'a key' });
+    const find = async (session: number) =>
+      (
+        await client.ask<'key-find'>(
+          'key-find',
+          { filter: { attributes: {} }, limit: 100, verbose: false },
+          { session },
+        )
+      ).keys;
+    expect((await find(sessions.bob)).map(({ id }) => id)).not.toContain(keyId);
+    const hers = expect.objectContaining({ id: keyId, label: 'a key' }) as unknown;
+    expect(await find(sessions.alice)).toContainEqual(hers);
   });
 
   test('the appliance user can transfer keys but not use them', async () => {
@@ -188,7 +185,9 @@ describe('ownership of keys', () => {
     await expect(client.encrypt(sessions.appliance, keyId, 'x')).rejects.toEqual(
       refused('HsmRoleRefused'),
     );
-    await expect(client.ask('destroy', { keyId }, as)).rejects.toEqual(refused('HsmRoleRefused'));
+    await expect(client.ask('key-destroyable', { keyId }, as)).rejects.toEqual(
+      refused('HsmRoleRefused'),
+    );
   });
 
   test("a crypto-user cannot generate the cluster's key", async () => {
@@ -200,7 +199,7 @@ describe('ownership of keys', () => {
   test('a destroyed key no longer exists for any user', async () => {
     const { keyId } = await client.newKey(sessions.alice);
     const sealed = await client.encrypt(sessions.alice, keyId, 'x');
-    await client.ask('destroy', { keyId }, { session: sessions.alice });
+    await client.ask('discard', { keyId }, { session: sessions.appliance });
     await expect(client.decrypt(sessions.alice, keyId, sealed)).rejects.toEqual(
       refused('HsmKeyNotFound'),
     );
@@ -443,7 +442,7 @@ describe('over the life of an HSM', () => {
       const forged = { keyId, iv: Buffer.alloc(12), aad: NO_AAD, data: Buffer.alloc(20) };
       await expect(other.ask('decrypt', forged, as)).rejects.toEqual(refused('HsmDataInvalid'));
       await Promise.all(work);
-      await other.ask('destroy', { keyId }, as);
+      await client.ask('discard', { keyId }, { session: sessions.appliance, epoch });
       const again = await other.login('bob', PASSWORDS.user);
       await other.ask('logout', {}, { session: again });
     }

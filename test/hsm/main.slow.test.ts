@@ -69,7 +69,8 @@ test('after a clean stop all keys are present and work', async () => {
 test('changes made after a start from the manifest are present at the next start', async () => {
   await restart();
   const [gone, ...kept] = await listKeyIds(true);
-  await client.ask('destroy', { keyId: gone }, { session: alice });
+  const session = await client.login('app_user', PASSWORDS.appUser);
+  await client.ask('discard', { keyId: gone }, { session });
   const { keyId: added } = await client.newKey(alice);
   await restart();
   expect(await listKeyIds(true)).toEqual([...kept, added].sort());
@@ -135,7 +136,7 @@ test('a response does not wait for slow requests queued behind it', async () => 
   const turnsOfAnswers = async (): Promise<number> => {
     let turn = 0;
     const next = setInterval(() => (turn += 1), 0);
-    const asked = Array.from({ length: 20 }, () => client.ask('key-sign', work, { session }));
+    const asked = Array.from({ length: 20 }, () => client.ask('sign', work, { session }));
     const turns = await Promise.all(asked.map((one) => one.then(() => turn)));
     clearInterval(next);
     return new Set(turns).size;

@@ -41,13 +41,13 @@ test.each(['admin', 'app_user'])('%s can use visible public keys', async (who) =
   expect(privateDecrypt(by, data)).toEqual(DATA);
   const signature = sign('sha256', DATA, rsaKeys.privateKey);
   const check = { keyId, mechanism: { type: CKM.SHA256_RSA_PKCS }, data: DATA, signature };
-  expect(await fixture.as(who, 'p11-verify', check)).toEqual({ valid: true });
+  expect(await fixture.as(who, 'verify', check)).toEqual({ valid: true });
 });
 
 test.each(['admin', 'app_user'])('%s cannot use any other keys', async (who) => {
   const signing = { mechanism: ECDSA, data: DATA };
   for (const keyId of [made.open.secret, made.secret, made.open.open]) {
-    expect(await refusedWith(fixture.as(who, 'p11-sign', { keyId, ...signing }))).toBe(
+    expect(await refusedWith(fixture.as(who, 'sign', { keyId, ...signing }))).toBe(
       'HsmRoleRefused',
     );
     const key = fixture.p11Making([]);
@@ -71,7 +71,7 @@ test.each(['admin', 'app_user'])('%s cannot use any other keys', async (who) => 
       expect(codes).toContain(await refusedWith(fixture.as(who, 'p11-cipher', fields)));
     }
     const check = { keyId, mechanism: MAC, data: DATA, signature: NOTHING };
-    expect(codes).toContain(await refusedWith(fixture.as(who, 'p11-verify', check)));
+    expect(codes).toContain(await refusedWith(fixture.as(who, 'verify', check)));
     for (const purpose of ['sign', 'verify']) {
       const fields = { purpose, mechanism: MAC, keyId };
       expect(codes).toContain(await refusedWith(fixture.as(who, 'stream-open', fields)));
@@ -94,8 +94,8 @@ test("other users' keys appear not to exist in all operations", async () => {
     const codes = await Promise.all([
       ...purposes,
       refusedWith(fixture.as('bob', 'p11-cipher', { ...common, direction: 'encrypt' })),
-      refusedWith(fixture.as('bob', 'p11-sign', common)),
-      refusedWith(fixture.as('bob', 'p11-verify', { ...common, signature: DATA })),
+      refusedWith(fixture.as('bob', 'sign', common)),
+      refusedWith(fixture.as('bob', 'verify', { ...common, signature: DATA })),
       refusedWith(fixture.as('bob', 'p11-derive', derive)),
     ]);
     expect(new Set(codes)).toEqual(new Set(['HsmKeyNotFound']));
@@ -113,8 +113,8 @@ test('a key that needs approvals cannot be used', async () => {
   const common = { keyId, mechanism, data: DATA };
   for (const who of ['alice', 'bob']) {
     for (const work of [
-      () => fixture.as(who, 'p11-sign', common),
-      () => fixture.as(who, 'p11-verify', { ...common, signature: DATA }),
+      () => fixture.as(who, 'sign', common),
+      () => fixture.as(who, 'verify', { ...common, signature: DATA }),
       () => fixture.as(who, 'p11-cipher', { ...common, direction: 'encrypt' }),
       () => fixture.as(who, 'stream-open', { purpose: 'sign', mechanism, keyId }),
       () => fixture.as(who, 'stream-open', { purpose: 'verify', mechanism, keyId }),

@@ -99,13 +99,13 @@ describe('a cipher', () => {
 });
 
 const signed = async (keyId: HsmKeyId, mechanism: object, data: Uint8Array): Promise<Buffer> =>
-  Buffer.from((await alice('p11-sign', { keyId, mechanism, data })).signature);
+  Buffer.from((await alice('sign', { keyId, mechanism, data })).signature);
 const verifies = async (
   keyId: HsmKeyId,
   mechanism: object,
   data: Uint8Array,
   signature: Uint8Array,
-): Promise<boolean> => (await alice('p11-verify', { keyId, mechanism, data, signature })).valid;
+): Promise<boolean> => (await alice('verify', { keyId, mechanism, data, signature })).valid;
 
 const PSS = { type: CKM.RSA_PKCS_PSS, hash: CKM.SHA256, mgf: 2, saltLength: 32 };
 
@@ -141,21 +141,21 @@ describe('a signature', () => {
     const [own, open] = typeof of === 'string' ? [of, of] : [of.secret, of.open];
     const data = randomBytes(32);
     const signature = randomBytes(64);
-    expect(await refusedWith(alice('p11-sign', { keyId: own, mechanism, data }))).toBe(
+    expect(await refusedWith(alice('sign', { keyId: own, mechanism, data }))).toBe(
       'HsmMechanismInvalid',
     );
     const check = { keyId: open, mechanism, data, signature };
-    expect(await refusedWith(alice('p11-verify', check))).toBe('HsmMechanismInvalid');
+    expect(await refusedWith(alice('verify', check))).toBe('HsmMechanismInvalid');
   });
 
   test('cannot be made with a public key or verified with a private one', async () => {
     const mechanism = { type: CKM.ECDSA };
     const fields = { mechanism, data: DATA };
-    expect(await refusedWith(alice('p11-sign', { keyId: keys.ec.open, ...fields }))).toBe(
+    expect(await refusedWith(alice('sign', { keyId: keys.ec.open, ...fields }))).toBe(
       'HsmUsageRefused',
     );
     const check = { keyId: keys.ec.secret, ...fields, signature: randomBytes(64) };
-    expect(await refusedWith(alice('p11-verify', check))).toBe('HsmUsageRefused');
+    expect(await refusedWith(alice('verify', check))).toBe('HsmUsageRefused');
   });
 });
 

@@ -131,7 +131,8 @@ test('records are restored under a later revision, including those of deleted ke
   await restore(keys);
   const revisions = (): unknown[] => ids.map((id) => cluster.ledger.get(id)?.revision);
   expect(revisions()).toEqual([3, 3]);
-  const { keys: found } = await owner.run('find', { after: '', limit: 100 }, call());
+  const search = { filter: { attributes: {} }, limit: 100, verbose: false };
+  const { keys: found } = await owner.run('key-find', search, call());
   const labels = found.filter(({ id }) => ids.includes(id)).map(({ label }) => label);
   expect(labels).toEqual(['kms', 'kms']);
   // a second restore finds no differences

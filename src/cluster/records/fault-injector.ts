@@ -2,8 +2,8 @@ import { pause, deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { FaultRules, type FaultRule } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
+import { FAULT_OPERATIONS } from '../../protocol/fault-names.js';
 import type { PlacedFault } from '../../protocol/keyspan/operator.js';
-import { HSM_OPERATIONS } from '../../protocol/hsm/frames.js';
 import type { Member } from './member.js';
 
 /** The process that a fault targets: an HSM's id, `next` for the next HSM process, or `daemon`. */
@@ -92,7 +92,7 @@ export class FaultInjector {
    * KeyspanConnection if the HSM does not respond
    */
   async add(place: FaultTarget, rule: FaultRule): Promise<number> {
-    const known = place === 'daemon' ? STEPS : Object.keys(HSM_OPERATIONS);
+    const known = place === 'daemon' ? STEPS : FAULT_OPERATIONS;
     if (rule.operation !== '*' && !(known as readonly string[]).includes(rule.operation)) {
       const message = `${rule.operation} must be one of: *, ${known.join(', ')}`;
       throw new KeyspanError('KeyspanUsage', message);

@@ -1,5 +1,6 @@
 import type { HsmId } from '../../core/ids.js';
 import type { HsmOperation } from '../../protocol/hsm/frames.js';
+import { involvesRsa } from '../../protocol/hsm/vault-frames.js';
 
 const SHORT: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'encrypt',
@@ -21,7 +22,8 @@ export function usesLeastBusyHsm(
   hasSessionKeys: boolean,
 ): boolean {
   const { isSession }: { readonly isSession?: boolean } = fields;
-  return !SHORT.has(operation) && !(hasSessionKeys && isSession);
+  const isShort = SHORT.has(operation) && !(operation === 'reencrypt' && involvesRsa(fields));
+  return !isShort && !(hasSessionKeys && isSession);
 }
 
 /** An HSM that could run an operation. */

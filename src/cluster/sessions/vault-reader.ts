@@ -26,6 +26,7 @@ import type {
 } from '../../core/vault.js';
 import { CKM } from '../../core/pkcs11.js';
 import type { HsmFields, HsmOperation, HsmResults, SealedData } from '../../protocol/hsm/frames.js';
+import type { NamedSigning } from '../../protocol/hsm/signature-frames.js';
 import type { Member } from '../records/member.js';
 import type { ClusterSession } from './cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
@@ -65,8 +66,8 @@ const oaep = (hash: RsaInput['hash']): HsmFields<'p11-cipher'>['mechanism'] => (
   mgf: HASHES[hash].mgf,
 });
 
-/** Builds the fields for `key-sign`. Given a digest, PKCS #1 v1.5 signs its DigestInfo. */
-function signed({ scheme, data, digested }: SignInput): Omit<HsmFields<'key-sign'>, 'keyId'> {
+/** Builds the fields for `sign`. Given a digest, PKCS #1 v1.5 signs its DigestInfo. */
+function signed({ scheme, data, digested }: SignInput): Omit<NamedSigning, 'keyId'> {
   const { name, hash } = scheme;
   const isInfo = digested && name === 'rsa-pkcs' && hash;
   return { mechanism: { name, hash }, data: isInfo ? digestInfo(hash, data) : data, digested };
@@ -112,10 +113,7 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
   }
 
   async reencrypt(from: OpenStep, to: SealStep, call: Call): Promise<Sealed> {
-    const { iv, aad } = from.input;
-    const source = { keyId: from.key, iv, aad, data: joined(from.input) };
-    const fields = { ...source, toKeyId: to.key, toAad: to.aad };
-    return sealed(await this.#run('reencrypt', fields, call, to.key, from.key));
+    return (await this.reencryptAny(from, to, call)) as Sealed;
   }
 
   async dataKey(key: HsmKeyId, input: DataKeyInput, call: Call): Promise<DataKey> {
@@ -127,13 +125,13 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
 
   async sign(key: HsmKeyId, input: SignInput, call: Call): Promise<Uint8Array> {
     const fields = { keyId: key, ...signed(input) };
-    return (await this.#run('key-sign', fields, call, key)).signature;
+    return (await this.#run('sign', fields, call, key)).signature;
   }
 
   async verify(key: HsmKeyId, input: VerifyInput, call: Call): Promise<boolean> {
     const { signature } = input;
     const fields = { keyId: key, half: 'public', ...signed(input), signature } as const;
-    return (await this.#run('key-verify', fields, call, key)).valid;
+    return (await this.#run('verify', fields, call, key)).valid;
   }
 
   async rsaEncrypt(key: HsmKeyId, { hash, data }: RsaInput, call: Call): Promise<Uint8Array> {
@@ -151,7 +149,7 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
     const source = 'rsa' in from ? rsaSource(from) : gcmSource(from);
     const target = 'rsa' in to ? { mechanism: oaep(to.rsa) } : { aad: to.aad };
     const fields = { from: source, to: { keyId: to.key, ...target } };
-    const { iv, data } = await this.#run('reencrypt-any', fields, call, to.key, from.key);
+    const { iv, data } = await this.#run('reencrypt', fields, call, to.key, from.key);
     return iv ? sealed({ iv, data }) : data;
   }
 
@@ -178,7 +176,7 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
 
   async mac(key: HsmKeyId, { hash, data }: MacInput, call: Call): Promise<Uint8Array> {
     const fields = { keyId: key, mechanism: { type: HASHES[hash].hmac }, data };
-    return (await this.#run('p11-sign', fields, call, key)).signature;
+    return (await this.#run('sign', fields, call, key)).signature;
   }
 
   async verifyMac(
@@ -187,7 +185,7 @@ export class VaultReader<O extends VaultReaderOptions = VaultReaderOptions>
     call: Call,
   ): Promise<boolean> {
     const fields = { keyId: key, mechanism: { type: HASHES[hash].hmac }, data, signature: mac };
-    return (await this.#run('p11-verify', fields, call, key)).valid;
+    return (await this.#run('verify', fields, call, key)).valid;
   }
 
   async random(length: number, call: Call): Promise<Uint8Array> {
@@ -241,7 +239,7 @@ function joined({ ciphertext, tag }: Sealed): Uint8Array {
   return Buffer.concat([ciphertext, tag]);
 }
 
-type Source = HsmFields<'reencrypt-any'>['from'];
+type Source = HsmFields<'reencrypt'>['from'];
 
 const rsaSource = ({ key, rsa }: Extract<AnyOpenStep, { rsa: unknown }>): Source => ({
   keyId: key,

@@ -13,11 +13,8 @@ import { hsmMechanism, findMechanismInfo } from '../../protocol/p11/hsm-mechanis
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Session } from '../authority/authority.js';
-import {
-  cipherData,
-  signSinglePart,
-  verifySinglePart,
-} from '../operations/cryptography/p11-operations.js';
+import { cipherData } from '../operations/cryptography/p11-operations.js';
+import { signData, verifyData } from '../operations/cryptography/signature-operations.js';
 import type { DirectPerformer, DirectStep } from '../state/direct-uses.js';
 import type { Machine } from '../state/machine.js';
 import { PermitFile } from '../supervision/permit-file.js';
@@ -214,11 +211,11 @@ function perform(
   if (generation !== undefined && !permits.isValid(generation)) return undefined;
   if (purpose === 'verify') {
     const fields = { keyId, mechanism: converted, data, signature: last as Uint8Array };
-    return verifySinglePart(machine, session, fields).valid ? [] : undefined;
+    return verifyData(machine, session, fields).valid ? [] : undefined;
   }
   const output =
     purpose === 'sign'
-      ? signSinglePart(machine, session, { keyId, mechanism: converted, data }).signature
+      ? signData(machine, session, { keyId, mechanism: converted, data }).signature
       : cipherData(machine, session, { keyId, mechanism: converted, data, direction: purpose })
           .data;
   return typeof last === 'number' && output.length <= last ? [output] : undefined;

@@ -134,7 +134,6 @@ const RULES: Rules = {
   import: ({ fields: { keyId: key } }) => [{ opcode: 'CN_CREATE_OBJECT', key }],
   insert: ({ result }) => [{ opcode: 'CN_INSERT_MASKED_OBJECT_USER', key: result?.keyId }],
   extract: ({ fields }) => [{ opcode: 'CN_EXTRACT_MASKED_OBJECT_USER', key: fields.keyId }],
-  destroy: ({ fields }) => [{ opcode: 'CN_TOMBSTONE_OBJECT', key: fields.keyId }],
   discard: ({ fields }) => [{ opcode: 'CN_TOMBSTONE_OBJECT', key: fields.keyId }],
   'record-prepare': ({ fields: { change, keyId: key } }) => [
     { opcode: opcodeForChange(change), key },

@@ -11,7 +11,7 @@ import { SECRET_LENGTH_MAX } from './objects.js';
  * parameter.
  */
 const number = int({ min: 0, max: 0xffff_ffff });
-const p11Data = bytes({ max: LIMITS.p11_chunk_max_bytes });
+export const p11Data = bytes({ max: LIMITS.p11_chunk_max_bytes });
 /** a full chunk, plus its IV and its padding or tag */
 const cipherData = bytes({ max: LIMITS.p11_chunk_max_bytes + 12 + 16 });
 const stream = int({ min: 1, max: Number.MAX_SAFE_INTEGER });
@@ -86,19 +86,6 @@ export const cryptoFields = {
     mechanism: p11Mechanism,
     data: cipherData,
   }),
-  /**
-   * A single-part signature or MAC. CKM_RSA_PKCS signs any data that is short enough. CKM_ECDSA
-   * signs a digest of any length, CKM_RSA_PKCS_PSS a digest made with its hash, and CKM_ML_DSA a
-   * message representative μ. Mechanisms with a hash in their name hash the data first.
-   */
-  p11Sign: object({ keyId, mechanism: p11Mechanism, data: p11Data }),
-  p11Verify: object({
-    keyId,
-    mechanism: p11Mechanism,
-    data: p11Data,
-    /** ML-DSA signatures are up to 4,627 bytes long */
-    signature: bytes({ max: 8_192 }),
-  }),
   /** a single-part digest */
   digest: object({ type: number, data: p11Data }),
   /** multi-part digests and MACs; a stream belongs to its session and closes with it */
@@ -138,8 +125,6 @@ export interface CryptoResults {
   /** the HSM's socket for applications, and the ticket that identifies the session */
   'direct-use': { readonly socket: string; readonly ticket: string };
   'p11-cipher': { readonly data: Uint8Array };
-  'p11-sign': { readonly signature: Uint8Array };
-  'p11-verify': { readonly valid: boolean };
   digest: { readonly digest: Uint8Array };
   'stream-open': { readonly stream: number };
   'stream-update': Record<string, never>;

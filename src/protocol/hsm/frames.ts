@@ -2,7 +2,6 @@
 // each side, a request is `[id, timeoutMs, epoch, operation, session, fields]`, and a response is
 // `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
 // client's request id as a seventh element, for the HSM's log.
-import type { HsmKeyId } from '../../core/ids.js';
 import type { ListedFault } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { faultRule } from '../fault.js';
@@ -32,9 +31,10 @@ import {
   type QuorumResults,
 } from './quorum-frames.js';
 import { MTLS_FIELDS, type MtlsResults } from './mtls-frames.js';
+import { signatureFields, type SignatureResults } from './signature-frames.js';
 import { username, role } from './user-schemas.js';
 import type { ReplicationResults } from './replication-frames.js';
-import { vaultFields, type VaultResults } from './vault-frames.js';
+import { vaultFields, type VaultResults, GCM_TAG_BYTES } from './vault-frames.js';
 
 export const HSM_ROLES = ['unactivated-admin', 'admin', 'crypto-user', 'appliance-user'] as const;
 export type HsmRole = (typeof HSM_ROLES)[number];
@@ -51,8 +51,6 @@ export const isWakeUp = (frame: unknown): boolean =>
  * `member`: it serves.
  */
 export type HsmPhase = 'new' | 'member';
-
-const GCM_TAG_BYTES = 16;
 
 const password = text({ max: LIMITS.hsm_password_max_chars });
 /** encrypted `data` */
@@ -221,8 +219,6 @@ export const HSM_OPERATIONS = {
   import: operation(object({ keyId, material, label, stamp }), CU),
   insert: operation(object({ masked }), ANY_ACTIVE, mutating),
   extract: operation(object({ keyId }), ANY_ACTIVE),
-  find: operation(object(page), CU),
-  destroy: operation(object({ keyId }), CU, mutating),
   /**
    * with `withhold`, the key is only hidden, for a snapshot, until an `insert` or another `discard`
    */
@@ -271,8 +267,6 @@ export const HSM_OPERATIONS = {
   'key-acceptable': operation(keyFields.keyAcceptable, CU_OR_ADMIN),
   /** deletes a session key */
   'key-drop': operation(keyFields.keyDrop, CU),
-  'key-sign': operation(keyFields.keySign, CU),
-  'key-verify': operation(keyFields.keyVerify, CU),
   // PKCS #11's objects and cryptography
   'object-find': operation(objectFields.objectFind, ANY_ACTIVE),
   'object-create': operation(objectFields.objectCreate, CU),
@@ -280,8 +274,8 @@ export const HSM_OPERATIONS = {
   'object-reveal': operation(objectFields.objectReveal, ANY_ACTIVE),
   'direct-use': operation(cryptoFields.directUse, CU),
   'p11-cipher': operation(cryptoFields.p11Cipher, ANY_ACTIVE),
-  'p11-sign': operation(cryptoFields.p11Sign, CU),
-  'p11-verify': operation(cryptoFields.p11Verify, ANY_ACTIVE),
+  sign: operation(signatureFields.sign, CU),
+  verify: operation(signatureFields.verify, ANY_ACTIVE),
   'p11-derive': operation(cryptoFields.p11Derive, CU),
   digest: operation(cryptoFields.digest, ANY_ACTIVE),
   'stream-open': operation(cryptoFields.streamOpen, ANY_ACTIVE),
@@ -314,7 +308,6 @@ export const HSM_OPERATIONS = {
   random: operation(object({ length: randomLength }), ANY_ACTIVE),
   encrypt: operation(object({ keyId, aad, data }), CU),
   decrypt: operation(object({ keyId, iv, aad, data: sealed }), CU),
-  reencrypt: operation(object({ keyId, iv, aad, data: sealed, toKeyId: keyId, toAad: aad }), CU),
   'data-key': operation(
     object({
       keyId,
@@ -324,7 +317,7 @@ export const HSM_OPERATIONS = {
     }),
     CU,
   ),
-  'reencrypt-any': operation(vaultFields.reencryptAny, CU),
+  reencrypt: operation(vaultFields.reencrypt, CU),
   'key-agree': operation(vaultFields.keyAgree, CU),
   'data-key-pair': operation(vaultFields.dataKeyPair, CU),
   'key-encapsulate': operation(vaultFields.keyEncapsulate, CU),
@@ -382,6 +375,7 @@ export interface HsmResults
     MtlsResults,
     ObjectResults,
     CryptoResults,
+    SignatureResults,
     VaultResults,
     PartitionResults {
   info: {
@@ -411,13 +405,10 @@ export interface HsmResults
   'users-apply': { readonly isTaken: boolean; readonly changes: readonly UserChange[] };
   generate: { readonly masked: Uint8Array; readonly proof: Uint8Array };
   import: { readonly masked: Uint8Array; readonly proof: Uint8Array };
-  find: { readonly keys: readonly { readonly id: HsmKeyId; readonly label: string }[] };
-  destroy: Record<string, never>;
   'cluster-key': { readonly privateKey: Uint8Array };
   random: { readonly data: Uint8Array };
   encrypt: SealedData;
   decrypt: { readonly data: Uint8Array };
-  reencrypt: SealedData;
   'data-key': SealedData & { readonly plaintext?: Uint8Array };
 }
 

@@ -15,15 +15,9 @@ import {
   type Schema,
   type Infer,
 } from '../schema.js';
-import { data, half, keyId, label, masked, stamp, keyReference } from './key-schemas.js';
+import { data, keyId, label, masked, stamp, keyReference } from './key-schemas.js';
 import { approval } from './quorum-frames.js';
-import {
-  UNWRAP_KINDS,
-  anyPairSpec,
-  anySecretSpec,
-  anyWrapMechanism,
-  signMechanism,
-} from './mechanisms.js';
+import { UNWRAP_KINDS, anyPairSpec, anySecretSpec, anyWrapMechanism } from './mechanisms.js';
 import { FLAGS_MAX, FLAG_NAMES, OBJECT_CLASSES, OBJECT_TYPES } from './objects.js';
 import { keyQuorum, userNames } from './user-schemas.js';
 
@@ -187,22 +181,6 @@ export const keyFields = {
   }),
   keyAcceptable: object({ masked }),
   keyDrop: object({ keyId }),
-  keySign: object({
-    keyId,
-    mechanism: signMechanism,
-    data,
-    digested: flag,
-    allowWeakHash: optional(flag),
-    approval,
-  }),
-  keyVerify: object({
-    keyId,
-    half,
-    mechanism: signMechanism,
-    data,
-    digested: flag,
-    signature: bytes({ min: 1, max: LIMITS.kms_ciphertext_max_bytes }),
-  }),
 } as const;
 
 /** A new key that is not on a token yet. Session keys have no `masked`. */
@@ -253,6 +231,4 @@ export interface KeyResults {
   /** `isHere`: this HSM already has the same key */
   'key-acceptable': { readonly isHere: boolean };
   'key-drop': Record<string, never>;
-  'key-sign': { readonly signature: Uint8Array };
-  'key-verify': { readonly valid: boolean };
 }

@@ -5,15 +5,16 @@ import { data, keyId } from './key-schemas.js';
 import { anyPairSpec } from './mechanisms.js';
 
 /** The HSM's frames that only KMS needs, besides those for AES-256-GCM. */
+export const GCM_TAG_BYTES = 16;
 const aad = optional(bytes({ max: LIMITS.hsm_data_max_bytes }));
 
 /** The fields of each operation. */
 export const vaultFields = {
   /** decrypts and re-encrypts; with `mechanism` it uses RSA-OAEP, otherwise AES-256-GCM */
-  reencryptAny: object({
+  reencrypt: object({
     from: object({
       keyId,
-      data,
+      data: bytes({ min: 1, max: LIMITS.hsm_data_max_bytes + GCM_TAG_BYTES }),
       mechanism: optional(p11Mechanism),
       iv: optional(bytes({ min: 12, max: 12 })),
       aad,
@@ -38,7 +39,7 @@ export const vaultFields = {
 /** The result of each operation. */
 export interface VaultResults {
   /** `iv` for AES-256-GCM */
-  'reencrypt-any': { readonly iv?: Uint8Array | undefined; readonly data: Uint8Array };
+  reencrypt: { readonly iv?: Uint8Array | undefined; readonly data: Uint8Array };
   'key-agree': { readonly secret: Uint8Array };
   'data-key-pair': {
     readonly iv: Uint8Array;
@@ -50,4 +51,10 @@ export interface VaultResults {
   /** `data`: the ciphertext */
   'key-encapsulate': { readonly secret: Uint8Array; readonly data: Uint8Array };
   'key-decapsulate': { readonly secret: Uint8Array };
+}
+
+/** Whether the fields of a re-encryption name an RSA key. They need not be valid yet. */
+export function involvesRsa(fields: unknown): boolean {
+  const { from, to }: Record<string, { mechanism?: unknown } | undefined> = Object(fields);
+  return (from?.mechanism ?? to?.mechanism) !== undefined;
 }

@@ -6,7 +6,7 @@ import { MECHANISMS, blockBytes, type MechanismInfo } from './mechanism-table.js
 import type { P11Mechanism, P11Parameter } from './mechanism.js';
 
 /** A mechanism and its parameters in the HSM's format. */
-export type FrameMechanism = HsmFields<'p11-sign'>['mechanism'];
+export type FrameMechanism = HsmFields<'p11-cipher'>['mechanism'];
 
 const AES_BLOCK_BYTES = 16;
 const AES_BITS: ReadonlySet<number> = new Set([128, 192, 256]);

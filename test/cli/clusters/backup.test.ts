@@ -119,8 +119,8 @@ describe('backup', () => {
     const user = { username: 'kmsuser', role: 'crypto-user', password: 'another-password' };
     await client.ask('user-change-password', user, as);
     const session = await client.login('kmsuser', user.password);
-    const page = { after: '', limit: 10 };
-    const { keys } = await client.ask<'find'>('find', page, { session });
+    const page = { filter: { attributes: {} }, limit: 100, verbose: false };
+    const { keys } = await client.ask<'key-find'>('key-find', page, { session });
     const [found] = keys;
     expect(keys).toHaveLength(1);
     const { header, iv, tag, ...parts } = parseCiphertext(ciphertext) ?? expect.unreachable();

@@ -89,9 +89,9 @@ describe('the injector refuses', () => {
 test('all steps and operations can have faults', async () => {
   const injector = new FaultInjector(() => []);
   for (const step of [...STEPS, '*']) await injector.add('daemon', rule(step));
-  for (const operation of ['insert', 'join', 'data-key', '*'])
+  for (const operation of ['insert', 'join', 'key-sign', 'p11-verify', 'reencrypt-any', '*'])
     await injector.add('next', rule(operation));
-  expect(await injector.list()).toHaveLength(STEPS.length + 5);
+  expect(await injector.list()).toHaveLength(STEPS.length + 7);
 });
 
 test('a list omits HSMs that do not respond', async () => {

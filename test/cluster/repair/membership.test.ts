@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { newHsmKeyId } from '../../../src/core/ids.js';
 import type {
   OperatorAction,
   OperatorResults,
@@ -81,10 +80,10 @@ describe('an HSM joins', () => {
     const { username = '', password = '' } = (await ask('Credentials')).cryptoUser ?? {};
     const client = await frames(added.id);
     const session = await client.login(username, password);
-    const destroy = (epoch: number): Promise<unknown> =>
-      client.ask('destroy', { keyId: newHsmKeyId() }, { session, epoch });
-    await expectCode(destroy(now), 'HsmEpochStale');
-    await expectCode(destroy(now + 1), 'HsmKeyNotFound');
+    const insert = (epoch: number): Promise<unknown> =>
+      client.ask('insert', { masked: Buffer.alloc(200) }, { session, epoch });
+    await expectCode(insert(now), 'HsmEpochStale');
+    await expectCode(insert(now + 1), 'HsmBadRecord');
     client.end();
   });
 });

@@ -88,7 +88,7 @@ const sign = async (
   mechanism: Mechanism = MECHANISMS.ec,
 ): Promise<Uint8Array> => {
   const names = [reference] as const;
-  const answer = await cluster.keys.use(session, 'key-sign', names, newCall(), ([keyId]) => ({
+  const answer = await cluster.keys.use(session, 'sign', names, newCall(), ([keyId]) => ({
     keyId,
     mechanism,
     data: DATA,

@@ -111,7 +111,7 @@ describe('a new object', () => {
     const data = Buffer.from('data');
     const mechanism = { name: 'rsa-pkcs', hash: 'sha256' } as const;
     const asked = { keyId, mechanism, data, digested: false };
-    const { signature } = await alice.run('key-sign', asked, newCall(), keyId);
+    const { signature } = await alice.run('sign', asked, newCall(), keyId);
     expect(verify('sha256', data, publicKey, signature)).toBe(true);
     expect(Buffer.from(signature)).toEqual(sign('sha256', data, privateKey));
     await expect(fixture.own.objects.reveal(alice, keyId, newCall())).rejects.toMatchObject({

@@ -6,16 +6,16 @@ import { HSM_OPERATIONS, type HsmOperation } from '../../../src/protocol/hsm/fra
 const SILENT = `
   backup-keys data-key data-key-pair decrypt digest direct-use directory-call directory-open
   encrypt fault-add fault-clear
-  fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
-  key-encapsulate key-find key-renew key-sign key-verify login-list
+  fault-list identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
+  key-encapsulate key-find key-renew login-list
   mfa-challenge mtls-policy
   object-find p11-cipher
-  p11-sign p11-verify partition-attach partition-call partition-close partition-detach
+  partition-attach partition-call partition-close partition-detach
   partition-direct partition-download partition-init partition-mechanisms partition-objects
   partition-open partition-seal partition-update partition-upload
   quorum-values random record-extract reencrypt
-  reencrypt-any store-seen stream-close stream-final stream-open stream-update token-check
-  token-list user-list users-extract
+  sign store-seen stream-close stream-final stream-open stream-update token-check
+  token-list user-list users-extract verify
 `;
 
 test('only management commands are wrapped', () => {

@@ -202,7 +202,6 @@ test('key commands are logged', async () => {
       );
       await client.ask('record-apply', { masked }, appliance);
     }
-    await client.ask('destroy', { keyId }, as);
     await client.ask('discard', { keyId }, appliance);
   });
   expect(codes(found)).toEqual([
@@ -213,7 +212,6 @@ test('key commands are logged', async () => {
     'CN_MODIFY_OBJECT',
     'CN_MODIFY_OBJECT',
     'CN_MODIFY_OBJECT',
-    'CN_TOMBSTONE_OBJECT',
     'CN_TOMBSTONE_OBJECT',
   ]);
   const about = { key: keyId, logType: 'MGMT_KEY_DETAILS_LOG', response: SUCCESS };
@@ -273,7 +271,7 @@ test('cryptographic operations are not logged, and entries contain no secrets', 
     await client.ask('decrypt', { ...work, ...sealed }, as);
     await client.ask('data-key', { ...work, length: 32, withPlaintext: true }, as);
     await client.ask('random', { length: 32 }, as);
-    await client.ask('find', { after: '', limit: 10 }, as);
+    await client.ask('key-find', { filter: { attributes: {} }, limit: 100, verbose: false }, as);
     await client.ask('info', {});
     const wrong = client.ask('decrypt', { ...work, ...sealed, iv: Buffer.alloc(12) }, as);
     await expect(wrong).rejects.toThrow();

@@ -3,6 +3,7 @@ import { deadlineIn, within } from '../../../src/core/deadline.js';
 import { FaultRules, type FaultAction } from '../../../src/core/faults/fault-rules.js';
 import { monotonic } from '../../../src/core/clock.js';
 import { injectFault } from '../../../src/hsm/state/faults.js';
+import { nameForFaults } from '../../../src/protocol/fault-names.js';
 import { expectCode } from '../../support/machines/store-calls.js';
 
 function rulesWith(action: FaultAction): FaultRules {
@@ -43,3 +44,14 @@ test('an unknown CKR_ code is refused', async () => {
   const faults = rulesWith({ do: 'error', ckr: 'CKR_NONSENSE' });
   await expectCode(injectFault(faults, 'insert', 'before'), 'HsmBadFrame');
 });
+
+test.each([
+  ['key-sign', 'sign', { mechanism: { name: 'ecdsa' } }],
+  ['p11-sign', 'sign', { mechanism: { type: 1 } }],
+  ['key-verify', 'verify', { mechanism: { name: 'ecdsa' } }],
+  ['p11-verify', 'verify', null],
+  ['reencrypt', 'reencrypt', { from: {}, to: null }],
+  ['reencrypt-any', 'reencrypt', { from: {}, to: { mechanism: { type: 9 } } }],
+])('--operation %s keeps its name', (name, operation, fields) =>
+  expect(nameForFaults(operation, fields)).toBe(name),
+);

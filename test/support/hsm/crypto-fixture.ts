@@ -172,7 +172,7 @@ export class CryptoFixture implements Disposable {
   }
 
   async sign(keyId: HsmKeyId, mechanism: object, data: Uint8Array): Promise<Buffer> {
-    return Buffer.from((await this.alice('p11-sign', { keyId, mechanism, data })).signature);
+    return Buffer.from((await this.alice('sign', { keyId, mechanism, data })).signature);
   }
 
   async cipher(

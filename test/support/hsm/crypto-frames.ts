@@ -134,14 +134,14 @@ export function cryptoFields(
       mechanism: randomMechanism(dice, CIPHERS),
       data,
     }),
-    'p11-sign': () => ({ keyId, mechanism: randomMechanism(dice, SIGNATURES), data }),
+    sign: () => ({ keyId, mechanism: randomMechanism(dice, SIGNATURES), data }),
     'direct-use': () => ({
       keyId,
       purpose: dice.pick(USES.slice(0, 4)),
       mechanism: randomMechanism(dice, SIGNATURES).type,
       handle: 1 + dice.below(9),
     }),
-    'p11-verify': () => ({ keyId, mechanism: randomMechanism(dice, SIGNATURES), data, signature }),
+    verify: () => ({ keyId, mechanism: randomMechanism(dice, SIGNATURES), data, signature }),
     'p11-derive': () => ({
       baseId: keyId,
       key: of.key,

@@ -115,8 +115,6 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'record-apply': () => ({ masked: mostlyFlipped(dice, corpus.record) }),
     'record-extract': () => ({ keyId }),
     'key-renew': () => ({ masked: flippedBytes(dice, corpus.record), revision: 1 + dice.below(4) }),
-    find: () => page,
-    destroy: () => ({ keyId: other }),
     discard: () => ({ keyId: other }),
     inventory: () => page,
     'cluster-key': () => ({ keyId }),
@@ -128,7 +126,10 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
       aad,
       data: dice.chance(0.5) ? sealed : flippedBytes(dice, sealed),
     }),
-    reencrypt: () => ({ keyId, iv, aad, data: sealed, toKeyId, toAad: data }),
+    reencrypt: () => ({
+      from: { keyId, iv, aad, data: sealed },
+      to: { keyId: toKeyId, aad: data },
+    }),
     'data-key': () => ({ keyId, aad, length: 32, withPlaintext: dice.chance(0.5) }),
   };
   return made[operation]?.() ?? keyFields(dice, operation, { corpus, keyId, other }) ?? {};
@@ -175,10 +176,15 @@ function keyFields(
     'key-export': () => ({ keyId }),
     'key-acceptable': () => ({ masked: mostlyFlipped(dice, corpus.masked) }),
     'key-drop': () => ({ keyId: other }),
-    'key-sign': signed,
-    'key-verify': () => ({ ...signed(), signature: dice.bytes(64) }),
+    sign: signed,
+    verify: () => ({ ...signed(), signature: dice.bytes(64) }),
   };
-  return made[operation]?.() ?? cryptoFields(dice, operation, { ...corpus.crypto, key });
+  // a signature's mechanism has a name here, and a number there
+  const isNumbered = (operation === 'sign' || operation === 'verify') && dice.chance(0.5);
+  return (
+    (isNumbered ? undefined : made[operation]?.()) ??
+    cryptoFields(dice, operation, { ...corpus.crypto, key })
+  );
 }
 
 export type Frame = [number, unknown, unknown, unknown, unknown, unknown, ...unknown[]];

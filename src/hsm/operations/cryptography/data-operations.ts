@@ -52,22 +52,6 @@ export function decrypt(
   return { data: gcmDecrypt(machine.token, key, fields.iv, fields.aad, fields.data) };
 }
 
-/** Re-encrypts data. The plaintext stays in this process. */
-export function reencrypt(
-  machine: Machine,
-  session: Session,
-  fields: HsmFields<'reencrypt'>,
-): SealedData {
-  const from = aesKeyFor(machine, session, fields.keyId, 'decrypt');
-  const plaintext = gcmDecrypt(machine.token, from, fields.iv, fields.aad, fields.data);
-  try {
-    const to = aesKeyFor(machine, session, fields.toKeyId, 'encrypt');
-    return seal(machine, to, fields.toAad, plaintext);
-  } finally {
-    wipe(plaintext);
-  }
-}
-
 export function dataKey(
   machine: Machine,
   session: Session,

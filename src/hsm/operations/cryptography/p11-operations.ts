@@ -1,9 +1,8 @@
 // PKCS #11 cryptography with users' keys.
-import { createHmac } from 'node:crypto';
-import { equalConstantTime, wipe } from '../../../core/bytes.js';
+import { equalConstantTime } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKM } from '../../../core/pkcs11.js';
-import { HASHES, HASH_NAMES, hashOfMgf, hashNamed } from '../../../core/cryptography/hashes.js';
+import { hashOfMgf, hashNamed } from '../../../core/cryptography/hashes.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { aesDecrypt, aesEncrypt } from '../../../token/cryptography/aes-cipher.js';
 import { des3Decrypt, des3Encrypt } from '../../../token/cryptography/des3-cipher.js';
@@ -14,7 +13,6 @@ import {
 } from '../../../token/cryptography/rsa-cipher.js';
 import { beginDigest, computeDigest } from '../../../token/cryptography/digest.js';
 import { beginMac } from '../../../token/cryptography/mac.js';
-import { sign, verify } from '../../../token/cryptography/signature.js';
 import { signatureKind } from '../../../token/cryptography/signature-mechanism.js';
 import type { Session } from '../../authority/authority.js';
 import {
@@ -26,14 +24,12 @@ import {
 } from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
-import { readContent } from '../objects/object-content.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import type { Machine } from '../../state/machine.js';
-import { signWithSeed, verifySeedSignature, type SeedSignatureInput } from './seed-signature.js';
-import { inputFor, isMechanismFor } from './sign-mechanism.js';
+import { isMechanismFor } from './sign-mechanism.js';
 import type { KeyObject } from '../../authority/records.js';
 
-type Mechanism = HsmFields<'p11-sign'>['mechanism'];
+type Mechanism = HsmFields<'p11-cipher'>['mechanism'];
 
 export interface AuthorizedKey {
   readonly held: HeldKey;
@@ -44,7 +40,7 @@ export interface AuthorizedKey {
 export function authorizeKey(
   machine: Machine,
   session: Session,
-  keyId: HsmFields<'p11-sign'>['keyId'],
+  keyId: HsmFields<'p11-cipher'>['keyId'],
   use: KeyUse,
 ): AuthorizedKey {
   const held = heldKey(machine, session, keyId);
@@ -115,66 +111,8 @@ function encryptWithHalf(
 }
 
 /** @throws KeyspanError HsmMechanismInvalid when the key does not support the mechanism */
-function requireMechanism({ type }: Mechanism, object: KeyObject): void {
+export function requireMechanism({ type }: Mechanism, object: KeyObject): void {
   if (!isMechanismFor(type, object)) throw mechanismInvalid();
-}
-
-/** Builds the input for ML-DSA, Ed25519ctx and Ed25519ph, which the token does not support. */
-function seedInput(
-  { type, signs, context, deterministic }: Mechanism,
-  data: Uint8Array,
-): SeedSignatureInput | undefined {
-  if (type === CKM.ML_DSA) return { data, digested: true, deterministic };
-  if (type !== CKM.EDDSA || !signs) return undefined;
-  return { data, digested: false, variant: { signs, context } };
-}
-
-/** A single-part signature or MAC. */
-export function signSinglePart(
-  machine: Machine,
-  session: Session,
-  { keyId, mechanism, data }: HsmFields<'p11-sign'>,
-): HsmResults['p11-sign'] {
-  const { held, object } = authorizeKey(machine, session, keyId, 'sign');
-  const isAesHmac = mechanism.withAesKey === true && object.type === 'aes';
-  const hash = isAesHmac && HASH_NAMES.find((one) => HASHES[one].hmac === mechanism.type);
-  if (hash) return { signature: hmacWithAesKey(machine, held, hash, data) };
-  requireMechanism(mechanism, object);
-  const seeded = seedInput(mechanism, data);
-  if (seeded) return { signature: signWithSeed(machine, held, seeded) };
-  const input = inputFor(object, mechanism, data);
-  return { signature: sign(machine.token, workingHandle(machine, held), input) };
-}
-
-/** The token computes HMACs only with generic secrets. */
-function hmacWithAesKey(machine: Machine, held: HeldKey, hash: string, data: Uint8Array): Buffer {
-  const bytes = readContent(machine, held);
-  try {
-    return createHmac(hash, bytes).update(data).digest();
-  } finally {
-    wipe(bytes);
-  }
-}
-
-/** Verifies a signature with a public key, or a MAC by computing it again. */
-export function verifySinglePart(
-  machine: Machine,
-  session: Session,
-  { keyId, mechanism, data, signature }: HsmFields<'p11-verify'>,
-): HsmResults['p11-verify'] {
-  const { held, object } = authorizeKey(machine, session, keyId, 'verify');
-  requireMechanism(mechanism, object);
-  const { class: of, public: spki } = object;
-  if (of === 'public-key') {
-    if (!spki) throw new KeyspanError('HsmUsageRefused', 'the key has no public half');
-    const seeded = seedInput(mechanism, data);
-    if (seeded) return { valid: verifySeedSignature(object, spki, { ...seeded, signature }) };
-    return { valid: verify(machine.token, spki, inputFor(object, mechanism, data), signature) };
-  }
-  if (of !== 'secret-key') throw new KeyspanError('HsmUsageRefused');
-  const input = inputFor(object, mechanism, data);
-  const expected = sign(machine.token, workingHandle(machine, held), input);
-  return { valid: equalConstantTime(expected, signature) };
 }
 
 /** A single-part digest. */

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';
 import { isMlDsa } from '../../../core/cryptography/post-quantum.js';
 import { CKM } from '../../../core/pkcs11.js';
-import type { HsmFields } from '../../../protocol/hsm/frames.js';
+import type { SignMechanism } from '../../../protocol/hsm/mechanisms.js';
 import {
   isCmac,
   signatureInput,
@@ -14,7 +14,7 @@ import {
 import type { KeyObject } from '../../authority/records.js';
 
 /** Maps CloudHSM's names and PKCS #11's numbers to the token's signature mechanisms. */
-type AnyMechanism = HsmFields<'key-sign'>['mechanism'];
+type AnyMechanism = SignMechanism;
 /** Mechanisms that the token does not support, so this process computes them. */
 type SoftwareMechanismName = 'ed25519ph' | 'ml-dsa';
 type NamedMechanism = AnyMechanism & {

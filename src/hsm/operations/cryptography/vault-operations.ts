@@ -25,11 +25,11 @@ import { cipherData } from './p11-operations.js';
 const NOTHING = new Uint8Array(0);
 
 /** Decrypts with one key and encrypts with another. The plaintext stays in this process. */
-export function reencryptAny(
+export function reencrypt(
   machine: Machine,
   session: Session,
-  { from, to }: HsmFields<'reencrypt-any'>,
-): HsmResults['reencrypt-any'] {
+  { from, to }: HsmFields<'reencrypt'>,
+): HsmResults['reencrypt'] {
   const plaintext = open(machine, session, from);
   try {
     if (!to.mechanism) {
@@ -62,7 +62,7 @@ function encryptTo(
 function open(
   machine: Machine,
   session: Session,
-  { keyId, mechanism, data, iv, aad = NOTHING }: HsmFields<'reencrypt-any'>['from'],
+  { keyId, mechanism, data, iv, aad = NOTHING }: HsmFields<'reencrypt'>['from'],
 ): Uint8Array {
   if (mechanism) {
     return cipherData(machine, session, { keyId, mechanism, data, direction: 'decrypt' }).data;

@@ -13,7 +13,7 @@ import { proveKey } from '../../../token/cryptography/mac.js';
 import { destroyObject } from '../../../token/objects.js';
 import type { Handle } from '../../../token/token.js';
 import { generateSessionKey, wrapKey } from '../../../token/keys/wrapping.js';
-import { checkTransfer, checkDelete, maySee } from '../../authority/key-authority.js';
+import { checkTransfer } from '../../authority/key-authority.js';
 import type { Session } from '../../authority/authority.js';
 import { enforce, checkDeadline } from '../../authority/refusal.js';
 import { newClusterKey, newEllipticClusterKey } from '../../state/cluster-key.js';
@@ -240,19 +240,6 @@ export function backupKeys(
   return { keys };
 }
 
-export function destroy(
-  machine: Machine,
-  session: Session,
-  fields: HsmFields<'destroy'>,
-): Record<string, never> {
-  const entry = machine.member.keyring.get(fields.keyId);
-  if (!entry) throw new KeyspanError('HsmKeyNotFound');
-  enforce(checkDelete(session, entry.record));
-  machine.directUses.endKey(fields.keyId);
-  machine.member.keyring.delete(fields.keyId);
-  return {};
-}
-
 /**
  * Destroys this HSM's copy of an abandoned or deleted key. Idempotent. It waits for any write of
  * the key in progress, so that no copy appears after the response.
@@ -273,22 +260,6 @@ export async function discard(
   machine.member.secrets.delete(fields.keyId);
   machine.hotSecrets.drop(fields.keyId);
   return {};
-}
-
-/** The keys that a crypto-user may see, sorted by id. */
-export function find(
-  machine: Machine,
-  session: Session,
-  fields: HsmFields<'find'>,
-): HsmResults['find'] {
-  const { keyring } = machine.member;
-  const keys: { id: HsmKeyId; label: string }[] = [];
-  for (const id of keyring.page(fields.after, keyring.size).ids) {
-    const record = keyring.get(id)?.record;
-    if (record && maySee(session, record)) keys.push({ id, label: record.label });
-    if (keys.length === fields.limit) break;
-  }
-  return { keys };
 }
 
 function inventoryItem(keyring: Keyring, id: HsmKeyId): InventoryItem[] {

@@ -82,15 +82,15 @@ export class SignOperation {
     const { view, key } = this.#options;
     if (data) this.#count(data);
     if (data && this.#needsUpdates(data)) await this.#updateAll(data, call);
-    else if (data) return (await this.#run('p11-sign', data, call)).signature;
+    else if (data) return (await this.#run('sign', data, call)).signature;
     if (this.#mac) {
       const whole = this.#short(this.#mac);
-      if (whole) return (await this.#run('p11-sign', whole, call)).signature;
+      if (whole) return (await this.#run('sign', whole, call)).signature;
       return (await this.#mac.finish(call)).value as Uint8Array;
     }
     const { mechanism, data: digest } = await this.#digested(call);
     const fields = { keyId: key.id, mechanism, data: digest };
-    return (await view.runner.run('p11-sign', fields, call, key.id)).signature;
+    return (await view.runner.run('sign', fields, call, key.id)).signature;
   }
 
   /** Verifies the signature over `data` or, without it, over the input of the earlier updates. */
@@ -98,15 +98,15 @@ export class SignOperation {
     const { view, key } = this.#options;
     if (data) this.#count(data);
     if (data && this.#needsUpdates(data)) await this.#updateAll(data, call);
-    else if (data) return (await this.#run('p11-verify', data, call, signature)).valid;
+    else if (data) return (await this.#run('verify', data, call, signature)).valid;
     if (this.#mac) {
       const whole = this.#short(this.#mac);
-      if (whole) return (await this.#run('p11-verify', whole, call, signature)).valid;
+      if (whole) return (await this.#run('verify', whole, call, signature)).valid;
       return (await this.#mac.finish(call, signature)).valid === true;
     }
     const { mechanism, data: digest } = await this.#digested(call);
     const fields = { keyId: key.id, mechanism, data: digest, signature };
-    return (await view.runner.run('p11-verify', fields, call, key.id)).valid;
+    return (await view.runner.run('verify', fields, call, key.id)).valid;
   }
 
   close(): void {
@@ -154,25 +154,25 @@ export class SignOperation {
   }
 
   #run(
-    operation: 'p11-sign',
+    operation: 'sign',
     data: Uint8Array,
     call: Call,
   ): Promise<{ readonly signature: Uint8Array }>;
   #run(
-    operation: 'p11-verify',
+    operation: 'verify',
     data: Uint8Array,
     call: Call,
     signature: Uint8Array,
   ): Promise<{ readonly valid: boolean }>;
   #run(
-    operation: 'p11-sign' | 'p11-verify',
+    operation: 'sign' | 'verify',
     data: Uint8Array,
     call: Call,
     signature: Uint8Array = new Uint8Array(0),
   ): Promise<unknown> {
     const { view, key, mechanism } = this.#options;
     const { runner: line } = view;
-    if (operation === 'p11-sign') {
+    if (operation === 'sign') {
       return line.run(operation, { keyId: key.id, mechanism, data }, call, key.id);
     }
     return line.run(operation, { keyId: key.id, mechanism, data, signature }, call, key.id);

@@ -80,9 +80,9 @@ const cipher = async (direction: string, mechanism: object, data: Uint8Array, ke
     (await as('alice', 'p11-cipher', { keyId: ids[key], direction, mechanism, data })).data,
   );
 const sign = async (key: string, mechanism: object, data: Uint8Array): Promise<Buffer> =>
-  Buffer.from((await as('alice', 'p11-sign', { keyId: ids[key], mechanism, data })).signature);
+  Buffer.from((await as('alice', 'sign', { keyId: ids[key], mechanism, data })).signature);
 const check = async (key: string, mechanism: object, data: Uint8Array, signature: Uint8Array) =>
-  (await as('alice', 'p11-verify', { keyId: ids[key], mechanism, data, signature })).valid;
+  (await as('alice', 'verify', { keyId: ids[key], mechanism, data, signature })).valid;
 
 const iv = randomBytes(16);
 

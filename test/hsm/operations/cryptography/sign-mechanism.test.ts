@@ -37,7 +37,7 @@ afterAll(() => {
   openssl[Symbol.dispose]();
 });
 
-type Any = HsmFields<'key-sign'>['mechanism'];
+type Any = HsmFields<'sign'>['mechanism'];
 type Named = Parameters<typeof namedInput>[1];
 interface Given {
   readonly data: Uint8Array;

@@ -105,7 +105,7 @@ describe('an imported object', () => {
     const ways: Record<string, string> = { 'RSA-2048': 'rsa-pkcs', Ed25519: 'ed25519' };
     const mechanism = { name: ways[name] ?? 'ecdsa' };
     const asked = { keyId: id, mechanism, data: DATA, digested: false };
-    const { signature } = await as('alice', 'key-sign', asked);
+    const { signature } = await as('alice', 'sign', asked);
     const hash = name === 'Ed25519' ? null : 'sha256';
     const key = { key: pair.publicKey, dsaEncoding: 'ieee-p1363' } as const;
     expect(verify(hash, DATA, key, signature)).toBe(true);

@@ -182,12 +182,12 @@ describe('a signature', () => {
   ])('made with %s is verified by the public key', async (_, spec, mechanism) => {
     const { secret, open } = await pair(spec);
     const fields = { mechanism, data: DATA, digested: false };
-    const { signature } = await as('alice', 'key-sign', { keyId: secret, ...fields });
+    const { signature } = await as('alice', 'sign', { keyId: secret, ...fields });
     const check = { keyId: open, ...fields, signature };
-    expect(await as('alice', 'key-verify', check)).toEqual({ valid: true });
+    expect(await as('alice', 'verify', check)).toEqual({ valid: true });
     const other = { ...check, data: Buffer.from('other') };
-    expect(await as('alice', 'key-verify', other)).toEqual({ valid: false });
-    await expect(as('alice', 'key-sign', { keyId: open, ...fields })).rejects.toEqual(
+    expect(await as('alice', 'verify', other)).toEqual({ valid: false });
+    await expect(as('alice', 'sign', { keyId: open, ...fields })).rejects.toEqual(
       refused('HsmUsageRefused'),
     );
     for (const keyId of [secret, open]) await as('alice', 'key-drop', { keyId });
@@ -196,7 +196,7 @@ describe('a signature', () => {
   test('is refused with a mechanism that the key does not support', async () => {
     const { secret, open } = await pair({ type: 'ec', curve: 'secp256r1' });
     const fields = { keyId: secret, mechanism: { name: 'rsa-pkcs' }, data: DATA, digested: false };
-    await expect(as('alice', 'key-sign', fields)).rejects.toMatchObject({
+    await expect(as('alice', 'sign', fields)).rejects.toMatchObject({
       message: 'the key does not support the mechanism rsa-pkcs',
     });
     for (const keyId of [secret, open]) await as('alice', 'key-drop', { keyId });
@@ -246,7 +246,7 @@ describe('wrapping', () => {
     await as('alice', 'key-unwrap', unwrap);
     const sign = { mechanism: { name: 'ed25519' }, data: DATA, digested: false };
     const [one, other] = await Promise.all(
-      [payloadId, key['keyId']].map((keyId) => as('alice', 'key-sign', { keyId, ...sign })),
+      [payloadId, key['keyId']].map((keyId) => as('alice', 'sign', { keyId, ...sign })),
     );
     expect(one?.signature).toEqual(other?.signature);
   });

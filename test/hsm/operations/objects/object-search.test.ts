@@ -117,7 +117,7 @@ describe('a search', () => {
     expect(keys.keys.map(({ id }) => id)).toEqual([ids['secret']]);
     const keyId = ids['certificate'];
     const sign = { keyId, mechanism: { name: 'ecdsa' }, data: Buffer.of(1), digested: false };
-    expect(await getErrorCode(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
+    expect(await getErrorCode(client.ask('sign', sign, as('alice')))).toBe('HsmUsageRefused');
     const mechanism = { name: 'aes-zero-pad' };
     const wrap = { payloadId: keyId, wrappingId: ids['secret'], mechanism };
     expect(await getErrorCode(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');

@@ -46,7 +46,8 @@ async function changeKey(keyId: string, change: object): Promise<Carried> {
   return prepared;
 }
 const findLabel = async (keyId: string, session: number): Promise<string | undefined> => {
-  const { keys } = await client.ask<'find'>('find', { after: '', limit: 2_000 }, { session });
+  const search = { filter: { attributes: {} }, limit: 100, verbose: false };
+  const { keys } = await client.ask<'key-find'>('key-find', search, { session });
   return keys.find(({ id }) => id === keyId)?.label;
 };
 
@@ -114,7 +115,7 @@ test('a forged record, or one of another key, is refused', async () => {
   await expect(apply(whole)).rejects.toEqual(refused('HsmBadRecord'));
   const insert = client.ask('insert', { masked }, { session: sessions.appliance });
   await expect(insert).rejects.toEqual(refused('HsmBadRecord'));
-  await client.ask('destroy', { keyId: one.keyId }, { session: sessions.alice });
+  await client.ask('discard', { keyId: one.keyId }, { session: sessions.appliance });
   await expect(apply({ masked })).rejects.toEqual(refused('HsmKeyNotFound'));
 });
 
@@ -192,6 +193,6 @@ test('KMS operations work on AES keys with attributes, and do not destroy protec
   const { keyId } = key;
   expect((await client.encrypt(sessions.alice, keyId, 'x')).iv).toHaveLength(12);
   await expect(client.encrypt(sessions.bob, keyId, 'x')).rejects.toEqual(refused('HsmKeyNotFound'));
-  const end = client.ask('destroy', { keyId }, alice);
+  const end = client.ask('key-destroyable', { keyId }, alice);
   await expect(end).rejects.toEqual(refused('HsmUsageRefused'));
 });
