@@ -20,7 +20,8 @@ test.each(P11_VERSIONS)('mutated requests are parsed or refused in version %d', 
   const reached = new Map<P11CallName, number>();
   const fates = { answered: 0, pending: 0, dropped: 0, incomplete: 0 };
   let reaching = 0;
-  for (const { fate, calls } of p11Mutants({ seed, handles: HANDLES, version, count: FRAMES })) {
+  const plan = { seed, handles: HANDLES, version, count: FRAMES, isStateless: true };
+  for (const { fate, calls } of p11Mutants(plan)) {
     fates[fate] += 1;
     if (calls.length > 0) reaching += 1;
     for (const call of calls) reached.set(call, (reached.get(call) ?? 0) + 1);

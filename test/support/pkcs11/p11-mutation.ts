@@ -269,6 +269,8 @@ export interface P11MutationPlan {
   /** the version that the connection offered */
   readonly version: P11Version;
   readonly count: number;
+  /** set if no server gets the frames, so that the calls which destroy state need not be rare */
+  readonly isStateless?: boolean;
 }
 
 /** the minimum fraction of frames that reach a call */
@@ -284,7 +286,7 @@ export function* p11Mutants(plan: P11MutationPlan): Generator<P11Mutant> {
   let reached = 0;
   for (let made = 0; made < plan.count; made += 1) {
     const code = 1 + dice.below(0xffff_fffe);
-    const chosen = pickSeed(dice, seeds);
+    const chosen = plan.isStateless ? dice.pick(seeds) : pickSeed(dice, seeds);
     const gentle = reached < made * REACHING || dice.chance(0.3);
     const bytes = gentle
       ? otherValues(dice, chosen, plan, code)
