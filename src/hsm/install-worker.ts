@@ -7,7 +7,7 @@ import { findMaskingKeys } from '../token/keys/masking-keys.js';
 import { loadModuleProfile } from '../token/softhsm.js';
 import { Token } from '../token/token.js';
 import type { Settings } from './state/installer.js';
-import type { GenerateRsa } from './state/machine.js';
+import type { GenerateRsa } from './state/hsm.js';
 import type { MaskingContext } from './state/masking.js';
 import { writeCopy } from './state/write-copy.js';
 import { generateWrappedRsa } from '../token/keys/key-generation.js';

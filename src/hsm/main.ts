@@ -23,7 +23,7 @@ import {
   type Launch,
   type Launched,
 } from './supervision/launch.js';
-import { Machine } from './state/machine.js';
+import { Hsm } from './state/hsm.js';
 import { readManifest, writeManifest, type ManifestLocation } from './state/manifest.js';
 import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
@@ -122,20 +122,20 @@ function sweep(directory: string, log: HsmLog): void {
 }
 
 /** Lists objects and verifies key copies in the background, ahead of their first use. */
-function proveInBackground(machine: Machine): void {
+function proveInBackground(hsm: Hsm): void {
   const step = (): void => {
-    if (machine.phase !== 'member') return;
-    const { keyring } = machine.member;
+    if (hsm.phase !== 'member') return;
+    const { keyring } = hsm.member;
     if (keyring.listSome(OBJECTS_PER_BATCH) || keyring.proveSome(20)) setTimeout(step, 5);
-    else loadMasking(machine);
+    else loadMasking(hsm);
   };
   setTimeout(step, IDLE_AFTER_MS).unref();
 }
 
 /** Loads the masking keys before their first use. */
-function loadMasking(machine: Machine): void {
+function loadMasking(hsm: Hsm): void {
   try {
-    void machine.masking;
+    void hsm.masking;
   } catch (error) {
     // the error is reported when the keys are first used
     if (!isKeyspanError(error)) throw error;
@@ -146,14 +146,14 @@ function loadMasking(machine: Machine): void {
  * Writes a manifest of the token for the next start, unless it takes too long or the token has
  * errors.
  */
-function saveManifest(machine: Machine, place: ManifestLocation, start: StartState): void {
+function saveManifest(hsm: Hsm, place: ManifestLocation, start: StartState): void {
   const { directory } = place;
   const fingerprint = computeFingerprint(directory);
-  if (fingerprint === start.fingerprint || machine.phase !== 'member') return;
+  if (fingerprint === start.fingerprint || hsm.phase !== 'member') return;
   const deadline = deadlineIn(LIMITS.hsm_stop_timeout_ms / 2);
-  while (machine.member.keyring.listSome(OBJECTS_PER_BATCH) && !hasPassed(deadline));
-  const notes = machine.notes();
-  if (!notes || hasTornFiles(directory, start.sweptAt) || machine.findDamage().length > 0) return;
+  while (hsm.member.keyring.listSome(OBJECTS_PER_BATCH) && !hasPassed(deadline));
+  const notes = hsm.notes();
+  if (!notes || hasTornFiles(directory, start.sweptAt) || hsm.findDamage().length > 0) return;
   writeManifest(place, { fingerprint, ...notes });
 }
 
@@ -188,9 +188,9 @@ function clearPartitions({ socket }: Launch): string {
 async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const soPin = Buffer.from(settings.soPin, 'base64');
   const userPin = Buffer.from(settings.userPin, 'base64');
-  const { hsm, cluster, boot, directory, fips } = settings;
+  const { hsm: id, cluster, boot, directory, fips } = settings;
   prepareTokenDirectory(directory);
-  const place = { directory, hsm, userPin };
+  const place = { directory, hsm: id, userPin };
   const clusterKey = settings.makesCsr ? newClusterKey() : undefined;
   const clock = systemClock();
   const sweptAt = clock.simulated() - FILE_TIME_LAG_MS;
@@ -199,12 +199,12 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   if (!manifest) sweep(directory, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
-  const installer = new Installer({ directory, cluster }, () => machine.masking);
-  const identity = { hsm, cluster, boot, soPin, userPin };
+  const installer = new Installer({ directory, cluster }, () => hsm.masking);
+  const identity = { hsm: id, cluster, boot, soPin, userPin };
   const faults = createFaultRules(settings);
   const audit = new HsmAuditLog({ path: settings.audit, log, now: () => clock.real() });
   const { install, generateRsa } = installer;
-  const machine: Machine = new Machine({
+  const hsm: Hsm = new Hsm({
     identity,
     token,
     install,
@@ -216,19 +216,19 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     directSocket: getApplicationSocket(settings.socket),
     partitionDirectory: clearPartitions(settings),
   });
-  machine.clusterKey = clusterKey;
-  const lacking = machine.load(manifest);
+  hsm.clusterKey = clusterKey;
+  const lacking = hsm.load(manifest);
   if (lacking.length > 0 && settings.serial !== null) {
     log.warn({ lacking }, 'the HSM must join before it serves');
   }
-  const service = new Service({ machine, log });
+  const service = new Service({ hsm, log });
   reportRefusedConnections((message) => log.warn({}, message));
   await service.listen(settings.socket);
-  proveInBackground(machine);
+  proveInBackground(hsm);
   const stop = (): void => {
     void service
       .drain()
-      .then(() => saveManifest(machine, place, start))
+      .then(() => saveManifest(hsm, place, start))
       .catch((error: unknown) => log.warn({ err: error }, 'the manifest could not be written'))
       .finally(() => {
         audit.close();

@@ -17,7 +17,7 @@ import { permitDirectUse } from './direct/permit.js';
 import * as factors from './operations/users/factor-operations.js';
 import * as joining from './operations/users/joining.js';
 import * as keys from './operations/objects/key-operations.js';
-import type { Machine } from './state/machine.js';
+import type { Hsm } from './state/hsm.js';
 import * as travel from './operations/objects/key-transfer.js';
 import { findKeys } from './operations/objects/key-search.js';
 import * as objects from './operations/objects/object-operations.js';
@@ -45,47 +45,47 @@ export interface OperationRequest {
 }
 
 type AnonymousHandler<Op extends HsmOperation> = (
-  machine: Machine,
+  hsm: Hsm,
   fields: HsmFields<Op>,
   timeoutMs: number,
 ) => HsmResults[Op] | Promise<HsmResults[Op]>;
 type SessionHandler<Op extends HsmOperation> = (
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<Op>,
   timeoutMs: number,
 ) => HsmResults[Op] | Promise<HsmResults[Op]>;
 
-function info(machine: Machine): HsmResults['info'] {
+function info(hsm: Hsm): HsmResults['info'] {
   return {
-    ...machine.hardware,
-    keys: machine.keyCount,
-    users: machine.users.size,
-    sessions: machine.sessionCount,
-    hotKeys: machine.phase === 'member' ? machine.member.keyring.hotSize : 0,
-    epoch: machine.epoch,
-    phase: machine.phase,
-    direct: machine.directUses.count,
+    ...hsm.hardware,
+    keys: hsm.keyCount,
+    users: hsm.users.size,
+    sessions: hsm.sessionCount,
+    hotKeys: hsm.phase === 'member' ? hsm.member.keyring.hotSize : 0,
+    epoch: hsm.epoch,
+    phase: hsm.phase,
+    direct: hsm.directUses.count,
   };
 }
 
-function requireFaultRules(machine: Machine): FaultRules {
-  if (machine.faults) return machine.faults;
+function requireFaultRules(hsm: Hsm): FaultRules {
+  if (hsm.faults) return hsm.faults;
   throw new KeyspanError('HsmPhase', 'this HSM was started without fault injection');
 }
 
-function addFault(machine: Machine, fields: HsmFields<'fault-add'>): HsmResults['fault-add'] {
-  const faults = requireFaultRules(machine);
+function addFault(hsm: Hsm, fields: HsmFields<'fault-add'>): HsmResults['fault-add'] {
+  const faults = requireFaultRules(hsm);
   if (faults.list().length >= LIMITS.faults_max) throw new KeyspanError('HsmBusy');
   return { id: faults.add(fields.rule) };
 }
 
-const listFaults = (machine: Machine): HsmResults['fault-list'] => ({
-  faults: requireFaultRules(machine).list(),
+const listFaults = (hsm: Hsm): HsmResults['fault-list'] => ({
+  faults: requireFaultRules(hsm).list(),
 });
 
-function clearFaults(machine: Machine): HsmResults['fault-clear'] {
-  requireFaultRules(machine).clear();
+function clearFaults(hsm: Hsm): HsmResults['fault-clear'] {
+  requireFaultRules(hsm).clear();
   return {};
 }
 
@@ -112,9 +112,9 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
 const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   handover: joining.handover,
   backup: joining.backup,
-  'token-check': (machine, _, { repairsMounts }) => {
-    if (repairsMounts) machine.partitions?.discardDamaged();
-    const damage = [...machine.findDamage(), ...(machine.partitions?.findDamage() ?? [])];
+  'token-check': (hsm, _, { repairsMounts }) => {
+    if (repairsMounts) hsm.partitions?.discardDamaged();
+    const damage = [...hsm.findDamage(), ...(hsm.partitions?.findDamage() ?? [])];
     return { damage: damage.slice(0, LIMITS.check_keys_listed_max) };
   },
   'backup-keys': keys.backupKeys,
@@ -186,7 +186,7 @@ const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   ...PARTITION_HANDLERS,
 };
 
-type AnyAnonymousHandler = (machine: Machine, fields: unknown, timeoutMs: number) => unknown;
+type AnyAnonymousHandler = (hsm: Hsm, fields: unknown, timeoutMs: number) => unknown;
 
 const OPERATIONS = Object.keys(HSM_OPERATIONS) as HsmOperation[];
 const isOperation = (name: string): name is HsmOperation => Object.hasOwn(HSM_OPERATIONS, name);
@@ -195,7 +195,7 @@ const isOperation = (name: string): name is HsmOperation => Object.hasOwn(HSM_OP
 function createHandler(operation: HsmOperation): Handler {
   const open = ANONYMOUS[operation] as AnyAnonymousHandler | undefined;
   const work: Handler = open
-    ? (machine, _session, fields, timeoutMs) => open(machine, fields, timeoutMs)
+    ? (hsm, _session, fields, timeoutMs) => open(hsm, fields, timeoutMs)
     : (WITH_SESSION[operation] as Handler);
   return audited(operation, work);
 }
@@ -209,20 +209,20 @@ const HANDLERS = Object.fromEntries(
  * Returns the result or a promise of it.
  * @throws KeyspanError with a code that begins with `Hsm`
  */
-export function perform(machine: Machine, request: OperationRequest): unknown {
+export function perform(hsm: Hsm, request: OperationRequest): unknown {
   const { operation, timeoutMs } = request;
   if (!isOperation(operation)) throw new KeyspanError('HsmBadFrame', 'unknown operation');
-  const session = machine.session(request.session);
-  const { phase, epoch } = machine;
+  const session = hsm.session(request.session);
+  const { phase, epoch } = hsm;
   const refusal = admit(operation, request.epoch, { phase, epoch, session });
   if (refusal) {
     const { fields } = request;
-    auditRefusal(machine, { operation, session, fields, code: refusal.refuse });
+    auditRefusal(hsm, { operation, session, fields, code: refusal.refuse });
     throw new KeyspanError(refusal.refuse, refusal.message);
   }
   const fields = readFields(operation, request.fields);
-  if (HSM_OPERATIONS[operation].mutating) machine.raiseEpoch(request.epoch);
-  return HANDLERS[operation](machine, session, fields, timeoutMs);
+  if (HSM_OPERATIONS[operation].mutating) hsm.raiseEpoch(request.epoch);
+  return HANDLERS[operation](hsm, session, fields, timeoutMs);
 }
 
 function readFields(operation: HsmOperation, fields: unknown): unknown {

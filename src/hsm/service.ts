@@ -17,7 +17,7 @@ import {
 import { FRAME_VERSION, RECORD_VERSION, hello } from '../protocol/hsm/handshake.js';
 import { auditClosedSession } from './state/command-audit.js';
 import type { HsmLog } from './state/deferred-log.js';
-import type { Machine } from './state/machine.js';
+import type { Hsm } from './state/hsm.js';
 import { injectFault } from './state/faults.js';
 import { perform, type OperationRequest } from './operations.js';
 import { Terms } from './terms.js';
@@ -26,14 +26,14 @@ import { Terms } from './terms.js';
  * Serves the frame protocol on a unix socket. A session closes with the connection that opened it.
  */
 export class Service {
-  readonly #machine: Machine;
+  readonly #hsm: Hsm;
   readonly #log: HsmLog;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
   readonly #terms = new Terms();
 
-  constructor(options: { machine: Machine; log: HsmLog }) {
-    this.#machine = options.machine;
+  constructor(options: { hsm: Hsm; log: HsmLog }) {
+    this.#hsm = options.hsm;
     this.#log = options.log;
     this.#server = createServer((socket) => this.#accept(socket));
     this.#server.maxConnections = LIMITS.hsm_connections_max;
@@ -48,12 +48,12 @@ export class Service {
     this.#server.close();
     await Promise.allSettled([...this.#connections].map((connection) => connection.idle()));
     for (const connection of this.#connections) connection.close();
-    const direct = await this.#machine.directService?.catch(() => undefined);
+    const direct = await this.#hsm.directService?.catch(() => undefined);
     direct?.close();
   }
 
   #accept(socket: Socket): void {
-    const connection = new Connection(this.#machine, socket, this.#log, this.#terms);
+    const connection = new Connection(this.#hsm, socket, this.#log, this.#terms);
     this.#connections.add(connection);
     // requests continue after the peer has disconnected, and `drain` waits for them
     socket.once('close', () => {
@@ -63,7 +63,7 @@ export class Service {
 }
 
 class Connection {
-  readonly #machine: Machine;
+  readonly #hsm: Hsm;
   readonly #socket: Socket;
   readonly #log: HsmLog;
   readonly #reader = new FrameReader();
@@ -75,8 +75,8 @@ class Connection {
   #greeted = false;
   #isFollower = false;
 
-  constructor(machine: Machine, socket: Socket, log: HsmLog, terms: Terms) {
-    this.#machine = machine;
+  constructor(hsm: Hsm, socket: Socket, log: HsmLog, terms: Terms) {
+    this.#hsm = hsm;
     this.#terms = terms;
     this.#socket = socket;
     this.#log = log;
@@ -89,10 +89,10 @@ class Connection {
     socket.on('data', (chunk) => this.#receive(chunk));
     socket.on('error', (error) => log.debug({ err: error }, 'connection failed'));
     socket.once('close', () => this.#end());
-    const { hsm, cluster, boot } = machine.identity;
-    const { epoch, phase } = machine;
+    const { hsm: id, cluster, boot } = hsm.identity;
+    const { epoch, phase } = hsm;
     const versions = { hello: FRAME_VERSION, recordVersion: RECORD_VERSION };
-    this.#writer.push({ ...versions, hsm, cluster, boot, epoch, phase });
+    this.#writer.push({ ...versions, hsm: id, cluster, boot, epoch, phase });
   }
 
   async idle(): Promise<void> {
@@ -111,10 +111,10 @@ class Connection {
   }
 
   #close(id: number): void {
-    const session = this.#machine.session(id);
+    const session = this.#hsm.session(id);
     if (!session) return;
-    this.#machine.closeSession(id);
-    auditClosedSession(this.#machine, session);
+    this.#hsm.closeSession(id);
+    auditClosedSession(this.#hsm, session);
   }
 
   #receive(chunk: Buffer): void {
@@ -140,7 +140,7 @@ class Connection {
 
   #greet(frame: unknown): void {
     const peer = accept(hello, frame);
-    const { hsm, cluster } = this.#machine.identity;
+    const { hsm, cluster } = this.#hsm.identity;
     const ours = peer?.hsm === hsm && peer.cluster === cluster;
     if (!ours || peer.recordVersion !== RECORD_VERSION) {
       throw new KeyspanError('HsmProtocol');
@@ -179,10 +179,10 @@ class Connection {
     try {
       const own = session === 0 || this.#sessions.has(session) ? session : 0;
       const request = { operation, epoch, session: own, fields, timeoutMs };
-      const { faults } = this.#machine;
+      const { faults } = this.#hsm;
       const result = faults?.isArmed
         ? this.#performWithFaults(faults, request)
-        : perform(this.#machine, request);
+        : perform(this.#hsm, request);
       if (result instanceof Promise) this.#wait(pending, result);
       else this.#succeed(pending, result);
       if (operation === 'logout') this.#sessions.delete(own);
@@ -194,9 +194,9 @@ class Connection {
   /** Like `perform`, with injected faults. */
   async #performWithFaults(faults: FaultRules, request: OperationRequest): Promise<unknown> {
     const operation = nameForFaults(request.operation, request.fields);
-    if (operation.startsWith('fault-')) return perform(this.#machine, request);
+    if (operation.startsWith('fault-')) return perform(this.#hsm, request);
     await injectFault(faults, operation, 'before');
-    const result = await perform(this.#machine, request);
+    const result = await perform(this.#hsm, request);
     await injectFault(faults, operation, 'after');
     return result;
   }

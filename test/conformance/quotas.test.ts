@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ResourceTags } from '../../src/cluster/records/resource-tags.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { MachineFixture, PASSWORDS } from '../support/hsm/hsm-machine.js';
+import { InProcessHsm, PASSWORDS } from '../support/hsm/in-process-hsm.js';
 import { KmsFixture, ROOT } from '../support/kms/kms-fixture.js';
 import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../support/aws/principals-fixture.js';
 
@@ -230,32 +230,32 @@ test('tags of a cluster', async () => {
 });
 
 describe('users of an HSM', () => {
-  let machine: MachineFixture;
+  let device: InProcessHsm;
   let session = 0;
   beforeEach(async () => {
-    machine = await MachineFixture.founded();
+    device = await InProcessHsm.founded();
     const password = 'after-activation';
-    const before = await machine.login('admin', PASSWORDS.admin);
-    await machine.ask('activate', { password }, { session: before });
-    session = await machine.login('admin', password);
+    const before = await device.login('admin', PASSWORDS.admin);
+    await device.ask('activate', { password }, { session: before });
+    session = await device.login('admin', password);
   });
-  afterEach(() => machine[Symbol.dispose]());
+  afterEach(() => device[Symbol.dispose]());
   const create = (username: string, password = 'password-1'): Promise<unknown> =>
-    machine.ask('user-create', { username, role: 'crypto-user', password }, { session });
+    device.ask('user-create', { username, role: 'crypto-user', password }, { session });
 
   test('the first ones requested are created, so every HSM has the same users', async () => {
-    const capacity = LIMITS.hsm_users_max - machine.machine.users.size;
+    const capacity = LIMITS.hsm_users_max - device.device.users.size;
     const names = Array.from({ length: capacity + 2 }, (_, n) => `user_${n}`);
     const outcomes = await Promise.allSettled(names.map((name) => create(name)));
     const made = names.filter((_, at) => outcomes[at]?.status === 'fulfilled');
     expect(made).toEqual(names.slice(0, capacity));
-    expect(machine.machine.users.size).toBe(LIMITS.hsm_users_max);
+    expect(device.device.users.size).toBe(LIMITS.hsm_users_max);
   });
 
   test('only the first of two users with the same name is created', async () => {
     const [first, second] = await Promise.allSettled([create('bob'), create('bob', 'password-2')]);
     expect(first.status).toBe('fulfilled');
     expect(second).toMatchObject({ reason: { code: 'HsmAlreadyExists' } });
-    expect(await machine.login('bob', 'password-1')).toBeGreaterThan(0);
+    expect(await device.login('bob', 'password-1')).toBeGreaterThan(0);
   });
 });

@@ -12,7 +12,7 @@ import { LIMITS } from '../../src/core/limits.js';
 import { CKM, CKR } from '../../src/core/pkcs11.js';
 import { CkrFailure } from '../../src/token/ckr.js';
 import { CryptoFixture, SECRET_USES, type ImportedPair } from '../support/hsm/crypto-fixture.js';
-import { initialPassword } from '../support/hsm/hsm-machine.js';
+import { initialPassword } from '../support/hsm/in-process-hsm.js';
 import { rsaPair } from '../support/cryptography/rsa-pair.js';
 import { refusedWith } from '../support/refusal.js';
 
@@ -167,7 +167,7 @@ describe('a stream', () => {
   const macFields = (purpose = 'sign'): object => ({ purpose, mechanism: HMAC, keyId: keys.hmac });
   const mac = createHmac('sha256', bytes.hmac).update(DATA).update(DATA).digest();
   beforeEach(() => {
-    expect(desk.fixture.machine.streams.size).toBe(0);
+    expect(desk.fixture.device.streams.size).toBe(0);
   });
 
   test('computes digests for all logged-in users', async () => {
@@ -218,9 +218,9 @@ describe('a stream', () => {
     );
     const session = await desk.fixture.login('alice', initialPassword('alice'));
     await desk.fixture.ask('stream-open', DIGEST, { session });
-    expect(desk.fixture.machine.streams.size).toBe(1);
+    expect(desk.fixture.device.streams.size).toBe(1);
     await desk.fixture.ask('logout', {}, { session });
-    expect(desk.fixture.machine.streams.size).toBe(0);
+    expect(desk.fixture.device.streams.size).toBe(0);
   });
 
   test('for a MAC counts towards a limit until it ends', async () => {
@@ -240,7 +240,7 @@ describe('a stream', () => {
 
   test('is closed after an error', async () => {
     const stream = await open('alice', macFields());
-    const broken = vi.spyOn(desk.fixture.machine.token.cryptoki, 'C_SignUpdate');
+    const broken = vi.spyOn(desk.fixture.device.token.cryptoki, 'C_SignUpdate');
     broken.mockImplementation(() => {
       throw new CkrFailure(CKR.DEVICE_ERROR, 'C_SignUpdate');
     });
@@ -277,7 +277,7 @@ describe('a stream', () => {
     ],
   ])('cannot be opened: %s', async (_, fields, code) => {
     expect(await refusedWith(open('alice', fields()))).toBe(code);
-    expect(desk.fixture.machine.streams.size).toBe(0);
+    expect(desk.fixture.device.streams.size).toBe(0);
   });
 });
 

@@ -8,7 +8,7 @@ import type { HsmLog } from '../../src/hsm/state/deferred-log.js';
 import { Service } from '../../src/hsm/service.js';
 import { encodeFrame } from '../support/hsm/hsm-frame.js';
 import { FrameClient, soon } from '../support/hsm/hsm-host.js';
-import { MachineFixture } from '../support/hsm/hsm-machine.js';
+import { InProcessHsm } from '../support/hsm/in-process-hsm.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
@@ -25,7 +25,7 @@ const log: HsmLog = {
   fatal: silent,
 };
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 let service: Service;
 let path: string;
 beforeAll(async () => {
@@ -34,9 +34,9 @@ beforeAll(async () => {
     hsm_connections_max: CONNECTIONS,
     frame_hello_timeout_ms: 200,
   });
-  fixture = await MachineFixture.founded();
+  fixture = await InProcessHsm.founded();
   path = join(fixture.tokens.directory, 's');
-  service = new Service({ machine: fixture.machine, log });
+  service = new Service({ hsm: fixture.device, log });
   await service.listen(path);
 });
 afterAll(async () => {
@@ -56,7 +56,7 @@ describe('the service', () => {
     await expect(client.ask('info', {}, { epoch })).rejects.toMatchObject({ code: 'HsmBadFrame' });
     client.end();
     await client.closed;
-    expect(fixture.machine.epoch).toBeLessThanOrEqual(LIMITS.epoch_max);
+    expect(fixture.device.epoch).toBeLessThanOrEqual(LIMITS.epoch_max);
   });
 
   test('answers each request, with HsmBusy over the limit', async () => {
@@ -125,12 +125,12 @@ describe('the service', () => {
   });
 
   test('drain finishes running requests, refuses new ones and closes sessions', async () => {
-    const other = new Service({ machine: fixture.machine, log });
+    const other = new Service({ hsm: fixture.device, log });
     const socketPath = join(fixture.tokens.directory, 'd');
     await other.listen(socketPath);
     const client = (await FrameClient.connect(socketPath)).greet();
     await client.login('app_user', 'appliance-secret');
-    expect(fixture.machine.sessionCount).toBe(1);
+    expect(fixture.device.sessionCount).toBe(1);
     const running = client.ask('login', nobody).catch(getCode);
     // once a later request is answered, the login request must have arrived
     await client.ask('info', {});
@@ -140,7 +140,7 @@ describe('the service', () => {
     expect(await late).toBe('KeyspanConnection');
     await drained;
     await client.closed;
-    await expect.poll(() => fixture.machine.sessionCount).toBe(0);
+    await expect.poll(() => fixture.device.sessionCount).toBe(0);
     await expect(once(createConnection(socketPath), 'connect')).rejects.toThrow();
   });
 });

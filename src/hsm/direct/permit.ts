@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Session } from '../authority/authority.js';
-import type { Machine } from '../state/machine.js';
+import type { Hsm } from '../state/hsm.js';
 import { authorizeKey } from '../operations/cryptography/p11-operations.js';
 
 /**
@@ -10,28 +10,28 @@ import { authorizeKey } from '../operations/cryptography/p11-operations.js';
  * fault is armed, because faults affect only the daemon's requests
  */
 export async function permitDirectUse(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'direct-use'>,
 ): Promise<HsmResults['direct-use']> {
-  authorizeKey(machine, session, fields.keyId, fields.purpose);
-  const socket = await listenForApplications(machine);
-  if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
-  return { socket, ticket: machine.directUses.permit(session.id, fields) };
+  authorizeKey(hsm, session, fields.keyId, fields.purpose);
+  const socket = await listenForApplications(hsm);
+  if (!hsm.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
+  return { socket, ticket: hsm.directUses.permit(session.id, fields) };
 }
 
 /**
  * Returns the path of the HSM's socket for applications, which is opened on first use.
  * @throws KeyspanError HsmUsageRefused, as `permitDirectUse` does
  */
-export async function listenForApplications(machine: Machine): Promise<string> {
-  const { directSocket: socket, faults } = machine;
+export async function listenForApplications(hsm: Hsm): Promise<string> {
+  const { directSocket: socket, faults } = hsm;
   if (socket === undefined || faults?.isArmed) throw new KeyspanError('HsmUsageRefused');
   // loaded on first use, because most HSMs never need it
-  machine.directService ??= import('./service.js').then(({ DirectService }) =>
-    DirectService.listen(machine, socket),
+  hsm.directService ??= import('./service.js').then(({ DirectService }) =>
+    DirectService.listen(hsm, socket),
   );
-  await machine.directService.catch((cause: unknown) => {
+  await hsm.directService.catch((cause: unknown) => {
     throw new KeyspanError(
       'HsmUsageRefused',
       'the HSM cannot accept direct connections from applications',

@@ -16,7 +16,7 @@ import type { Session } from '../authority/authority.js';
 import { cipherData } from '../operations/cryptography/p11-operations.js';
 import { signData, verifyData } from '../operations/cryptography/signature-operations.js';
 import type { DirectPerformer, DirectStep } from '../state/direct-uses.js';
-import type { Machine } from '../state/machine.js';
+import type { Hsm } from '../state/hsm.js';
 import { PermitFile } from '../supervision/permit-file.js';
 
 type SinglePartCall = keyof typeof SINGLE_PART_CALLS;
@@ -30,20 +30,20 @@ const isSinglePart = (call: string | undefined): call is SinglePartCall =>
  * retries it through the daemon, which picks another HSM or the correct return value.
  */
 export class DirectService {
-  readonly #machine: Machine;
+  readonly #hsm: Hsm;
   readonly #permits: PermitFile;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
 
-  private constructor(machine: Machine, permits: PermitFile) {
-    this.#machine = machine;
+  private constructor(hsm: Hsm, permits: PermitFile) {
+    this.#hsm = hsm;
     this.#permits = permits;
     this.#server = createServer((socket) => this.#accept(socket));
     this.#server.maxConnections = LIMITS.p11_connections_max;
   }
 
-  static async listen(machine: Machine, path: string): Promise<DirectService> {
-    const service = new DirectService(machine, new PermitFile(path));
+  static async listen(hsm: Hsm, path: string): Promise<DirectService> {
+    const service = new DirectService(hsm, new PermitFile(path));
     await listenPrivately(service.#server, path);
     return service;
   }
@@ -58,13 +58,13 @@ export class DirectService {
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    DirectConnection.serve(this.#machine, this.#permits, socket);
+    DirectConnection.serve(this.#hsm, this.#permits, socket);
   }
 }
 
 /** The connection of one application. */
 class DirectConnection {
-  readonly #machine: Machine;
+  readonly #hsm: Hsm;
   readonly #permits: PermitFile;
   readonly #socket: Socket;
   readonly #reader = new P11FrameReader();
@@ -76,8 +76,8 @@ class DirectConnection {
   /** the Init request that belongs to the next call */
   #init: P11Request | undefined;
 
-  private constructor(machine: Machine, permits: PermitFile, socket: Socket) {
-    this.#machine = machine;
+  private constructor(hsm: Hsm, permits: PermitFile, socket: Socket) {
+    this.#hsm = hsm;
     this.#permits = permits;
     this.#socket = socket;
     this.#stall = new StallTimer({
@@ -87,8 +87,8 @@ class DirectConnection {
     socket.once('close', () => this.#stall.stop());
   }
 
-  static serve(machine: Machine, permits: PermitFile, socket: Socket): void {
-    const connection = new DirectConnection(machine, permits, socket);
+  static serve(hsm: Hsm, permits: PermitFile, socket: Socket): void {
+    const connection = new DirectConnection(hsm, permits, socket);
     socket.setTimeout(LIMITS.frame_hello_timeout_ms, () => socket.destroy());
     socket.on('data', (chunk) => connection.#receive(chunk));
     socket.on('error', () => undefined);
@@ -121,7 +121,7 @@ class DirectConnection {
       this.#greeting = bytes;
       return Buffer.alloc(0);
     }
-    this.#perform = findPerformer(this.#machine, bytes.toString('latin1', 0, length));
+    this.#perform = findPerformer(this.#hsm, bytes.toString('latin1', 0, length));
     if (!this.#perform) throw new Error('the ticket is not valid');
     this.#socket.setTimeout(0);
     return bytes.subarray(length);
@@ -163,11 +163,11 @@ class DirectConnection {
     const { call } = request;
     try {
       // faults affect only the daemon's requests
-      const isOpen = !this.#machine.faults?.isArmed;
+      const isOpen = !this.#hsm.faults?.isArmed;
       if (isOpen && isSinglePart(call) && init?.call === SINGLE_PART_CALLS[call].init) {
         const values = this.#perform?.({ init, request, permits: this.#permits });
         if (values) {
-          this.#machine.directUses.count += 1;
+          this.#hsm.directUses.count += 1;
           return writeReply(code, call, values as P11Values<typeof call>, P11_DIALECT);
         }
       }
@@ -179,27 +179,23 @@ class DirectConnection {
 }
 
 /** A ticket belongs to the login of an HSM user, or to an application of a partition. */
-function findPerformer(machine: Machine, ticket: string): DirectPerformer | undefined {
-  const login = machine.directUses.findSession(ticket);
-  if (login === undefined) return machine.partitions?.findPerformer(ticket);
+function findPerformer(hsm: Hsm, ticket: string): DirectPerformer | undefined {
+  const login = hsm.directUses.findSession(ticket);
+  if (login === undefined) return hsm.partitions?.findPerformer(ticket);
   return (step) => {
-    const session = machine.session(login);
-    return session && perform(machine, session, step);
+    const session = hsm.session(login);
+    return session && perform(hsm, session, step);
   };
 }
 
 /** Runs a call and returns its results, or undefined if the daemon must handle it instead. */
-function perform(
-  machine: Machine,
-  session: Session,
-  step: DirectStep,
-): [] | [Uint8Array] | undefined {
+function perform(hsm: Hsm, session: Session, step: DirectStep): [] | [Uint8Array] | undefined {
   const { init, request, permits } = step;
   const [, mechanism, handle] = init.args as [number, P11Mechanism | null, number];
   const { purpose } = SINGLE_PART_CALLS[request.call as SinglePartCall];
   if (!mechanism) return undefined;
   const named = { purpose, mechanism: mechanism.type, handle };
-  const use = machine.directUses.find(session.id, named);
+  const use = hsm.directUses.find(session.id, named);
   const mechanismInfo = findMechanismInfo(mechanism);
   const converted = mechanismInfo && hsmMechanism(mechanism, mechanismInfo);
   const [, given, last] = request.args as [number, Uint8Array | null, unknown];
@@ -211,12 +207,11 @@ function perform(
   if (generation !== undefined && !permits.isValid(generation)) return undefined;
   if (purpose === 'verify') {
     const fields = { keyId, mechanism: converted, data, signature: last as Uint8Array };
-    return verifyData(machine, session, fields).valid ? [] : undefined;
+    return verifyData(hsm, session, fields).valid ? [] : undefined;
   }
   const output =
     purpose === 'sign'
-      ? signData(machine, session, { keyId, mechanism: converted, data }).signature
-      : cipherData(machine, session, { keyId, mechanism: converted, data, direction: purpose })
-          .data;
+      ? signData(hsm, session, { keyId, mechanism: converted, data }).signature
+      : cipherData(hsm, session, { keyId, mechanism: converted, data, direction: purpose }).data;
   return typeof last === 'number' && output.length <= last ? [output] : undefined;
 }

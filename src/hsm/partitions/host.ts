@@ -16,7 +16,7 @@ import { P11WireError } from '../../protocol/p11/wire.js';
 import { WorkingDirectory } from '../../token/instances/working-directory.js';
 import type { Session } from '../authority/authority.js';
 import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
-import type { Machine } from '../state/machine.js';
+import type { Hsm } from '../state/hsm.js';
 import type { Instance } from './instance.js';
 import { removeAfterExit } from './janitor.js';
 import { LibraryPool } from './library-pool.js';
@@ -34,17 +34,17 @@ function mayBeLarge({ values: [value], objects }: CallOutcome): boolean {
 
 /** The partitions that this HSM serves (src/cluster/partitions/DESIGN.md). */
 export class PartitionHost implements HostedPartitions {
-  readonly #machine: Machine;
+  readonly #hsm: Hsm;
   readonly #directory: string;
   readonly #pool: LibraryPool;
   readonly #mounts = new Map<number, Mount>();
   readonly #instances = new Map<number, Instance>();
   #lastId = 0;
 
-  constructor(machine: Machine, directory: string) {
-    this.#machine = machine;
+  constructor(hsm: Hsm, directory: string) {
+    this.#hsm = hsm;
     // a folder for this process alone, because the next one may start before it is removed
-    this.#directory = join(directory, machine.identity.boot);
+    this.#directory = join(directory, hsm.identity.boot);
     removeAfterExit(this.#directory);
     this.#pool = new LibraryPool(this.#directory);
   }
@@ -67,7 +67,7 @@ export class PartitionHost implements HostedPartitions {
   open(session: Session, fields: HsmFields<'partition-open'>): HsmResults['partition-open'] {
     if (this.#mounts.size >= 2 * LIMITS.partitions_max) throw new KeyspanError('HsmBusy');
     const { serial, keyIds } = fields;
-    const { files, lacking } = openFiles(this.#machine, serial, keyIds);
+    const { files, lacking } = openFiles(this.#hsm, serial, keyIds);
     const lost = new Set(fields.lost);
     if (!lacking.every((file) => lost.has(file))) return { lacking };
     const id = ++this.#lastId;
@@ -83,7 +83,7 @@ export class PartitionHost implements HostedPartitions {
     const mount = this.mount(session, id);
     mount.requireIdle();
     mount.directory.verifyListing();
-    const { files: written, lacking } = openFiles(this.#machine, mount.serial, keyIds);
+    const { files: written, lacking } = openFiles(this.#hsm, mount.serial, keyIds);
     if (lacking.length > 0) throw new KeyspanError('HsmKeyNotFound');
     this.#addArrivals(mount);
     for (const file of [...written.map(([name]) => name), ...removed]) mount.revokeFile(file);
@@ -92,7 +92,7 @@ export class PartitionHost implements HostedPartitions {
 
   /** Adds the files that were thought lost, but which a repair has since brought to this HSM. */
   #addArrivals(mount: Mount): void {
-    const { files, lacking } = openFiles(this.#machine, mount.serial, mount.lacking);
+    const { files, lacking } = openFiles(this.#hsm, mount.serial, mount.lacking);
     const arrivals = files.filter(([name]) => !mount.directory.has(name));
     if (arrivals.length > 0) mount.directory.update(arrivals, []);
     mount.lacking = lacking;
@@ -146,7 +146,7 @@ export class PartitionHost implements HostedPartitions {
   }
 
   seal(session: Session, fields: HsmFields<'partition-seal'>): HsmResults['partition-seal'] {
-    return sealFile(this.#machine, session, this.mount(session, fields.mount), fields);
+    return sealFile(this.#hsm, session, this.mount(session, fields.mount), fields);
   }
 
   attach(session: Session, { mount: id }: HsmFields<'partition-attach'>): number {

@@ -4,26 +4,26 @@ import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import { NO_INSTANCE, type PartitionResults } from '../../protocol/hsm/partition-frames.js';
 import type { Session } from '../authority/authority.js';
 import { listenForApplications } from '../direct/permit.js';
-import type { Machine } from '../state/machine.js';
+import type { Hsm } from '../state/hsm.js';
 import type { PartitionHost } from './host.js';
 
 type Operation = keyof PartitionResults;
 type Result<Op extends Operation> = HsmResults[Op] | Promise<HsmResults[Op]>;
 type Handler<Op extends Operation> = (
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<Op>,
   timeoutMs: number,
 ) => Result<Op>;
 
 /** The host and its FFI library are loaded on first use, because most HSMs never need them. */
-async function loadHost(machine: Machine, session: Session): Promise<PartitionHost> {
+async function loadHost(hsm: Hsm, session: Session): Promise<PartitionHost> {
   const { PartitionHost: Host } = await import('./host.js');
-  const directory = machine.partitionDirectory;
+  const directory = hsm.partitionDirectory;
   if (directory === undefined) throw new KeyspanError('HsmPhase', 'this HSM serves no partitions');
-  if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
-  machine.partitions ??= new Host(machine, directory);
-  return machine.partitions as PartitionHost;
+  if (!hsm.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
+  hsm.partitions ??= new Host(hsm, directory);
+  return hsm.partitions as PartitionHost;
 }
 
 const hosted =
@@ -35,15 +35,15 @@ const hosted =
       timeoutMs: number,
     ) => Result<Op>,
   ): Handler<Op> =>
-  (machine, session, fields, timeoutMs) => {
-    const host = machine.partitions as PartitionHost | undefined;
+  (hsm, session, fields, timeoutMs) => {
+    const host = hsm.partitions as PartitionHost | undefined;
     if (host) return work(host, session, fields, timeoutMs);
-    return loadHost(machine, session).then((loaded) => work(loaded, session, fields, timeoutMs));
+    return loadHost(hsm, session).then((loaded) => work(loaded, session, fields, timeoutMs));
   };
 
-const permitDirect: Handler<'partition-direct'> = async (machine, session, fields) => {
-  const socket = await listenForApplications(machine);
-  const instance = (await loadHost(machine, session)).instance(session, fields.instance);
+const permitDirect: Handler<'partition-direct'> = async (hsm, session, fields) => {
+  const socket = await listenForApplications(hsm);
+  const instance = (await loadHost(hsm, session)).instance(session, fields.instance);
   return { socket, ticket: instance.permitDirect(fields) };
 };
 
@@ -78,10 +78,8 @@ export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
   'partition-objects': hosted<'partition-objects'>((host, session, { instance }) => ({
     objects: host.listObjects(session, instance),
   })),
-  'partition-call': (machine, session, fields, timeoutMs) =>
-    fields.instance === NO_INSTANCE
-      ? { rv: 0, values: [] }
-      : call(machine, session, fields, timeoutMs),
+  'partition-call': (hsm, session, fields, timeoutMs) =>
+    fields.instance === NO_INSTANCE ? { rv: 0, values: [] } : call(hsm, session, fields, timeoutMs),
   'partition-upload': hosted<'partition-upload'>((host, session, fields) => {
     host.upload(session, fields);
     return {};

@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Session } from '../authority/authority.js';
 import { PARTITION_RECORD_VERSION, type KeyRecord } from '../authority/records.js';
-import type { Machine } from '../state/machine.js';
+import type { Hsm } from '../state/hsm.js';
 import { mask, openSecret, sealSecret } from '../state/masking.js';
 import { proveSecret } from '../state/proofs.js';
 import type { Mount } from './mount.js';
@@ -16,7 +16,7 @@ import type { Mount } from './mount.js';
  * @throws KeyspanError HsmBusy if the file is too large
  */
 export function sealFile(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   mount: Mount,
   { file, keyId, stamp }: HsmFields<'partition-seal'>,
@@ -39,7 +39,7 @@ export function sealFile(
     usage: { encrypt: false, decrypt: false },
     proof,
   };
-  const { masking } = machine;
+  const { masking } = hsm;
   return { masked: mask(masking, record, sealSecret(masking, content, keyId)), proof };
 }
 
@@ -48,17 +48,17 @@ export function sealFile(
  * @returns in `lacking`, the files that are missing, unreadable or of another partition
  */
 export function openFiles(
-  machine: Machine,
+  hsm: Hsm,
   serial: string,
   keyIds: readonly HsmKeyId[],
 ): { files: [name: string, content: Buffer][]; lacking: HsmKeyId[] } {
   const files: [string, Buffer][] = [];
   const lacking: HsmKeyId[] = [];
   for (const id of keyIds) {
-    const sealed = machine.member.secrets.get(id);
+    const sealed = hsm.member.secrets.get(id);
     const [owner, name = ''] = sealed?.record.label.split('/') ?? [];
     const isOwn = sealed?.record.kind === 'partition-file' && owner === serial;
-    const content = isOwn && tryOr(() => openSecret(machine.masking, sealed.blob, id), undefined);
+    const content = isOwn && tryOr(() => openSecret(hsm.masking, sealed.blob, id), undefined);
     if (content) files.push([name, content]);
     else lacking.push(id);
   }

@@ -18,7 +18,7 @@ import type { AuditEvent } from './audit-log.js';
 import type { Session } from '../authority/authority.js';
 import { isSecretKey } from '../authority/key-authority.js';
 import { findHeld } from './held-keys.js';
-import type { Machine } from './machine.js';
+import type { Hsm } from './hsm.js';
 import { decodeKeyRecord, decodeMaskedRecordBody, splitMasked } from '../authority/records.js';
 
 /**
@@ -34,7 +34,7 @@ interface AuditItem {
 
 /** A command, and its result if it succeeded. */
 interface Command<Op extends HsmOperation> {
-  readonly machine: Machine;
+  readonly hsm: Hsm;
   readonly session: Session | undefined;
   readonly fields: HsmFields<Op>;
   readonly result: HsmResults[Op] | undefined;
@@ -69,10 +69,10 @@ const RULES: Rules = {
   handover: () => [{ opcode: 'CN_BACKUP_BEGIN' }, { opcode: 'CN_BACKUP_END' }],
   backup: () => [{ opcode: 'CN_BACKUP_BEGIN' }, { opcode: 'CN_BACKUP_END' }],
   leave: () => [{ opcode: 'END_MARKER_OPCODE' }],
-  login: ({ machine, fields: { username }, result }) => [
+  login: ({ hsm, fields: { username }, result }) => [
     {
       opcode: 'CN_LOGIN',
-      user: { name: username, role: result?.role ?? machine.user(username)?.role },
+      user: { name: username, role: result?.role ?? hsm.user(username)?.role },
     },
   ],
   logout: ({ session }) => [{ opcode: 'CN_LOGOUT', ...sessionUser(session) }],
@@ -109,9 +109,9 @@ const RULES: Rules = {
       opcode: what === 'created' ? creationOpcode(role) : USER_OPCODES[what],
       user: { name, role },
     })),
-  'users-restore': ({ machine, fields, result }) =>
+  'users-restore': ({ hsm, fields, result }) =>
     (result && !fields.dryRun ? result.users : []).flatMap((name) => {
-      const role = machine.user(name)?.role;
+      const role = hsm.user(name)?.role;
       return role ? { opcode: creationOpcode(role), user: { name, role } } : [];
     }),
   'token-create': ({ session }) => [{ opcode: 'CN_GET_TOKEN', ...sessionUser(session) }],
@@ -155,8 +155,8 @@ const RULES: Rules = {
   'object-create': ({ fields }) => [{ opcode: 'CN_CREATE_OBJECT', key: fields.key.keyId }],
   'object-copy': ({ fields }) => [{ opcode: 'CN_CREATE_OBJECT', key: fields.key.keyId }],
   // exporting a key is logged like wrapping it; reading other objects is not logged
-  'object-reveal': ({ machine, session, fields: { keyId: key } }) => {
-    const held = machine.phase === 'member' ? findHeld(machine, session, key) : undefined;
+  'object-reveal': ({ hsm, session, fields: { keyId: key } }) => {
+    const held = hsm.phase === 'member' ? findHeld(hsm, session, key) : undefined;
     const object = held?.record.object;
     return object && !isSecretKey(object) ? [] : [{ opcode: 'CN_WRAP_KEY', key }];
   },
@@ -192,14 +192,14 @@ function toAuditEvent(item: AuditItem, session: number, response: string): Audit
 
 /** Handles an operation. `session` is defined whenever the operation requires a role. */
 export type Handler = (
-  machine: Machine,
+  hsm: Hsm,
   session: Session | undefined,
   fields: unknown,
   timeoutMs: number,
 ) => unknown;
 
 type AnyRule = (command: {
-  machine: Machine;
+  hsm: Hsm;
   session: Session | undefined;
   fields: unknown;
   result: unknown;
@@ -212,24 +212,24 @@ type AnyRule = (command: {
 export function audited(operation: HsmOperation, handler: Handler): Handler {
   const rule = RULES[operation] as AnyRule | undefined;
   if (!rule) return handler;
-  return (machine, session, fields, timeoutMs) => {
-    const { audit } = machine;
-    if (!audit) return handler(machine, session, fields, timeoutMs);
+  return (hsm, session, fields, timeoutMs) => {
+    const { audit } = hsm;
+    if (!audit) return handler(hsm, session, fields, timeoutMs);
     const succeeded = (result: unknown): unknown => {
       const handle = session?.id ?? sessionIn(result);
-      const item = rule({ machine, session, fields, result });
+      const item = rule({ hsm, session, fields, result });
       if (item.length > 0)
         audit.write(item.map((one) => toAuditEvent(one, handle, auditResponse())));
       return result;
     };
     const failed = (error: unknown): never => {
-      const [item] = rule({ machine, session, fields, result: undefined });
+      const [item] = rule({ hsm, session, fields, result: undefined });
       if (item) audit.write([toAuditEvent(item, session?.id ?? 0, responseTo(item, error))]);
       throw error;
     };
     let result: unknown;
     try {
-      result = handler(machine, session, fields, timeoutMs);
+      result = handler(hsm, session, fields, timeoutMs);
     } catch (error) {
       return failed(error);
     }
@@ -258,7 +258,7 @@ const getErrorCode = (error: unknown): ErrorCode =>
 
 /** Logs a refused management command, unless its fields are invalid. */
 export function auditRefusal(
-  machine: Machine,
+  hsm: Hsm,
   command: {
     readonly operation: HsmOperation;
     readonly session: Session | undefined;
@@ -269,16 +269,16 @@ export function auditRefusal(
 ): void {
   const { operation, session, code } = command;
   const rule = RULES[operation] as AnyRule | undefined;
-  if (!rule || !machine.audit) return;
+  if (!rule || !hsm.audit) return;
   const fields = accept<unknown>(HSM_OPERATIONS[operation].fields, command.fields);
   if (fields === undefined) return;
-  const [item] = rule({ machine, session, fields, result: undefined });
-  if (item) machine.audit.write([toAuditEvent(item, session?.id ?? 0, auditResponse(code))]);
+  const [item] = rule({ hsm, session, fields, result: undefined });
+  if (item) hsm.audit.write([toAuditEvent(item, session?.id ?? 0, auditResponse(code))]);
 }
 
 /** Logs the users who approved the next command of this session. */
 export function auditApprovals(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   users: readonly { readonly username: string; readonly role: HsmRole }[],
 ): void {
@@ -286,11 +286,11 @@ export function auditApprovals(
     opcode: 'CN_APPROVE_TOKEN',
     user: { name, role },
   }));
-  machine.audit?.write(item.map((one) => toAuditEvent(one, session.id, auditResponse())));
+  hsm.audit?.write(item.map((one) => toAuditEvent(one, session.id, auditResponse())));
 }
 
 /** Logs the end of a session whose connection closed without a logout. */
-export function auditClosedSession(machine: Machine, session: Session): void {
+export function auditClosedSession(hsm: Hsm, session: Session): void {
   const item: AuditItem = { opcode: 'CN_CLOSE_SESSION', ...sessionUser(session) };
-  machine.audit?.write([toAuditEvent(item, session.id, auditResponse())]);
+  hsm.audit?.write([toAuditEvent(item, session.id, auditResponse())]);
 }

@@ -7,7 +7,7 @@ import type { Handle } from '../../token/token.js';
 import type { Session } from '../authority/authority.js';
 import type { KeyEntry } from './keyring.js';
 import type { SealedKey } from './sealed-keys.js';
-import type { Machine } from './machine.js';
+import type { Hsm } from './hsm.js';
 import { openSecret } from './masking.js';
 import type { KeyRecord } from '../authority/records.js';
 import type { SessionKey } from './session-keys.js';
@@ -24,30 +24,30 @@ export interface HeldKey {
 
 /** Finds a key among the cluster's keys and this session's keys. */
 export function findHeld(
-  machine: Machine,
+  hsm: Hsm,
   session: Session | undefined,
   id: HsmKeyId,
 ): HeldKey | undefined {
-  const { keyring, secrets } = machine.member;
+  const { keyring, secrets } = hsm.member;
   const entry = keyring.get(id);
   if (entry) return { record: entry.record, entry };
   const sealed = secrets.get(id);
   if (sealed) return { record: sealed.record, sealed };
-  const sessionKey = session && machine.sessionKeys.get(session.id, id);
+  const sessionKey = session && hsm.sessionKeys.get(session.id, id);
   return sessionKey && { record: sessionKey.record, sessionKey };
 }
 
 /** @throws KeyspanError HsmKeyNotFound */
-export function heldKey(machine: Machine, session: Session | undefined, id: HsmKeyId): HeldKey {
-  const held = findHeld(machine, session, id);
+export function heldKey(hsm: Hsm, session: Session | undefined, id: HsmKeyId): HeldKey {
+  const held = findHeld(hsm, session, id);
   if (!held) throw new KeyspanError('HsmKeyNotFound');
   return held;
 }
 
 /** Replaces a key's record, writing it to the token first. */
-export function updateRecord(machine: Machine, held: HeldKey, record: KeyRecord): void {
-  machine.directUses.endKey(record.id);
-  const { keyring, secrets } = machine.member;
+export function updateRecord(hsm: Hsm, held: HeldKey, record: KeyRecord): void {
+  hsm.directUses.endKey(record.id);
+  const { keyring, secrets } = hsm.member;
   if (held.entry) keyring.updateRecord(held.entry, record);
   else if (held.sealed) secrets.updateRecord(record);
   else if (held.sessionKey) held.sessionKey.record = record;
@@ -57,9 +57,9 @@ export function updateRecord(machine: Machine, held: HeldKey, record: KeyRecord)
  * Decrypts a sealed key or object. The caller wipes the result.
  * @throws KeyspanError HsmUsageRefused for keys that are not sealed
  */
-export function openSealed(machine: Machine, { record, sealed, sessionKey }: HeldKey): Buffer {
+export function openSealed(hsm: Hsm, { record, sealed, sessionKey }: HeldKey): Buffer {
   const blob = sealed?.blob ?? sessionKey?.blob;
-  if (blob && blob.length > 0) return openSecret(machine.masking, blob, record.id);
+  if (blob && blob.length > 0) return openSecret(hsm.masking, blob, record.id);
   if (blob && record.object?.class === 'data') return Buffer.alloc(0);
   throw new KeyspanError('HsmUsageRefused');
 }
@@ -69,23 +69,23 @@ export function openSealed(machine: Machine, { record, sealed, sessionKey }: Hel
  * @throws KeyspanError HsmKeyUnproven, or HsmUsageRefused for objects that the token cannot compute
  * with
  */
-export function workingHandle(machine: Machine, held: HeldKey): Handle {
-  if (held.entry) return machine.member.keyring.working(held.entry);
+export function workingHandle(hsm: Hsm, held: HeldKey): Handle {
+  if (held.entry) return hsm.member.keyring.working(held.entry);
   if (held.sessionKey?.handle) return held.sessionKey.handle;
   const { object } = held.record;
   if (object && (!isKeyClass(object.class) || object.parameterSet)) {
     throw new KeyspanError('HsmUsageRefused');
   }
-  return machine.hotSecrets.get(held.record.id) ?? loadSecret(machine, held);
+  return hsm.hotSecrets.get(held.record.id) ?? loadSecret(hsm, held);
 }
 
-function loadSecret(machine: Machine, held: HeldKey): Handle {
-  const bytes = openSealed(machine, held);
+function loadSecret(hsm: Hsm, held: HeldKey): Handle {
+  const bytes = openSealed(hsm, held);
   try {
     const { type, curve } = held.record.object ?? {};
     const load = curve === 'ed25519' ? importSeed : type === 'des3' ? importDes3 : importSecret;
-    const handle = load(machine.token, bytes);
-    machine.hotSecrets.put(held.record.id, handle);
+    const handle = load(hsm.token, bytes);
+    hsm.hotSecrets.put(held.record.id, handle);
     return handle;
   } finally {
     wipe(bytes);

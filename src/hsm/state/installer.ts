@@ -6,7 +6,7 @@ import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, isErrorCode } from '../../core/errors.js';
 import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Install, Installed, WrappedRsa, GenerateRsa } from './machine.js';
+import type { Install, Installed, WrappedRsa, GenerateRsa } from './hsm.js';
 import type { MaskingContext } from './masking.js';
 import { writeCopy } from './write-copy.js';
 

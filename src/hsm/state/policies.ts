@@ -6,7 +6,7 @@ import { mtlsPolicy, NO_MTLS } from '../../protocol/hsm/mtls-frames.js';
 import { accept, int, oneOf, tuple } from '../../protocol/schema.js';
 import type { AdminService } from '../../protocol/hsm/session.js';
 import type { HsmQuorumValues, Policies } from '../../protocol/hsm/quorum-frames.js';
-import type { Machine } from './machine.js';
+import type { Hsm } from './hsm.js';
 
 const VERSION = 1;
 /** The version with mutual TLS. Older HSMs reject it, instead of silently not enforcing it. */
@@ -27,19 +27,19 @@ export function decodePolicies(body: Uint8Array): Policies {
   return { quorum: { user, quorum, cluster }, mtls };
 }
 
-export function readPolicies(machine: Machine): Policies {
-  const body = machine.member.metadata.get(RECORD);
+export function readPolicies(hsm: Hsm): Policies {
+  const body = hsm.member.metadata.get(RECORD);
   return body ? decodePolicies(body) : DEFAULTS;
 }
 
-export const quorumValues = (machine: Machine): HsmQuorumValues => readPolicies(machine).quorum;
+export const quorumValues = (hsm: Hsm): HsmQuorumValues => readPolicies(hsm).quorum;
 
 /**
  * Writes the policies if the token has none.
  * @returns whether it had lost policies other than the defaults
  */
 export function restorePolicies(
-  { member: { metadata } }: Machine,
+  { member: { metadata } }: Hsm,
   body: Uint8Array | undefined,
   { dryRun }: { dryRun: boolean },
 ): boolean {
@@ -54,12 +54,12 @@ export function encodePolicies({ quorum: { user, quorum, cluster }, mtls }: Poli
   return encodeCbor(mtls.revision === 0 ? [VERSION, ...values] : [MTLS_VERSION, ...values, mtls]);
 }
 
-export function changePolicies(machine: Machine, change: Partial<Policies>): void {
-  machine.member.metadata.put(RECORD, encodePolicies({ ...readPolicies(machine), ...change }));
+export function changePolicies(hsm: Hsm, change: Partial<Policies>): void {
+  hsm.member.metadata.put(RECORD, encodePolicies({ ...readPolicies(hsm), ...change }));
 }
 
 /** @param body undefined for an old backup that has no policies */
-export function replacePolicies({ member: { metadata } }: Machine, body?: Uint8Array): void {
+export function replacePolicies({ member: { metadata } }: Hsm, body?: Uint8Array): void {
   if (!body) return metadata.delete(RECORD);
   decodePolicies(body);
   const present = metadata.get(RECORD);

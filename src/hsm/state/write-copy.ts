@@ -4,7 +4,7 @@ import { unwrapToToken } from '../../token/keys/wrapping.js';
 import { destroyObject } from '../../token/objects.js';
 import type { Handle, Token } from '../../token/token.js';
 import type { KeyRecord } from '../authority/records.js';
-import type { Installed } from './machine.js';
+import type { Installed } from './hsm.js';
 import { unmask, type MaskingContext } from './masking.js';
 import { getKeyKind, proveCopy } from './proofs.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { makeSession, objectRecord } from '../../support/hsm/object-record.js';
 import {
   checkTransfer,

@@ -23,7 +23,7 @@ import {
   type UserRecord,
 } from '../../../src/hsm/authority/records.js';
 import { encodeCbor } from '../../../src/protocol/hsm/frame-codec.js';
-import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { objectRecord } from '../../support/hsm/object-record.js';
 
 const refused = expect.objectContaining({ code: 'HsmBadRecord' });

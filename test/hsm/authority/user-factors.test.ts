@@ -2,7 +2,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { readUserKey } from '../../../src/hsm/authority/user-factors.js';
-import { MachineFixture, PASSWORDS } from '../../support/hsm/hsm-machine.js';
+import { InProcessHsm, PASSWORDS } from '../../support/hsm/in-process-hsm.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import type { SignedToken } from '../../../src/protocol/hsm/user-schemas.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
@@ -15,11 +15,11 @@ useDefaultPasswordCost();
 const PASSWORD = 'password-1';
 const WRONG = refused('HsmCredentialsRefused');
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 let admin = 0;
 const [signer, other] = [new TokenSigner(), new TokenSigner()];
 beforeAll(async () => {
-  fixture = await MachineFixture.founded();
+  fixture = await InProcessHsm.founded();
   const before = await fixture.login('admin', PASSWORDS.admin);
   await fixture.ask('activate', { password: PASSWORD }, { session: before });
   admin = await fixture.login('admin', PASSWORD);
@@ -75,12 +75,12 @@ describe('a login with a second factor', () => {
     await enable(session, 'amy');
     expect(await listed('amy')).toMatchObject({ mfa: true, keyHash: expect.any(String) as string });
     // earlier sessions are closed, except the one that made the request
-    expect(fixture.machine.session(before)).toBeUndefined();
-    expect(fixture.machine.session(session)).toBeDefined();
+    expect(fixture.device.session(before)).toBeUndefined();
+    expect(fixture.device.session(session)).toBeDefined();
     for (const password of [PASSWORD, 'not the password']) {
       await expect(logIn('amy', undefined, password)).rejects.toEqual(refused('HsmMfaRequired'));
     }
-    expect(fixture.machine.user('amy')?.failures).toBe(0);
+    expect(fixture.device.user('amy')?.failures).toBe(0);
     expect(await logIn('AMY', await factor('amy'))).toBeGreaterThan(0);
     expect(fixture.restart()).toBe(true);
     admin = await fixture.login('admin', PASSWORD);
@@ -100,9 +100,9 @@ describe('a login with a second factor', () => {
     fixture.restart();
     admin = await fixture.login('admin', PASSWORD);
     await expect(logIn('ann', old)).rejects.toEqual(WRONG);
-    expect(fixture.machine.user('ann')?.failures).toBe(3);
+    expect(fixture.device.user('ann')?.failures).toBe(3);
     await logIn('ann', await factor('ann'));
-    expect(fixture.machine.user('ann')?.failures).toBe(0);
+    expect(fixture.device.user('ann')?.failures).toBe(0);
   });
 
   test('counts a wrong factor like a wrong password, and locks the user', async () => {
@@ -121,7 +121,7 @@ describe('a login with a second factor', () => {
     for (const [mfa, password] of wrong) {
       await expect(logIn('lea', mfa, password)).rejects.toEqual(WRONG);
     }
-    expect(fixture.machine.user('lea')).toMatchObject({ failures: 5, locked: true });
+    expect(fixture.device.user('lea')).toMatchObject({ failures: 5, locked: true });
     await expect(logIn('lea', right)).rejects.toEqual(refused('HsmUserLocked'));
     // recover the user as the documentation describes
     await fixture.ask('user-change-mfa', named('lea'), { session: admin });
@@ -155,7 +155,7 @@ describe('registering a key', () => {
     );
     await change(proof, other.der);
     await expect(change(proof, other.der)).rejects.toEqual(refused('HsmFactorRefused'));
-    expect(fixture.machine.user('ron')).toMatchObject({ version: 2, mfa: true });
+    expect(fixture.device.user('ron')).toMatchObject({ version: 2, mfa: true });
   });
 
   test('accepts only RSA keys of 2048 bits', () => {
@@ -182,7 +182,7 @@ describe('registering a key', () => {
       fixture.ask('user-change-mfa', { ...theirs, proof }, { session: sam }),
     ).rejects.toEqual(refused('HsmRoleRefused'));
     await enable(admin, 'sue', { password: 'password-3' });
-    expect(fixture.machine.session(session)).toBeUndefined();
+    expect(fixture.device.session(session)).toBeUndefined();
     expect(await logIn('sue', await factor('sue'), 'password-3')).toBeGreaterThan(0);
     const app = { username: 'app_user', role: 'appliance-user', publicKey: signer.der };
     await expect(fixture.ask('user-change-mfa', app, { session: admin })).rejects.toEqual(
@@ -210,7 +210,7 @@ describe('registering a key', () => {
     expect(await listed('tom')).toMatchObject({ quorum: true });
     await enable(session, 'tom', {}, other);
     await fixture.ask('user-change-mfa', { ...named('tom'), changeQuorum: true }, { session });
-    expect(fixture.machine.user('tom')).toMatchObject({ version: 1 });
+    expect(fixture.device.user('tom')).toMatchObject({ version: 1 });
     expect(await listed('tom')).not.toHaveProperty('keyHash');
   });
 
@@ -226,12 +226,12 @@ describe('registering a key', () => {
       );
     await enable(session, 'uma', { changeQuorum: true });
     await change({});
-    expect(fixture.machine.user('uma')).toMatchObject({ mfa: true, quorum: true });
+    expect(fixture.device.user('uma')).toMatchObject({ mfa: true, quorum: true });
     await change({ deregisterMfa: true });
-    expect(fixture.machine.user('uma')).toMatchObject({ quorum: true });
-    expect(fixture.machine.user('uma')).not.toHaveProperty('mfa');
+    expect(fixture.device.user('uma')).toMatchObject({ quorum: true });
+    expect(fixture.device.user('uma')).not.toHaveProperty('mfa');
     await change({ deregisterQuorum: true });
-    expect(fixture.machine.user('uma')).not.toHaveProperty('publicKey');
+    expect(fixture.device.user('uma')).not.toHaveProperty('publicKey');
     expect(await logIn('uma')).toBeGreaterThan(0);
   });
 });

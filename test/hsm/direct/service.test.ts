@@ -8,7 +8,7 @@ import type { HsmFields } from '../../../src/protocol/hsm/frames.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { CryptoFixture } from '../../support/hsm/crypto-fixture.js';
 import { DirectApplication, HANDLE } from '../../support/pkcs11/direct-application.js';
-import { initialPassword } from '../../support/hsm/hsm-machine.js';
+import { initialPassword } from '../../support/hsm/in-process-hsm.js';
 import { writeRequest } from '../../support/pkcs11/p11-client-codec.js';
 import { quietRequest } from '../../support/pkcs11/quiet-request.js';
 
@@ -24,7 +24,7 @@ beforeEach(async () => {
   aes = await crypto.createSecret(AES, 'aes');
 });
 afterAll(async () => {
-  (await crypto.fixture.machine.directService)?.close();
+  (await crypto.fixture.device.directService)?.close();
   crypto[Symbol.dispose]();
 });
 
@@ -72,7 +72,7 @@ describe('an application with a ticket', () => {
     using flood = await connect();
     using other = await connect();
     for (const application of [flood, other]) await application.run('C_Encrypt', ECB, BLOCK);
-    const { directUses } = crypto.fixture.machine;
+    const { directUses } = crypto.fixture.device;
     const before = directUses.count;
     const init = quietRequest(1, 'C_EncryptInit', [9, ECB, HANDLE]);
     const call = writeRequest(2, 'C_Encrypt', [9, BLOCK, 16], P11_DIALECT);
@@ -144,7 +144,7 @@ describe('an application with a ticket', () => {
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
     await permit({});
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
-    const { count } = fixture.machine.directUses;
+    const { count } = fixture.device.directUses;
     expect((await fixture.ask<'info'>('info', {})).direct).toBe(count);
     await crypto.alice('logout', {});
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);

@@ -27,8 +27,8 @@ test('only management commands are wrapped', () => {
 
 test('an HSM without an audit log works', () => {
   const work = audited('logout', () => ({}));
-  const machine = { audit: undefined } as unknown as Parameters<typeof work>[0];
-  expect(work(machine, undefined, {}, 1)).toEqual({});
+  const device = { audit: undefined } as unknown as Parameters<typeof work>[0];
+  expect(work(device, undefined, {}, 1)).toEqual({});
   const refusal = { operation: 'logout', session: undefined, fields: {} } as const;
-  expect(() => auditRefusal(machine, { ...refusal, code: 'HsmNotLoggedIn' })).not.toThrow();
+  expect(() => auditRefusal(device, { ...refusal, code: 'HsmNotLoggedIn' })).not.toThrow();
 });

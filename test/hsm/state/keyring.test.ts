@@ -11,7 +11,7 @@ import { findObjects } from '../../../src/token/objects.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
-import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 import { refused } from '../../support/refusal.js';
 import { listData, listKeys } from '../../support/hsm/token-state.js';

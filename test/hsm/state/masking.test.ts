@@ -20,7 +20,7 @@ import {
 import { cmac } from '../../../src/token/cryptography/mac.js';
 import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
 import { generateSessionKey, wrapKey } from '../../../src/token/keys/wrapping.js';
-import { newKeyRecord } from '../../support/hsm/hsm-machine.js';
+import { newKeyRecord } from '../../support/hsm/in-process-hsm.js';
 import { TokenFixture } from '../../support/hsm/token-fixture.js';
 
 const refused = expect.objectContaining({ code: 'HsmBadRecord' });

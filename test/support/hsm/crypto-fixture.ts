@@ -9,7 +9,7 @@ import {
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { heldKey } from '../../../src/hsm/state/held-keys.js';
-import { MachineFixture } from './hsm-machine.js';
+import { InProcessHsm } from './in-process-hsm.js';
 
 export interface ImportedPair {
   readonly secret: HsmKeyId;
@@ -38,16 +38,16 @@ function wrapped(spki: Uint8Array, payload: Uint8Array): Buffer {
 
 /** An in-process HSM with a user, Alice, who imports keys whose values the test knows. */
 export class CryptoFixture implements Disposable {
-  readonly fixture: MachineFixture;
+  readonly fixture: InProcessHsm;
   #carrier: HsmKeyId | undefined;
   #references = 0;
 
-  private constructor(fixture: MachineFixture) {
+  private constructor(fixture: InProcessHsm) {
     this.fixture = fixture;
   }
 
   static async open(): Promise<CryptoFixture> {
-    return new CryptoFixture(await MachineFixture.active());
+    return new CryptoFixture(await InProcessHsm.active());
   }
 
   as<Op extends HsmOperation>(
@@ -164,9 +164,9 @@ export class CryptoFixture implements Disposable {
 
   /** The public key that the HSM stores for one of Alice's keys. */
   getSpki(id: HsmKeyId): Uint8Array {
-    const { machine, sessions } = this.fixture;
-    const session = machine.session(sessions['alice'] ?? 0);
-    const spki = heldKey(machine, session, id).record.object?.public;
+    const { device, sessions } = this.fixture;
+    const session = device.session(sessions['alice'] ?? 0);
+    const spki = heldKey(device, session, id).record.object?.public;
     if (!spki) throw new Error('the key has no public half');
     return spki;
   }

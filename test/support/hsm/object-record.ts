@@ -7,7 +7,7 @@ import {
   type FlagName,
   type ObjectClass,
 } from '../../../src/protocol/hsm/objects.js';
-import { newKeyRecord } from './hsm-machine.js';
+import { newKeyRecord } from './in-process-hsm.js';
 
 export const makeSession = (username: string, role: Session['role'] = 'crypto-user'): Session => ({
   id: 1,

@@ -18,7 +18,7 @@ import type { Session } from '../../authority/authority.js';
 import { checkOwner } from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { workingHandle } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { readContent, keyFromBytes, objectFromContent } from '../objects/object-content.js';
 import { finishObject, planObject } from '../objects/object-creation.js';
 import { decapsulateWith, encapsulateWith } from './encapsulation.js';
@@ -27,34 +27,26 @@ import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operat
 type Fields = HsmFields<'p11-derive'>;
 
 /** Finds the base key of a derivation. Only its owner may derive from it. */
-export function baseKey(
-  machine: Machine,
-  session: Session,
-  keyId: Fields['baseId'],
-): AuthorizedKey {
-  const base = authorizeKey(machine, session, keyId, 'derive');
+export function baseKey(hsm: Hsm, session: Session, keyId: Fields['baseId']): AuthorizedKey {
+  const base = authorizeKey(hsm, session, keyId, 'derive');
   enforce(checkOwner(session, base.held.record, 'derive from'));
   return base;
 }
 
 /** Derives a key from another one. */
-export function deriveKey(
-  machine: Machine,
-  session: Session,
-  fields: Fields,
-): HsmResults['p11-derive'] {
+export function deriveKey(hsm: Hsm, session: Session, fields: Fields): HsmResults['p11-derive'] {
   const { key, type } = fields;
-  const derive = (fields.kem ? selectKem : selectDerivation)(machine, session, fields);
+  const derive = (fields.kem ? selectKem : selectDerivation)(hsm, session, fields);
   const common = fields;
   const of = type === 'data' ? 'data' : 'secret-key';
-  const plan = planObject(machine, session, key, { class: of, local: false, common });
+  const plan = planObject(hsm, session, key, { class: of, local: false, common });
   const { secret, ciphertext } = derive();
   try {
     const derived =
       type === 'data'
-        ? objectFromContent(machine, { kind: type, value: secret }, key.keyId)
-        : keyFromBytes(machine, type, secret, key.keyId);
-    const created = finishObject(machine, session, key, derived, { plan, common });
+        ? objectFromContent(hsm, { kind: type, value: secret }, key.keyId)
+        : keyFromBytes(hsm, type, secret, key.keyId);
+    const created = finishObject(hsm, session, key, derived, { plan, common });
     return ciphertext ? { ...created, ciphertext } : created;
   } finally {
     wipe(secret);
@@ -64,31 +56,31 @@ export function deriveKey(
 type Derivation = () => { readonly secret: Uint8Array; readonly ciphertext?: Uint8Array };
 
 /** As with unwrapping, the users with whom a key is shared may do this too. */
-function selectKem(machine: Machine, session: Session, fields: Fields): Derivation {
+function selectKem(hsm: Hsm, session: Session, fields: Fields): Derivation {
   const { baseId, kem, length = SHARED_SECRET_BYTES } = fields;
   const ciphertext = kem?.ciphertext;
-  const key = authorizeKey(machine, session, baseId, ciphertext ? 'decapsulate' : 'encapsulate');
+  const key = authorizeKey(hsm, session, baseId, ciphertext ? 'decapsulate' : 'encapsulate');
   if (length > SHARED_SECRET_BYTES) {
     throw new KeyspanError('HsmAttributeRefused', 'The key is longer than the shared secret');
   }
   return () => {
     const shared = ciphertext
-      ? { secret: decapsulateWith(machine, key, ciphertext) }
-      : encapsulateWith(machine, key);
+      ? { secret: decapsulateWith(hsm, key, ciphertext) }
+      : encapsulateWith(hsm, key);
     wipe(shared.secret.subarray(length));
     return { ...shared, secret: shared.secret.subarray(0, length) };
   };
 }
 
 /** @throws KeyspanError HsmMechanismInvalid if the derivation function does not support the key */
-function selectDerivation(machine: Machine, session: Session, fields: Fields): Derivation {
-  const base = baseKey(machine, session, fields.baseId);
+function selectDerivation(hsm: Hsm, session: Session, fields: Fields): Derivation {
+  const base = baseKey(hsm, session, fields.baseId);
   const { class: of, type, curve } = base.object;
   const isEcdh = !fields.counterKdf && !fields.hkdf;
   if (!isEcdh) {
     if (of !== 'secret-key') throw mechanismInvalid();
     return () => ({
-      secret: (fields.hkdf ? byHkdf : byCounterKdf)(machine, session, base, fields),
+      secret: (fields.hkdf ? byHkdf : byCounterKdf)(hsm, session, base, fields),
     });
   }
   const { kdf, sharedData, publicData, length } = fields;
@@ -98,22 +90,17 @@ function selectDerivation(machine: Machine, session: Session, fields: Fields): D
   if (!publicData) throw new KeyspanError('HsmMechanismParamInvalid');
   const agreement = { curve, kdf, sharedData, publicData, length };
   return () => ({
-    secret: deriveEcdh(machine.token, workingHandle(machine, base.held), agreement),
+    secret: deriveEcdh(hsm.token, workingHandle(hsm, base.held), agreement),
   });
 }
 
-function byHkdf(
-  machine: Machine,
-  session: Session,
-  { held }: AuthorizedKey,
-  fields: Fields,
-): Buffer {
+function byHkdf(hsm: Hsm, session: Session, { held }: AuthorizedKey, fields: Fields): Buffer {
   const { hash: type, steps, salt, saltId, info } = fields.hkdf as NonNullable<Fields['hkdf']>;
   const hash = hashNamed(type);
   if (!hash) throw new KeyspanError('HsmMechanismParamInvalid');
-  const saltKey = saltId && baseKey(machine, session, saltId);
-  const saltBytes = saltKey && readContent(machine, saltKey.held);
-  const bytes = readContent(machine, held);
+  const saltKey = saltId && baseKey(hsm, session, saltId);
+  const saltBytes = saltKey && readContent(hsm, saltKey.held);
+  const bytes = readContent(hsm, held);
   try {
     return hkdf(bytes, { hash, steps, info, salt: saltBytes ?? salt }, fields.length);
   } finally {
@@ -122,7 +109,7 @@ function byHkdf(
 }
 
 function byCounterKdf(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   base: AuthorizedKey,
   { counterKdf: input, length }: Fields,
@@ -132,15 +119,15 @@ function byCounterKdf(
     throw new KeyspanError('HsmMechanismParamInvalid', 'the length of the derived key is required');
   const isAes = base.object.type === 'aes';
   if (signatureKind(type) !== 'mac' || (isCmac(type) && !isAes)) throw mechanismInvalid();
-  const { token } = machine;
+  const { token } = hsm;
   const run = (handle: Handle): Buffer => {
     const prf: Prf = (round) => sign(token, handle, signatureInput({ type }, round, {}));
     return counterKdf(prf, data, length);
   };
   if (base.object.type === 'generic-secret' || isCmac(type))
-    return run(workingHandle(machine, base.held));
+    return run(workingHandle(hsm, base.held));
   // the token computes HMACs only with generic secrets
-  const bytes = readContent(machine, base.held);
+  const bytes = readContent(hsm, base.held);
   let handle: Handle | undefined;
   try {
     handle = importSecret(token, bytes);

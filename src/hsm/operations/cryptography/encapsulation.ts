@@ -8,7 +8,7 @@ import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { decapsulate, encapsulate, mlKemExpandedKey } from '../../../token/cryptography/ml-kem.js';
 import type { Session } from '../../authority/authority.js';
 import { openSealed } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operations.js';
 
 /** the length of m in FIPS 203, algorithm 20 */
@@ -21,14 +21,11 @@ function requireMlKemSet({ object: { parameterSet } }: AuthorizedKey): MlKemSet 
 }
 
 /** Creates a shared secret with a public key, or the public half of a private key. */
-export function encapsulateWith(
-  machine: Machine,
-  key: AuthorizedKey,
-): ReturnType<typeof encapsulate> {
+export function encapsulateWith(hsm: Hsm, key: AuthorizedKey): ReturnType<typeof encapsulate> {
   const set = requireMlKemSet(key);
   const { public: spki } = key.object;
   if (!spki) throw new KeyspanError('HsmUsageRefused');
-  const random = machine.token.random(RANDOM_BYTES);
+  const random = hsm.token.random(RANDOM_BYTES);
   try {
     return encapsulate(set, extractPublicKeyBits(spki), random);
   } finally {
@@ -37,14 +34,10 @@ export function encapsulateWith(
 }
 
 /** @throws KeyspanError HsmDataInvalid if the ciphertext has the wrong length */
-export function decapsulateWith(
-  machine: Machine,
-  key: AuthorizedKey,
-  ciphertext: Uint8Array,
-): Uint8Array {
+export function decapsulateWith(hsm: Hsm, key: AuthorizedKey, ciphertext: Uint8Array): Uint8Array {
   const set = requireMlKemSet(key);
-  const expanded = machine.hotSecrets.getExpanded(key.held.record.id, () => {
-    const seed = openSealed(machine, key.held);
+  const expanded = hsm.hotSecrets.getExpanded(key.held.record.id, () => {
+    const seed = openSealed(hsm, key.held);
     try {
       return mlKemExpandedKey(set, seed);
     } finally {
@@ -55,32 +48,29 @@ export function decapsulateWith(
 }
 
 function authorizePrivateKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId }: HsmFields<'key-encapsulate'>,
 ): AuthorizedKey {
-  const key = authorizeKey(machine, session, keyId, 'derive');
+  const key = authorizeKey(hsm, session, keyId, 'derive');
   if (key.object.class !== 'private-key') throw mechanismInvalid();
   return key;
 }
 
 export function encapsulateSecret(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-encapsulate'>,
 ): HsmResults['key-encapsulate'] {
-  const { secret, ciphertext } = encapsulateWith(
-    machine,
-    authorizePrivateKey(machine, session, fields),
-  );
+  const { secret, ciphertext } = encapsulateWith(hsm, authorizePrivateKey(hsm, session, fields));
   return { secret, data: ciphertext };
 }
 
 export function decapsulateSecret(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-decapsulate'>,
 ): HsmResults['key-decapsulate'] {
-  const key = authorizePrivateKey(machine, session, fields);
-  return { secret: decapsulateWith(machine, key, fields.data) };
+  const key = authorizePrivateKey(hsm, session, fields);
+  return { secret: decapsulateWith(hsm, key, fields.data) };
 }

@@ -25,7 +25,7 @@ import {
 import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { isMechanismFor } from './sign-mechanism.js';
 import type { KeyObject } from '../../authority/records.js';
 
@@ -38,18 +38,18 @@ export interface AuthorizedKey {
 
 /** Checks that the session may use a key in this way, including any required approvals. */
 export function authorizeKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   keyId: HsmFields<'p11-cipher'>['keyId'],
   use: KeyUse,
 ): AuthorizedKey {
-  const held = heldKey(machine, session, keyId);
+  const held = heldKey(hsm, session, keyId);
   const { record } = held;
   enforce(checkUse(session, record, use));
   const object = getKeyObject(record);
   if (!object) throw new KeyspanError('HsmKeyNotFound');
   if (object.class !== 'public-key') {
-    requireKeyApproval(machine, session, record, { service: 'key-usage', approval: undefined });
+    requireKeyApproval(hsm, session, record, { service: 'key-usage', approval: undefined });
   }
   return { held, object };
 }
@@ -71,39 +71,39 @@ function rsaPadding({ type, hash, mgf, label }: Mechanism): RsaPadding {
 
 /** A single-part encryption or decryption. */
 export function cipherData(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'p11-cipher'>,
 ): HsmResults['p11-cipher'] {
   const { keyId, direction, half, mechanism, data } = fields;
-  if (half) return { data: encryptWithHalf(machine, session, fields) };
-  const { held, object } = authorizeKey(machine, session, keyId, direction);
-  const { token } = machine;
+  if (half) return { data: encryptWithHalf(hsm, session, fields) };
+  const { held, object } = authorizeKey(hsm, session, keyId, direction);
+  const { token } = hsm;
   if (object.type === 'aes') {
     const work = direction === 'encrypt' ? aesEncrypt : aesDecrypt;
-    return { data: work(token, workingHandle(machine, held), mechanism, data) };
+    return { data: work(token, workingHandle(hsm, held), mechanism, data) };
   }
   if (object.type === 'des3') {
-    enforce(checkFips(machine.fips, object.type));
+    enforce(checkFips(hsm.fips, object.type));
     const work = direction === 'encrypt' ? des3Encrypt : des3Decrypt;
-    return { data: work(token, workingHandle(machine, held), mechanism, data) };
+    return { data: work(token, workingHandle(hsm, held), mechanism, data) };
   }
   const { public: spki } = object;
   if (object.type !== 'rsa' || !spki) throw mechanismInvalid();
   const padding = rsaPadding(mechanism);
-  if (padding.name === 'pkcs1') enforce(checkFips(machine.fips, 'rsa-pkcs'));
+  if (padding.name === 'pkcs1') enforce(checkFips(hsm.fips, 'rsa-pkcs'));
   if (object.class === 'public-key') return { data: rsaEncryptData(spki, padding, data) };
-  const handle = workingHandle(machine, held);
+  const handle = workingHandle(hsm, held);
   return { data: rsaDecryptData(token, { handle, spki }, padding, data) };
 }
 
 /** Encrypts with the public half of a private RSA key. */
 function encryptWithHalf(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, direction, mechanism, data }: HsmFields<'p11-cipher'>,
 ): Buffer {
-  const { record } = heldKey(machine, session, keyId);
+  const { record } = heldKey(hsm, session, keyId);
   enforce(checkPublicHalf(session, record, 'encrypt'));
   const { type, public: spki } = record.object ?? {};
   if (direction !== 'encrypt' || type !== 'rsa' || !spki) throw mechanismInvalid();
@@ -117,7 +117,7 @@ export function requireMechanism({ type }: Mechanism, object: KeyObject): void {
 
 /** A single-part digest. */
 export function digestData(
-  _machine: Machine,
+  _hsm: Hsm,
   _session: Session,
   { type, data }: HsmFields<'digest'>,
 ): HsmResults['digest'] {
@@ -126,49 +126,49 @@ export function digestData(
 
 /** Starts a multi-part digest or MAC. */
 export function openStream(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { purpose, mechanism, keyId }: HsmFields<'stream-open'>,
 ): HsmResults['stream-open'] {
   const about = { session: session.id, purpose };
   if (purpose === 'digest') {
     const begin = (): ReturnType<typeof beginDigest> => beginDigest(mechanism.type);
-    return { stream: machine.streams.open(about, begin) };
+    return { stream: hsm.streams.open(about, begin) };
   }
   if (keyId === undefined) throw new KeyspanError('HsmBadFrame', 'a MAC needs a key');
-  const { held, object } = authorizeKey(machine, session, keyId, purpose);
+  const { held, object } = authorizeKey(hsm, session, keyId, purpose);
   requireMechanism(mechanism, object);
   if (signatureKind(mechanism.type) !== 'mac') throw mechanismInvalid();
-  const handle = workingHandle(machine, held);
-  const begin = (): ReturnType<typeof beginMac> => beginMac(machine.token, handle, mechanism);
-  return { stream: machine.streams.open({ ...about, keyId }, begin) };
+  const handle = workingHandle(hsm, held);
+  const begin = (): ReturnType<typeof beginMac> => beginMac(hsm.token, handle, mechanism);
+  return { stream: hsm.streams.open({ ...about, keyId }, begin) };
 }
 
 export function updateStream(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { stream, data }: HsmFields<'stream-update'>,
 ): HsmResults['stream-update'] {
-  const { work } = machine.streams.get(session.id, stream);
+  const { work } = hsm.streams.get(session.id, stream);
   try {
     work.update(data);
   } catch (error) {
     // the stream is unusable
-    machine.streams.take(session.id, stream);
+    hsm.streams.take(session.id, stream);
     throw error;
   }
   return {};
 }
 
 export function finalStream(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { stream, signature }: HsmFields<'stream-final'>,
 ): HsmResults['stream-final'] {
-  const { work, purpose, keyId } = machine.streams.take(session.id, stream);
+  const { work, purpose, keyId } = hsm.streams.take(session.id, stream);
   // the user may have lost access to the key since the stream began
   try {
-    if (keyId !== undefined && purpose !== 'digest') authorizeKey(machine, session, keyId, purpose);
+    if (keyId !== undefined && purpose !== 'digest') authorizeKey(hsm, session, keyId, purpose);
   } catch (error) {
     work.close();
     throw error;
@@ -179,10 +179,10 @@ export function finalStream(
 }
 
 export function closeStream(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { stream }: HsmFields<'stream-close'>,
 ): HsmResults['stream-close'] {
-  machine.streams.take(session.id, stream).work.close();
+  hsm.streams.take(session.id, stream).work.close();
   return {};
 }

@@ -12,7 +12,7 @@ import {
 import { signMlDsa, verifyMlDsa } from '../../../token/cryptography/ml-dsa.js';
 import type { KeyObject } from '../../authority/records.js';
 import { openSealed, type HeldKey } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 
 /** ML-DSA's random bytes (FIPS 204, section 3.4) */
 const RANDOM_BYTES = 32;
@@ -30,15 +30,13 @@ export interface SeedSignatureInput {
 const noMechanism = (): KeyspanError => new KeyspanError('HsmMechanismInvalid');
 
 /** @throws KeyspanError HsmDataInvalid, HsmMechanismInvalid */
-export function signWithSeed(machine: Machine, held: HeldKey, input: SeedSignatureInput): Buffer {
+export function signWithSeed(hsm: Hsm, held: HeldKey, input: SeedSignatureInput): Buffer {
   const { data, deterministic, variant } = input;
   const { parameterSet: set } = held.record.object ?? {};
-  const seed = openSealed(machine, held);
+  const seed = openSealed(hsm, held);
   try {
     if (isMlDsa(set)) {
-      const random = deterministic
-        ? Buffer.alloc(RANDOM_BYTES)
-        : machine.token.random(RANDOM_BYTES);
+      const random = deterministic ? Buffer.alloc(RANDOM_BYTES) : hsm.token.random(RANDOM_BYTES);
       return signMlDsa({ set, seed }, input, random);
     }
     if (!variant) throw noMechanism();

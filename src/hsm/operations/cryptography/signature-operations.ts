@@ -16,7 +16,7 @@ import {
 import type { KeyObject } from '../../authority/records.js';
 import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { readContent } from '../objects/object-content.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import { requireMechanism } from './p11-operations.js';
@@ -50,10 +50,10 @@ function prepare(key: KeyObject | undefined, fields: HsmFields<'sign' | 'verify'
   return { seed: { data, digested: false, variant: { signs, context } } };
 }
 
-function compute(machine: Machine, held: HeldKey, work: Work): Uint8Array {
-  if ('token' in work) return sign(machine.token, workingHandle(machine, held), work.token);
-  if ('seed' in work) return signWithSeed(machine, held, work.seed);
-  const bytes = readContent(machine, held);
+function compute(hsm: Hsm, held: HeldKey, work: Work): Uint8Array {
+  if ('token' in work) return sign(hsm.token, workingHandle(hsm, held), work.token);
+  if ('seed' in work) return signWithSeed(hsm, held, work.seed);
+  const bytes = readContent(hsm, held);
   try {
     return createHmac(work.hmac, bytes).update(work.data).digest();
   } finally {
@@ -63,45 +63,45 @@ function compute(machine: Machine, held: HeldKey, work: Work): Uint8Array {
 
 /** A single-part signature or MAC. */
 export function signData(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'sign'>,
 ): HsmResults['sign'] {
-  const held = heldKey(machine, session, fields.keyId);
+  const held = heldKey(hsm, session, fields.keyId);
   const { record } = held;
   enforce(checkUse(session, record, 'sign'));
   const key = getKeyObject(record);
   const named = 'digested' in fields ? fields : undefined;
-  if (machine.fips && named?.mechanism.name === 'ecdsa' && !named.allowWeakHash) {
+  if (hsm.fips && named?.mechanism.name === 'ecdsa' && !named.allowWeakHash) {
     checkKey(named.mechanism, key);
     if (named.mechanism.hash) enforce(checkHashStrength(named.mechanism.hash, key.curve));
   }
   const work = prepare(key, fields);
-  requireKeyApproval(machine, session, record, { service: 'key-usage', approval: named?.approval });
-  return { signature: compute(machine, held, work) };
+  requireKeyApproval(hsm, session, record, { service: 'key-usage', approval: named?.approval });
+  return { signature: compute(hsm, held, work) };
 }
 
 /** Verifies a signature with a public key, or a MAC by computing it again. */
 export function verifyData(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'verify'>,
 ): HsmResults['verify'] {
   const named = 'digested' in fields ? fields : undefined;
   // only PKCS #11 uses public keys without a crypto-user's login
   if (named && session.role !== 'crypto-user') throw new KeyspanError('HsmRoleRefused');
-  const held = heldKey(machine, session, fields.keyId);
+  const held = heldKey(hsm, session, fields.keyId);
   const { record } = held;
   enforce((named?.half ? checkPublicHalf : checkUse)(session, record, 'verify'));
   const key = getKeyObject(record);
   const [work, { signature }] = [prepare(key, fields), fields];
   if (key?.class === 'secret-key') {
-    requireKeyApproval(machine, session, record, { service: 'key-usage', approval: undefined });
-    return { valid: equalConstantTime(compute(machine, held, work), signature) };
+    requireKeyApproval(hsm, session, record, { service: 'key-usage', approval: undefined });
+    return { valid: equalConstantTime(compute(hsm, held, work), signature) };
   }
   if (!key?.public || 'hmac' in work) {
     throw new KeyspanError('HsmUsageRefused', 'the key has no public key');
   }
-  if ('token' in work) return { valid: verify(machine.token, key.public, work.token, signature) };
+  if ('token' in work) return { valid: verify(hsm.token, key.public, work.token, signature) };
   return { valid: verifySeedSignature(key, key.public, { ...work.seed, signature }) };
 }

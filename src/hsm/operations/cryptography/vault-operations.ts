@@ -16,7 +16,7 @@ import type { Session } from '../../authority/authority.js';
 import { checkFips } from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { workingHandle } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { aesKeyFor, seal } from './data-operations.js';
 import { baseKey } from './derive-operations.js';
 import { PUBLIC_EXPONENT, SEED_BYTES } from '../objects/object-creation.js';
@@ -26,17 +26,17 @@ const NOTHING = new Uint8Array(0);
 
 /** Decrypts with one key and encrypts with another. The plaintext stays in this process. */
 export function reencrypt(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { from, to }: HsmFields<'reencrypt'>,
 ): HsmResults['reencrypt'] {
-  const plaintext = open(machine, session, from);
+  const plaintext = open(hsm, session, from);
   try {
     if (!to.mechanism) {
-      const key = aesKeyFor(machine, session, to.keyId, 'encrypt');
-      return seal(machine, key, to.aad ?? NOTHING, plaintext);
+      const key = aesKeyFor(hsm, session, to.keyId, 'encrypt');
+      return seal(hsm, key, to.aad ?? NOTHING, plaintext);
     }
-    return encryptTo(machine, session, { ...to, mechanism: to.mechanism, data: plaintext });
+    return encryptTo(hsm, session, { ...to, mechanism: to.mechanism, data: plaintext });
   } finally {
     wipe(plaintext);
   }
@@ -44,14 +44,14 @@ export function reencrypt(
 
 /** @throws KeyspanError HsmUsageRefused when the data is too long for the key */
 function encryptTo(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   to: Pick<HsmFields<'p11-cipher'>, 'keyId' | 'mechanism' | 'data'>,
 ): HsmResults['p11-cipher'] {
   const { keyId, mechanism, data } = to;
   const direction = 'encrypt';
   try {
-    return cipherData(machine, session, { keyId, mechanism, data, direction, half: 'public' });
+    return cipherData(hsm, session, { keyId, mechanism, data, direction, half: 'public' });
   } catch (error) {
     // use a different code, because HsmDataInvalid would mean that the source ciphertext is invalid
     if (!isKeyspanError(error, 'HsmDataInvalid')) throw error;
@@ -60,48 +60,48 @@ function encryptTo(
 }
 
 function open(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, mechanism, data, iv, aad = NOTHING }: HsmFields<'reencrypt'>['from'],
 ): Uint8Array {
   if (mechanism) {
-    return cipherData(machine, session, { keyId, mechanism, data, direction: 'decrypt' }).data;
+    return cipherData(hsm, session, { keyId, mechanism, data, direction: 'decrypt' }).data;
   }
   if (!iv) throw new KeyspanError('HsmBadFrame', 'AES-GCM needs an IV');
-  const key = aesKeyFor(machine, session, keyId, 'decrypt');
-  return gcmDecrypt(machine.token, key, iv, aad, data);
+  const key = aesKeyFor(hsm, session, keyId, 'decrypt');
+  return gcmDecrypt(hsm.token, key, iv, aad, data);
 }
 
 /** Computes an ECDH shared secret with another party. */
 export function agree(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, point }: HsmFields<'key-agree'>,
 ): HsmResults['key-agree'] {
-  const { held, object } = baseKey(machine, session, keyId);
+  const { held, object } = baseKey(hsm, session, keyId);
   const { class: of, curve } = object;
   if (of !== 'private-key' || !curve || curve === 'ed25519') {
     throw new KeyspanError('HsmMechanismInvalid');
   }
-  const key = workingHandle(machine, held);
-  return { secret: deriveEcdh(machine.token, key, { curve, publicData: point }) };
+  const key = workingHandle(hsm, held);
+  return { secret: deriveEcdh(hsm.token, key, { curve, publicData: point }) };
 }
 
 /** Generates a key pair and returns its private key encrypted. The HSM does not keep the pair. */
 export async function dataKeyPair(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, aad, spec, withPlaintext }: HsmFields<'data-key-pair'>,
   timeoutMs: number,
 ): Promise<HsmResults['data-key-pair']> {
-  enforce(checkFips(machine.fips, spec.curve ?? spec.type));
+  enforce(checkFips(hsm.fips, spec.curve ?? spec.type));
   // looked up again below, because the key may change while the pair is being generated
-  aesKeyFor(machine, session, keyId, 'encrypt');
-  const { pkcs8, spki } = await newPair(machine, spec, deadlineIn(timeoutMs));
+  aesKeyFor(hsm, session, keyId, 'encrypt');
+  const { pkcs8, spki } = await newPair(hsm, spec, deadlineIn(timeoutMs));
   let isReturned = false;
   try {
-    const key = aesKeyFor(machine, session, keyId, 'encrypt');
-    const sealed = { ...seal(machine, key, aad, pkcs8), publicKey: spki };
+    const key = aesKeyFor(hsm, session, keyId, 'encrypt');
+    const sealed = { ...seal(hsm, key, aad, pkcs8), publicKey: spki };
     isReturned = withPlaintext;
     return withPlaintext ? { ...sealed, plaintext: pkcs8 } : sealed;
   } finally {
@@ -111,14 +111,14 @@ export async function dataKeyPair(
 
 /** The bytes of a new key pair. The caller wipes the private key. */
 async function newPair(
-  machine: Machine,
+  hsm: Hsm,
   { type, bits = RSA_BITS.min, curve, parameterSet: set }: HsmFields<'data-key-pair'>['spec'],
   deadline: Deadline,
 ): Promise<{ readonly pkcs8: Buffer; readonly spki: Uint8Array }> {
-  const { token, masking } = machine.masking;
+  const { token, masking } = hsm.masking;
   if (type === 'rsa') {
     const make = { bits, exponent: PUBLIC_EXPONENT, keyId: newHsmKeyId() };
-    const { blob, spki } = await machine.generateRsa(make, deadline);
+    const { blob, spki } = await hsm.generateRsa(make, deadline);
     const kind = { class: 'private-key', type } as const;
     return { pkcs8: openWrappedBytes(token, masking.wrap, blob, kind), spki };
   }

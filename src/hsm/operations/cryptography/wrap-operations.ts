@@ -13,7 +13,7 @@ import { checkFips, checkUse, checkWrap, getKeyObject } from '../../authority/ke
 import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { readContent, keyFromBytes } from '../objects/object-content.js';
 import { finishObject, planObject, type CreationOptions } from '../objects/object-creation.js';
 
@@ -37,7 +37,7 @@ function withDefaults(requested: RequestedMechanism): WrapMechanism {
 
 /** Runs `work` with the wrapping key, and wipes its bytes afterwards. */
 async function withWrappingKey<T>(
-  machine: Machine,
+  hsm: Hsm,
   held: HeldKey,
   mechanism: WrapMechanism,
   work: (key: WrappingKey) => T,
@@ -52,11 +52,11 @@ async function withWrappingKey<T>(
     const spki = object.public;
     if (!spki) throw new KeyspanError('HsmUsageRefused');
     const isPublic = object.class === 'public-key';
-    return work({ spki, ...(!isPublic && { handle: workingHandle(machine, held) }) });
+    return work({ spki, ...(!isPublic && { handle: workingHandle(hsm, held) }) });
   }
-  const bytes = readContent(machine, held);
+  const bytes = readContent(hsm, held);
   try {
-    return await work({ handle: workingHandle(machine, held), bytes });
+    return await work({ handle: workingHandle(hsm, held), bytes });
   } finally {
     wipe(bytes);
   }
@@ -64,28 +64,28 @@ async function withWrappingKey<T>(
 
 /** Wraps a key with another key. */
 export async function wrap(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-wrap'>,
 ): Promise<HsmResults['key-wrap']> {
-  const payload = heldKey(machine, session, fields.payloadId);
-  const wrapping = heldKey(machine, session, fields.wrappingId);
+  const payload = heldKey(hsm, session, fields.payloadId);
+  const wrapping = heldKey(hsm, session, fields.wrappingId);
   enforce(checkWrap(session, payload.record, wrapping.record));
-  enforce(checkFips(machine.fips, fields.mechanism.name));
+  enforce(checkFips(hsm.fips, fields.mechanism.name));
   const mechanism = withDefaults(fields.mechanism);
   const service = 'key-management';
-  requireKeyApproval(machine, session, payload.record, {
+  requireKeyApproval(hsm, session, payload.record, {
     service,
     approval: fields.payloadApproval,
   });
-  requireKeyApproval(machine, session, wrapping.record, {
+  requireKeyApproval(hsm, session, wrapping.record, {
     service,
     approval: fields.wrappingApproval,
   });
-  const bytes = readContent(machine, payload);
+  const bytes = readContent(hsm, payload);
   try {
-    return await withWrappingKey(machine, wrapping, mechanism, (key) =>
-      wrapPayload(machine.token, key, mechanism, bytes),
+    return await withWrappingKey(hsm, wrapping, mechanism, (key) =>
+      wrapPayload(hsm.token, key, mechanism, bytes),
     );
   } finally {
     wipe(bytes);
@@ -94,18 +94,18 @@ export async function wrap(
 
 /** Unwraps a key. */
 export async function unwrap(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-unwrap'>,
 ): Promise<HsmResults['key-unwrap']> {
-  const wrapping = heldKey(machine, session, fields.wrappingId);
+  const wrapping = heldKey(hsm, session, fields.wrappingId);
   const { record } = wrapping;
   enforce(checkUse(session, record, 'unwrap'));
-  enforce(checkFips(machine.fips, fields.mechanism.name));
+  enforce(checkFips(hsm.fips, fields.mechanism.name));
   const common: CreationOptions = fields;
   const { kind, key } = fields;
   const isPrivate = kind.endsWith('-private');
-  const plan = planObject(machine, session, key, {
+  const plan = planObject(hsm, session, key, {
     class: isPrivate ? 'private-key' : 'secret-key',
     local: false,
     template: record.object?.unwrapTemplate,
@@ -113,9 +113,9 @@ export async function unwrap(
   });
   const mechanism = withDefaults(fields.mechanism);
   const { approval } = fields;
-  requireKeyApproval(machine, session, record, { service: 'key-management', approval });
-  const bytes = await withWrappingKey(machine, wrapping, mechanism, (by) =>
-    unwrapPayload(machine.token, by, mechanism, fields.data),
+  requireKeyApproval(hsm, session, record, { service: 'key-management', approval });
+  const bytes = await withWrappingKey(hsm, wrapping, mechanism, (by) =>
+    unwrapPayload(hsm.token, by, mechanism, fields.data),
   );
   try {
     const { length, lengthMax = length } = fields;
@@ -125,8 +125,8 @@ export async function unwrap(
         'the unwrapped key does not have the requested length',
       );
     }
-    const unwrapped = keyFromBytes(machine, kind, bytes, key.keyId);
-    const created = finishObject(machine, session, key, unwrapped, { plan, common });
+    const unwrapped = keyFromBytes(hsm, kind, bytes, key.keyId);
+    const created = finishObject(hsm, session, key, unwrapped, { plan, common });
     if (!fields.macOf || isPrivate) return created;
     return { ...created, mac: createHmac('sha256', bytes).update(fields.macOf).digest() };
   } finally {

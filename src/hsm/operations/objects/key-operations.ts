@@ -21,7 +21,7 @@ import { findHeld } from '../../state/held-keys.js';
 import { isSealed, type SealedKey } from '../../state/sealed-keys.js';
 import type { Keyring } from '../../state/keyring.js';
 import { toKeyNote, type KeyNote } from '../../state/manifest.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { mask, openSecret, sealSecret, unmask } from '../../state/masking.js';
 import { proveSecret } from '../../state/proofs.js';
 import { decodeKeyRecord, type KeyRecord } from '../../authority/records.js';
@@ -48,26 +48,26 @@ function newRecord(session: Session, fields: NewKeyFields, proof: Uint8Array): K
 
 /** Generates a key and returns it masked. `insert` then writes it to the token of each HSM. */
 export async function generate(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'generate'>,
 ): Promise<HsmResults['generate']> {
-  if (machine.hasKey(fields.keyId)) throw new KeyspanError('HsmAlreadyExists');
-  if (fields.kind === 'cluster-key') return await generateClusterKey(machine, session, fields);
+  if (hsm.hasKey(fields.keyId)) throw new KeyspanError('HsmAlreadyExists');
+  if (fields.kind === 'cluster-key') return await generateClusterKey(hsm, session, fields);
   if (session.role === 'appliance-user') throw new KeyspanError('HsmRoleRefused');
-  return maskNew(machine, session, fields, generateSessionKey(machine.token));
+  return maskNew(hsm, session, fields, generateSessionKey(hsm.token));
 }
 
 /** Like `generate`, with given key material, which is wiped. */
 export function importMaterial(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { material, ...fields }: HsmFields<'import'>,
 ): HsmResults['import'] {
   try {
-    if (machine.hasKey(fields.keyId)) throw new KeyspanError('HsmAlreadyExists');
-    const key = importKey(machine.token, AES_256, material);
-    return maskNew(machine, session, { ...fields, kind: 'aes-256' }, key);
+    if (hsm.hasKey(fields.keyId)) throw new KeyspanError('HsmAlreadyExists');
+    const key = importKey(hsm.token, AES_256, material);
+    return maskNew(hsm, session, { ...fields, kind: 'aes-256' }, key);
   } finally {
     wipe(material);
   }
@@ -75,12 +75,12 @@ export function importMaterial(
 
 /** Computes the proof of a session key, masks the key, and destroys its object. */
 function maskNew(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: NewKeyFields,
   key: Handle,
 ): HsmResults['generate'] {
-  const { token, masking } = machine;
+  const { token, masking } = hsm;
   try {
     const proof = proveKey(token, key, fields.keyId);
     const blob = wrapKey(token, masking.masking.wrap, key);
@@ -95,94 +95,90 @@ function maskNew(
  * than a key object, because the daemon's TLS server needs its bytes.
  */
 async function generateClusterKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'generate'>,
 ): Promise<HsmResults['generate']> {
   if (session.role !== 'appliance-user') throw new KeyspanError('HsmRoleRefused');
-  const secret = fields.elliptic ? newEllipticClusterKey() : await rsaClusterKey(machine);
+  const secret = fields.elliptic ? newEllipticClusterKey() : await rsaClusterKey(hsm);
   try {
     const proof = proveSecret(secret, fields.keyId);
-    const blob = sealSecret(machine.masking, secret, fields.keyId);
-    return { masked: mask(machine.masking, newRecord(session, fields, proof), blob), proof };
+    const blob = sealSecret(hsm.masking, secret, fields.keyId);
+    return { masked: mask(hsm.masking, newRecord(session, fields, proof), blob), proof };
   } finally {
     wipe(secret);
   }
 }
 
 /** Returns the pregenerated key the first time, and generates a new one otherwise. */
-async function rsaClusterKey(machine: Machine): Promise<Buffer> {
-  const pending = machine.clusterKey ?? newClusterKey();
-  machine.clusterKey = undefined;
+async function rsaClusterKey(hsm: Hsm): Promise<Buffer> {
+  const pending = hsm.clusterKey ?? newClusterKey();
+  hsm.clusterKey = undefined;
   return await pending;
 }
 
 /** Writes a masked key to this token. Idempotent; a different key with the same id is refused. */
 export async function insert(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'insert'>,
   timeoutMs: number,
 ): Promise<HsmResults['insert']> {
   const deadline = deadlineIn(timeoutMs);
-  const { object, record } = unmask(machine.masking, fields.masked);
+  const { object, record } = unmask(hsm.masking, fields.masked);
   enforce(checkTransfer(session, record));
   // there must be no await between this check and adding the `installing` entry below
-  while (machine.installing.has(record.id)) await machine.installing.get(record.id);
+  while (hsm.installing.has(record.id)) await hsm.installing.get(record.id);
   checkDeadline(deadline);
-  const known = existingRecord(machine, record.id);
-  if (known) return confirmExisting(machine, known, record);
-  if (machine.member.keyring.release(record)) {
+  const known = existingRecord(hsm, record.id);
+  if (known) return confirmExisting(hsm, known, record);
+  if (hsm.member.keyring.release(record)) {
     return { keyId: record.id, revision: record.revision, proof: record.proof };
   }
-  if (isSealed(record)) return insertSealed(machine, record, object.blob);
-  const work = install(machine, fields.masked, deadline);
+  if (isSealed(record)) return insertSealed(hsm, record, object.blob);
+  const work = install(hsm, fields.masked, deadline);
   const settled = work
     .then(ignoreOutcome, ignoreOutcome)
-    .finally(() => machine.installing.delete(record.id));
-  machine.installing.set(record.id, settled);
+    .finally(() => hsm.installing.delete(record.id));
+  hsm.installing.set(record.id, settled);
   return await work;
 }
 
 const ignoreOutcome = (): void => undefined;
 
 async function install(
-  machine: Machine,
+  hsm: Hsm,
   masked: Uint8Array,
   deadline: Deadline,
 ): Promise<HsmResults['insert']> {
-  const installed = await machine.install(masked, deadline);
+  const installed = await hsm.install(masked, deadline);
   const record = decodeKeyRecord(installed.record);
-  machine.member.keyring.add(record, Buffer.from(installed.handle), 'good');
+  hsm.member.keyring.add(record, Buffer.from(installed.handle), 'good');
   return { keyId: record.id, revision: record.revision, proof: installed.proof };
 }
 
-function confirmExisting(
-  machine: Machine,
-  known: KeyRecord,
-  record: KeyRecord,
-): HsmResults['insert'] {
+function confirmExisting(hsm: Hsm, known: KeyRecord, record: KeyRecord): HsmResults['insert'] {
   if (!equalConstantTime(known.proof, record.proof)) throw new KeyspanError('HsmAlreadyExists');
-  const { keyring } = machine.member;
+  const { keyring } = hsm.member;
   const entry = keyring.get(known.id);
   // a matching record does not prove that the copy is correct
   if (entry && !keyring.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
   return { keyId: known.id, revision: known.revision, proof: known.proof };
 }
 
-function insertSealed(machine: Machine, record: KeyRecord, blob: Uint8Array): HsmResults['insert'] {
-  const proof = proveSealedKey(machine, { record, blob });
+function insertSealed(hsm: Hsm, record: KeyRecord, blob: Uint8Array): HsmResults['insert'] {
+  const proof = proveSealedKey(hsm, { record, blob });
   if (!equalConstantTime(proof, record.proof)) throw new KeyspanError('HsmKeyUnproven');
-  machine.member.secrets.put(record, blob);
+  hsm.member.secrets.put(record, blob);
   return { keyId: record.id, revision: record.revision, proof: record.proof };
 }
 
 /** A public key is stored in its record, so its proof covers only those public bytes. */
-function proveSealedKey(machine: Machine, { record, blob }: SealedKey): Buffer {
+function proveSealedKey(hsm: Hsm, { record, blob }: SealedKey): Buffer {
   const { object, id } = record;
   if (object?.class === 'public-key') return proveSecret(object.public ?? NOTHING, id);
   if (object?.class === 'data' && blob.length === 0) return proveSecret(blob, id);
-  const secret = openSecret(machine.masking, blob, id);
+  const secret = openSecret(hsm.masking, blob, id);
   try {
     return proveSecret(secret, id);
   } finally {
@@ -190,36 +186,36 @@ function proveSealedKey(machine: Machine, { record, blob }: SealedKey): Buffer {
   }
 }
 
-const existingRecord = (machine: Machine, id: HsmKeyId): KeyRecord | undefined =>
-  findHeld(machine, undefined, id)?.record;
+const existingRecord = (hsm: Hsm, id: HsmKeyId): KeyRecord | undefined =>
+  findHeld(hsm, undefined, id)?.record;
 
 export function extract(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'extract'>,
 ): HsmResults['extract'] {
-  return { masked: maskedCopy(machine, session, fields.keyId) };
+  return { masked: maskedCopy(hsm, session, fields.keyId) };
 }
 
-function maskedCopy(machine: Machine, session: Session, id: HsmKeyId): Uint8Array {
-  const context = machine.masking;
-  const secret = machine.member.secrets.get(id);
+function maskedCopy(hsm: Hsm, session: Session, id: HsmKeyId): Uint8Array {
+  const context = hsm.masking;
+  const secret = hsm.member.secrets.get(id);
   if (secret) {
     enforce(checkTransfer(session, secret.record));
     return mask(context, secret.record, secret.blob);
   }
-  const { keyring } = machine.member;
+  const { keyring } = hsm.member;
   const entry = keyring.get(id);
   if (!entry) throw new KeyspanError('HsmKeyNotFound');
   enforce(checkTransfer(session, entry.record));
   if (!keyring.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
-  const blob = wrapKey(machine.token, context.masking.wrap, entry.handle);
+  const blob = wrapKey(hsm.token, context.masking.wrap, entry.handle);
   return mask(context, entry.record, blob);
 }
 
 /** Returns masked keys for a backup. The daemon requests missing ones from another HSM. */
 export function backupKeys(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyIds }: HsmFields<'backup-keys'>,
 ): HsmResults['backup-keys'] {
@@ -228,7 +224,7 @@ export function backupKeys(
     // the daemon requests the rest again
     if (size >= LIMITS.backup_batch_max_bytes) return [];
     try {
-      const masked = maskedCopy(machine, session, id);
+      const masked = maskedCopy(hsm, session, id);
       size += masked.length;
       return [{ id, masked }];
     } catch (error) {
@@ -245,20 +241,20 @@ export function backupKeys(
  * the key in progress, so that no copy appears after the response.
  */
 export async function discard(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   fields: HsmFields<'discard'>,
   timeoutMs: number,
 ): Promise<Record<string, never>> {
-  machine.directUses.endKey(fields.keyId);
+  hsm.directUses.endKey(fields.keyId);
   const deadline = deadlineIn(timeoutMs);
-  while (machine.installing.has(fields.keyId)) await machine.installing.get(fields.keyId);
+  while (hsm.installing.has(fields.keyId)) await hsm.installing.get(fields.keyId);
   checkDeadline(deadline);
-  const { keyring } = machine.member;
+  const { keyring } = hsm.member;
   if (fields.withhold) keyring.withhold(fields.keyId);
   else keyring.delete(fields.keyId);
-  machine.member.secrets.delete(fields.keyId);
-  machine.hotSecrets.drop(fields.keyId);
+  hsm.member.secrets.delete(fields.keyId);
+  hsm.hotSecrets.drop(fields.keyId);
   return {};
 }
 
@@ -289,11 +285,11 @@ const findNotes = (keyring: Keyring, ids: readonly HsmKeyId[]): NotedKey[] =>
 
 /** Lists this HSM's key copies and their proofs. The first page includes all sealed keys. */
 export function inventory(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   fields: HsmFields<'inventory'>,
 ): HsmResults['inventory'] {
-  const { keyring, secrets } = machine.member;
+  const { keyring, secrets } = hsm.member;
   const page = keyring.page(fields.after, fields.limit);
   const noted = fields.recorded ? findNotes(keyring, page.ids) : [];
   const known = new Set(noted.map(([id]) => id));
@@ -321,13 +317,13 @@ export function inventory(
 }
 
 export function clusterKey(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   fields: HsmFields<'cluster-key'>,
 ): HsmResults['cluster-key'] {
-  const secret = machine.member.secrets.get(fields.keyId);
+  const secret = hsm.member.secrets.get(fields.keyId);
   if (secret?.record.kind !== 'cluster-key') throw new KeyspanError('HsmKeyNotFound');
-  return { privateKey: openSecret(machine.masking, secret.blob, fields.keyId) };
+  return { privateKey: openSecret(hsm.masking, secret.blob, fields.keyId) };
 }
 
 /**
@@ -335,11 +331,11 @@ export function clusterKey(
  * outdated copy.
  */
 export function storeSeen(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   fields: HsmFields<'store-seen'>,
 ): HsmResults['store-seen'] {
-  const { metadata, keyring } = machine.member;
+  const { metadata, keyring } = hsm.member;
   const noted = decodeStoreWatermark(metadata.get('store'));
   const { note } = fields;
   const isNewer = note && (note.store !== noted?.store || note.stamp > noted.stamp);

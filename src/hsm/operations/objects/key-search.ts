@@ -5,7 +5,7 @@ import { restoreLabel } from '../../../protocol/hsm/labels.js';
 import { isFlagName, isKeyClass, withFlag } from '../../../protocol/hsm/objects.js';
 import type { Session } from '../../authority/authority.js';
 import { maySee, getKeyObject } from '../../authority/key-authority.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import type { KeyObject, KeyRecord } from '../../authority/records.js';
 
 /** A matching key. */
@@ -59,25 +59,25 @@ export function compileFilter({ reference, attributes }: HsmKeyFilter): Test {
 
 /** Visits all records of this HSM, and the session's own keys. */
 export function forEachRecord(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   visit: (record: KeyRecord) => void,
 ): void {
-  const { keyring, secrets } = machine.member;
+  const { keyring, secrets } = hsm.member;
   keyring.records(visit);
   for (const { record } of secrets.keys()) visit(record);
-  for (const { record } of machine.sessionKeys.of(session.id)) visit(record);
+  for (const { record } of hsm.sessionKeys.of(session.id)) visit(record);
 }
 
 /** The matching keys that a user may see, sorted by reference. */
 export function findKeys(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { filter, after = '', limit, verbose }: HsmFields<'key-find'>,
 ): HsmResults['key-find'] {
   const matches = compileFilter(filter);
   const matched: FoundKey[] = [];
-  forEachRecord(machine, session, (record) => {
+  forEachRecord(hsm, session, (record) => {
     if (record.object && !isKeyClass(record.object.class)) return;
     // checked early, because building the object of a KMS key takes time
     if (!record.object && !maySee(session, record)) return;

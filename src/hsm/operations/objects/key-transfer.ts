@@ -6,7 +6,7 @@ import { checkOwner, checkTransfer, getKeyObject } from '../../authority/key-aut
 import type { Session } from '../../authority/authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { heldKey } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { mask, unmask } from '../../state/masking.js';
 import { digestRecord, type KeyRecord } from '../../authority/records.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
@@ -20,34 +20,34 @@ function withFirstRevision(record: KeyRecord): KeyRecord {
 
 /** Exports a key to a cluster of the same family, which has the same masking keys. */
 export function exportKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, as }: HsmFields<'key-export'>,
 ): HsmResults['key-export'] {
-  if (as) return exportCopy(machine, session, { keyId, as });
-  const { record, entry, sealed } = heldKey(machine, undefined, keyId);
+  if (as) return exportCopy(hsm, session, { keyId, as });
+  const { record, entry, sealed } = heldKey(hsm, undefined, keyId);
   enforce(checkTransfer(session, record));
   if (!record.object)
     throw new KeyspanError('HsmUsageRefused', 'keys without attributes cannot leave the cluster');
-  const context = machine.masking;
+  const context = hsm.masking;
   const first = withFirstRevision(record);
   if (sealed) return { masked: mask(context, first, sealed.blob), proof: record.proof };
-  if (!entry || !machine.member.keyring.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
-  const blob = wrapKey(machine.token, context.masking.wrap, entry.handle);
+  if (!entry || !hsm.member.keyring.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
+  const blob = wrapKey(hsm.token, context.masking.wrap, entry.handle);
   return { masked: mask(context, first, blob), proof: record.proof };
 }
 
 /** Exports a key as a new key, with its own id and reference. */
 function exportCopy(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, as }: Required<HsmFields<'key-export'>>,
 ): HsmResults['key-export'] {
-  const held = heldKey(machine, undefined, keyId);
+  const held = heldKey(hsm, undefined, keyId);
   const { record } = held;
   enforce(checkOwner(session, record, 'copy'));
   // otherwise a copy could be used without the original's approvals
-  requireKeyApproval(machine, session, record, { service: 'key-management', approval: undefined });
+  requireKeyApproval(hsm, session, record, { service: 'key-management', approval: undefined });
   const { stamp: _, object, ...rest } = record;
   const { reference, stamp } = as;
   const copy: KeyRecord = {
@@ -57,23 +57,23 @@ function exportCopy(
     ...(object && { object: { ...object, reference } }),
     ...(stamp !== undefined && { stamp }),
   };
-  const { proof, blob } = copyContent(machine, held, copy);
-  return { masked: mask(machine.masking, { ...copy, proof }, blob), proof };
+  const { proof, blob } = copyContent(hsm, held, copy);
+  return { masked: mask(hsm.masking, { ...copy, proof }, blob), proof };
 }
 
 /** Checks whether a user may import a key from a cluster of the same family. */
 export function checkAcceptable(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { masked }: HsmFields<'key-acceptable'>,
 ): HsmResults['key-acceptable'] {
-  const { record } = unmask(machine.masking, masked);
+  const { record } = unmask(hsm.masking, masked);
   enforce(checkTransfer(session, record));
   for (const name of [record.owner, ...record.sharedWith]) {
-    if (machine.users.get(name)?.role === 'crypto-user') continue;
+    if (hsm.users.get(name)?.role === 'crypto-user') continue;
     throw new KeyspanError('HsmUserNotFound', 'Specified user does not exist');
   }
-  const existing = findSameKey(machine, record);
+  const existing = findSameKey(hsm, record);
   if (!existing) return { isHere: false };
   const same = digestRecord(withFirstRevision(existing));
   if (existing.id === record.id && equalConstantTime(same, digestRecord(record))) {
@@ -83,8 +83,8 @@ export function checkAcceptable(
 }
 
 /** Finds a key with the same id or reference. */
-function findSameKey(machine: Machine, record: KeyRecord): KeyRecord | undefined {
-  const { keyring, secrets } = machine.member;
+function findSameKey(hsm: Hsm, record: KeyRecord): KeyRecord | undefined {
+  const { keyring, secrets } = hsm.member;
   const same = keyring.get(record.id)?.record ?? secrets.get(record.id)?.record;
   if (same) return same;
   const reference = record.object?.reference;

@@ -36,7 +36,7 @@ import { exportKeyBytes, importKey } from '../../../token/keys/key-transport.js'
 import type { Handle } from '../../../token/token.js';
 import { wrapKey } from '../../../token/keys/wrapping.js';
 import { openSealed, workingHandle, type HeldKey } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { sealSecret } from '../../state/masking.js';
 import { checkFips } from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
@@ -62,17 +62,17 @@ const NOTHING = new Uint8Array(0);
  * PKCS #8, public keys SubjectPublicKeyInfo.
  * @throws KeyspanError HsmUsageRefused for a key without bytes
  */
-export function readContent(machine: Machine, held: HeldKey): Buffer {
+export function readContent(hsm: Hsm, held: HeldKey): Buffer {
   const { object } = held.record;
   if (object?.class === 'public-key') return Buffer.from(object.public ?? NOTHING);
   const kind = getKeyKind(held.record);
-  if (!kind) return sealedBytes(machine, held);
-  const { token, masking } = machine.masking;
-  return exportKeyBytes(token, masking.wrap, workingHandle(machine, held), kind);
+  if (!kind) return sealedBytes(hsm, held);
+  const { token, masking } = hsm.masking;
+  return exportKeyBytes(token, masking.wrap, workingHandle(hsm, held), kind);
 }
 
-function sealedBytes(machine: Machine, held: HeldKey): Buffer {
-  const bytes = openSealed(machine, held);
+function sealedBytes(hsm: Hsm, held: HeldKey): Buffer {
+  const bytes = openSealed(hsm, held);
   const { curve, parameterSet } = held.record.object ?? {};
   if (curve !== 'ed25519' && !parameterSet) return bytes;
   try {
@@ -84,14 +84,14 @@ function sealedBytes(machine: Machine, held: HeldKey): Buffer {
 
 /** Computes the blob and proof for a copy of the key that has a different id. */
 export function copyContent(
-  machine: Machine,
+  hsm: Hsm,
   held: HeldKey,
   as: KeyRecord,
 ): Pick<NewObject, 'blob' | 'proof' | 'kind'> {
-  const { token, masking } = machine.masking;
+  const { token, masking } = hsm.masking;
   const kind = getKeyKind(as);
   if (kind) {
-    const handle = wrappableHandle(machine, held);
+    const handle = wrappableHandle(hsm, held);
     const proof = proveCopy(token, handle, as);
     return { kind, proof, blob: wrapKey(token, masking.wrap, handle) };
   }
@@ -99,28 +99,24 @@ export function copyContent(
   if (object?.class === 'public-key') {
     return { blob: NOTHING, proof: proveSecret(object.public ?? NOTHING, id) };
   }
-  const secret = openSealed(machine, held);
+  const secret = openSealed(hsm, held);
   try {
-    return sealed(machine, secret, id);
+    return sealed(hsm, secret, id);
   } finally {
     wipe(secret);
   }
 }
 
 /** Returns a handle that can be wrapped. Working copies cannot be. */
-function wrappableHandle(machine: Machine, { entry, sessionKey }: HeldKey): Handle {
+function wrappableHandle(hsm: Hsm, { entry, sessionKey }: HeldKey): Handle {
   if (sessionKey?.handle) return sessionKey.handle;
-  if (entry && machine.member.keyring.prove(entry)) return entry.handle;
+  if (entry && hsm.member.keyring.prove(entry)) return entry.handle;
   throw new KeyspanError('HsmKeyUnproven');
 }
 
 /** An empty value has an empty blob, because SoftHSM cannot encrypt it. */
-const sealed = (
-  machine: Machine,
-  bytes: Uint8Array,
-  id: string,
-): Pick<NewObject, 'blob' | 'proof'> => ({
-  blob: bytes.length === 0 ? NOTHING : sealSecret(machine.masking, bytes, id),
+const sealed = (hsm: Hsm, bytes: Uint8Array, id: string): Pick<NewObject, 'blob' | 'proof'> => ({
+  blob: bytes.length === 0 ? NOTHING : sealSecret(hsm.masking, bytes, id),
   proof: proveSecret(bytes, id),
 });
 
@@ -129,22 +125,22 @@ const sealed = (
  * @throws KeyspanError HsmDataInvalid, HsmAttributeRefused
  */
 export function objectFromContent(
-  machine: Machine,
+  hsm: Hsm,
   { kind, type, value }: Content,
   keyId: string,
 ): NewObject {
-  if (kind === 'certificate' || kind === 'data') return nonKeyObject(machine, kind, value, keyId);
+  if (kind === 'certificate' || kind === 'data') return nonKeyObject(hsm, kind, value, keyId);
   if (kind === 'public-key') {
     const read = readPublic(value);
     return publicKey(read.spki, { ...read, keyId });
   }
-  if (kind === 'private-key') return privateKeyFromBytes(machine, value, keyId);
+  if (kind === 'private-key') return privateKeyFromBytes(hsm, value, keyId);
   if (!type) throw new KeyspanError('HsmAttributeRefused', 'A secret key must have a key type');
-  return keyFromBytes(machine, type, value, keyId);
+  return keyFromBytes(hsm, type, value, keyId);
 }
 
 function nonKeyObject(
-  machine: Machine,
+  hsm: Hsm,
   kind: 'certificate' | 'data',
   value: Uint8Array,
   keyId: string,
@@ -155,7 +151,7 @@ function nonKeyObject(
   }
   const common = { class: kind, type: 'none', length: value.length } as const;
   const check = isCertificate ? { check: computePublicCheckValue(value) } : {};
-  return { ...common, ...sealed(machine, value, keyId), ...check };
+  return { ...common, ...sealed(hsm, value, keyId), ...check };
 }
 
 /** The expected type of a key's bytes. */
@@ -163,27 +159,27 @@ type BytesKind = HsmFields<'key-unwrap'>['kind'];
 
 /** @throws KeyspanError HsmDataInvalid when the bytes are not a key of this kind */
 export function keyFromBytes(
-  machine: Machine,
+  hsm: Hsm,
   kind: BytesKind,
   bytes: Uint8Array,
   keyId: string,
 ): NewObject {
-  if (kind === 'rsa-private') return privateKeyFromBytes(machine, bytes, keyId, 'rsa');
-  if (kind === 'ec-private') return privateKeyFromBytes(machine, bytes, keyId, 'ec');
+  if (kind === 'rsa-private') return privateKeyFromBytes(hsm, bytes, keyId, 'rsa');
+  if (kind === 'ec-private') return privateKeyFromBytes(hsm, bytes, keyId, 'ec');
   if (kind === 'ml-dsa-private' || kind === 'ml-kem-private') {
     const type = kind === 'ml-dsa-private' ? 'ml-dsa' : 'ml-kem';
     const seeded = extractSeed(bytes);
-    if (seeded && typeOfSet(seeded.set) === type) return seedKey(machine, seeded, keyId);
+    if (seeded && typeOfSet(seeded.set) === type) return seedKey(hsm, seeded, keyId);
     throw new KeyspanError('HsmDataInvalid', `the data is not an ${type.toUpperCase()} seed`);
   }
   if (kind === 'aes') {
     const lengthBytes = AES_LENGTHS.find((length) => length === bytes.length);
     if (!lengthBytes) throw new KeyspanError('HsmDataInvalid', 'the data is not an AES key');
     const aes = { class: 'secret-key', type: 'aes', lengthBytes } as const;
-    return wrapNewKey(machine, importKey(machine.token, aes, bytes), { kind: aes, keyId });
+    return wrapNewKey(hsm, importKey(hsm.token, aes, bytes), { kind: aes, keyId });
   }
   if (kind === 'des3') {
-    if (bytes.length === DES3_BYTES) return des3Key(machine, bytes, keyId);
+    if (bytes.length === DES3_BYTES) return des3Key(hsm, bytes, keyId);
     throw new KeyspanError('HsmDataInvalid', 'the data is not a triple DES key');
   }
   if (bytes.length === 0 || bytes.length > SECRET_LENGTH_MAX) {
@@ -192,7 +188,7 @@ export function keyFromBytes(
       `a secret must be 1 to ${SECRET_LENGTH_MAX} bytes long`,
     );
   }
-  return sealedKey(machine, bytes, { keyId, seed: false });
+  return sealedKey(hsm, bytes, { keyId, seed: false });
 }
 
 /**
@@ -218,13 +214,13 @@ function expandedKeyMatchesSeed({ set, seed, expanded }: ExpandedKey): boolean {
 
 /** @param type the required type; default: any */
 function privateKeyFromBytes(
-  machine: Machine,
+  hsm: Hsm,
   bytes: Uint8Array,
   keyId: string,
   type?: 'rsa' | 'ec',
 ): NewObject {
   const seeded = type ? undefined : extractSeed(bytes);
-  if (seeded) return seedKey(machine, seeded, keyId);
+  if (seeded) return seedKey(hsm, seeded, keyId);
   const found = privateKeyKind(bytes);
   if (type && found.type !== type) {
     throw new KeyspanError('HsmDataInvalid', `the data is not a private key of type ${type}`);
@@ -232,16 +228,16 @@ function privateKeyFromBytes(
   if (found.type === 'ec' && found.curve === 'ed25519') {
     const seed = asBuffer(found.seed);
     try {
-      enforce(checkFips(machine.fips, found.curve));
-      return sealedKey(machine, seed, { keyId, seed: true });
+      enforce(checkFips(hsm.fips, found.curve));
+      return sealedKey(hsm, seed, { keyId, seed: true });
     } finally {
       wipe(seed);
     }
   }
   const spki = deriveSpki(bytes);
-  const handle = importKey(machine.token, found, bytes);
+  const handle = importKey(hsm.token, found, bytes);
   try {
-    return wrapNewKey(machine, handle, { kind: found, keyId, spki });
+    return wrapNewKey(hsm, handle, { kind: found, keyId, spki });
   } catch (error) {
     if (!isKeyspanError(error, 'HsmKeyUnproven')) throw error;
     throw new KeyspanError('HsmDataInvalid', 'the private key does not match its public key');

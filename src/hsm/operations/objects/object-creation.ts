@@ -32,7 +32,7 @@ import {
 } from '../../authority/key-attributes.js';
 import { checkFips } from '../../authority/key-authority.js';
 import { enforce, granted } from '../../authority/refusal.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { mask, sealSecret } from '../../state/masking.js';
 import { proveSecret } from '../../state/proofs.js';
 import {
@@ -83,17 +83,17 @@ export interface ObjectPlan {
 
 /** @throws KeyspanError HsmAttributeRefused, HsmUserNotFound, HsmAlreadyExists */
 export function planObject(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   attributes: NewKeyAttributes,
   as: Origin & { readonly class: ObjectClass; readonly common: CreationOptions },
 ): ObjectPlan {
-  if (machine.hasKey(attributes.keyId)) throw new KeyspanError('HsmAlreadyExists');
+  if (hsm.hasKey(attributes.keyId)) throw new KeyspanError('HsmAlreadyExists');
   const { class: of, local, template, common } = as;
   const traits = { class: of, local, token: common.isSession !== true, template };
   const { flags } = granted(flagsOfNewObject(attributes, traits));
   enforce(checkExtraAttributes(attributes.extra));
-  const { sharedWith } = granted(checkShares(session.username, common.share, machine.users));
+  const { sharedWith } = granted(checkShares(session.username, common.share, hsm.users));
   enforce(checkKeyQuorum(common.quorum, 1 + sharedWith.length));
   return { flags, sharedWith };
 }
@@ -141,7 +141,7 @@ function buildRecord(
 
 /** Creates the record, then masks the key or, for a session key, stores it. */
 export function finishObject(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   attributes: NewKeyAttributes,
   key: NewObject,
@@ -150,27 +150,27 @@ export function finishObject(
   const record = buildRecord(session, attributes, key, as);
   const { proof, blob, spki } = key;
   const created = { proof, ...(spki && { public: spki }) };
-  if (!as.common.isSession) return { masked: mask(machine.masking, record, blob), ...created };
+  if (!as.common.isSession) return { masked: mask(hsm.masking, record, blob), ...created };
   // the session may have closed while the key was being generated
-  if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
-  const handle = isSealed(record) ? undefined : sessionObject(machine, key);
-  machine.sessionKeys.add({ session: session.id, record, handle, blob });
+  if (!hsm.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
+  const handle = isSealed(record) ? undefined : sessionObject(hsm, key);
+  hsm.sessionKeys.add({ session: session.id, record, handle, blob });
   return created;
 }
 
-const sessionObject = (machine: Machine, { blob, kind }: NewObject): Handle => {
+const sessionObject = (hsm: Hsm, { blob, kind }: NewObject): Handle => {
   if (!kind) throw new KeyspanError('HsmBadRecord');
-  return unwrapToSession(machine.token, machine.masking.masking.wrap, blob, kind);
+  return unwrapToSession(hsm.token, hsm.masking.masking.wrap, blob, kind);
 };
 
 /** Computes the proof of a session object, wraps the object, and destroys it. */
 export function wrapNewKey(
-  machine: Machine,
+  hsm: Hsm,
   handle: Handle,
   key: { readonly kind: KeyKind; readonly keyId: string; readonly spki?: Uint8Array | undefined },
 ): NewObject {
   const { kind, keyId, spki } = key;
-  const { token, masking } = machine.masking;
+  const { token, masking } = hsm.masking;
   try {
     const proof = proveHandle(token, handle, kind, { keyId, spki });
     const blob = wrapKey(token, masking.wrap, handle);
@@ -207,14 +207,14 @@ export const computePublicCheckValue = (bytes: Uint8Array): Buffer =>
 
 /** Creates a key that is stored as a sealed secret. The caller wipes the secret. */
 export function sealedKey(
-  machine: Machine,
+  hsm: Hsm,
   secret: Uint8Array,
   key: { readonly keyId: string; readonly seed: boolean },
 ): NewObject {
   const { keyId, seed } = key;
   const rest = {
     length: secret.length,
-    blob: sealSecret(machine.masking, secret, keyId),
+    blob: sealSecret(hsm.masking, secret, keyId),
     proof: proveSecret(secret, keyId),
   };
   if (!seed) return { class: 'secret-key', type: 'generic-secret', check: undefined, ...rest };
@@ -227,13 +227,13 @@ export function sealedKey(
  * Creates a triple DES key. The caller wipes the secret.
  * @throws KeyspanError HsmMechanismInvalid in FIPS mode
  */
-export function des3Key(machine: Machine, secret: Uint8Array, keyId: string): NewObject {
-  enforce(checkFips(machine.fips, 'des3'));
-  const { token } = machine;
+export function des3Key(hsm: Hsm, secret: Uint8Array, keyId: string): NewObject {
+  enforce(checkFips(hsm.fips, 'des3'));
+  const { token } = hsm;
   const handle = importDes3(token, secret);
   try {
     const check = checkValue(token, handle, { mechanism: CKM.DES3_ECB });
-    return { ...sealedKey(machine, secret, { keyId, seed: false }), type: 'des3', check };
+    return { ...sealedKey(hsm, secret, { keyId, seed: false }), type: 'des3', check };
   } finally {
     destroyObject(token, handle);
   }
@@ -241,14 +241,14 @@ export function des3Key(machine: Machine, secret: Uint8Array, keyId: string): Ne
 
 /** Creates a key that is stored as its seed. The caller wipes the seed. */
 export function seedKey(
-  machine: Machine,
+  hsm: Hsm,
   { set, seed }: { readonly set: ParameterSet; readonly seed: Uint8Array },
   keyId: string,
 ): NewObject {
   const spki = spkiFromSeed(set, seed);
   const names = { class: 'private-key', type: typeOfSet(set), parameterSet: set } as const;
   return {
-    ...sealedKey(machine, seed, { keyId, seed: false }),
+    ...sealedKey(hsm, seed, { keyId, seed: false }),
     ...names,
     spki,
     check: computePublicCheckValue(spki),
@@ -276,7 +276,7 @@ export function publicKey(
 
 /** Creates a key from random bytes, then wipes them. */
 function fromRandom(
-  { token }: Machine,
+  { token }: Hsm,
   length: number,
   make: (secret: Uint8Array) => NewObject,
 ): NewObject {
@@ -292,28 +292,23 @@ function fromRandom(
  * Generates a secret key.
  * @throws KeyspanError HsmAttributeRefused
  */
-export function generateSecret(
-  machine: Machine,
-  { spec, key }: HsmFields<'key-generate'>,
-): NewObject {
+export function generateSecret(hsm: Hsm, { spec, key }: HsmFields<'key-generate'>): NewObject {
   const { type, length } = spec;
   const { keyId } = key;
   if (type === 'aes') {
     const lengthBytes = AES_LENGTHS.find((one) => one === length);
     if (!lengthBytes) throw invalidSpec('An AES key must be 16, 24 or 32 bytes long');
     const kind = { class: 'secret-key', type, lengthBytes } as const;
-    return wrapNewKey(machine, generateAes(machine.token, lengthBytes), { kind, keyId });
+    return wrapNewKey(hsm, generateAes(hsm.token, lengthBytes), { kind, keyId });
   }
   if (type === 'des3') {
     if (length !== DES3_BYTES) throw invalidSpec('A triple DES key must be 24 bytes long');
-    return fromRandom(machine, length, (secret) => {
+    return fromRandom(hsm, length, (secret) => {
       setParity(secret);
-      return des3Key(machine, secret, keyId);
+      return des3Key(hsm, secret, keyId);
     });
   }
-  return fromRandom(machine, length, (secret) =>
-    sealedKey(machine, secret, { keyId, seed: false }),
-  );
+  return fromRandom(hsm, length, (secret) => sealedKey(hsm, secret, { keyId, seed: false }));
 }
 
 /** Sets the last bit of each byte of a DES key so that the byte has odd parity. */
@@ -334,7 +329,7 @@ export const SEED_BYTES = 32;
 
 /** Generates the private key of a pair. RSA can take seconds, so it runs in another thread. */
 export async function generatePrivate(
-  machine: Machine,
+  hsm: Hsm,
   { spec, privateKey }: HsmFields<'key-pair-generate'>,
   deadline: Deadline,
 ): Promise<NewObject> {
@@ -344,7 +339,7 @@ export async function generatePrivate(
     if (bits % RSA_BITS.step !== 0)
       throw invalidSpec('An RSA modulus must be a multiple of 256 bits');
     if (exponent % 2 === 0) throw invalidSpec('An RSA public exponent must be odd');
-    const { blob, spki, proof } = await machine.generateRsa({ bits, exponent, keyId }, deadline);
+    const { blob, spki, proof } = await hsm.generateRsa({ bits, exponent, keyId }, deadline);
     const kind = { class: 'private-key', type: 'rsa' } as const;
     const length = getKeyLength(kind, blob);
     return {
@@ -361,13 +356,13 @@ export async function generatePrivate(
   if (type !== 'ec') {
     if (!set || typeOfSet(set) !== type)
       throw invalidSpec(`A key of type ${type} requires a matching parameter set`);
-    return fromRandom(machine, seedBytes(set), (seed) => seedKey(machine, { set, seed }, keyId));
+    return fromRandom(hsm, seedBytes(set), (seed) => seedKey(hsm, { set, seed }, keyId));
   }
   if (!curve) throw invalidSpec('An EC key requires a curve');
   if (curve !== 'ed25519') {
-    const { handle, spki } = generateEc(machine.token, curve);
+    const { handle, spki } = generateEc(hsm.token, curve);
     const kind = { class: 'private-key', type: 'ec', curve } as const;
-    return wrapNewKey(machine, handle, { kind, keyId, spki });
+    return wrapNewKey(hsm, handle, { kind, keyId, spki });
   }
-  return fromRandom(machine, SEED_BYTES, (seed) => sealedKey(machine, seed, { keyId, seed: true }));
+  return fromRandom(hsm, SEED_BYTES, (seed) => sealedKey(hsm, seed, { keyId, seed: true }));
 }

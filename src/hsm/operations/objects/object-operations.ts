@@ -14,7 +14,7 @@ import {
 import { enforce, granted } from '../../authority/refusal.js';
 import { heldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { mask } from '../../state/masking.js';
 import { readContent, copyContent, objectFromContent, readPublic } from './object-content.js';
 import {
@@ -32,14 +32,14 @@ import type { KeyRecord } from '../../authority/records.js';
  * masked.
  */
 export function generateKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-generate'>,
 ): HsmResults['key-generate'] {
   const common: CreationOptions = fields;
   const as = { class: 'secret-key', local: true, common } as const;
-  const plan = planObject(machine, session, fields.key, as);
-  return finishObject(machine, session, fields.key, generateSecret(machine, fields), {
+  const plan = planObject(hsm, session, fields.key, as);
+  return finishObject(hsm, session, fields.key, generateSecret(hsm, fields), {
     plan,
     common,
   });
@@ -47,7 +47,7 @@ export function generateKey(
 
 /** Generates a key pair. Each key has its own record. */
 export async function generatePair(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-pair-generate'>,
   timeoutMs: number,
@@ -55,17 +55,16 @@ export async function generatePair(
   const common: CreationOptions = fields;
   const origin = { local: true, common };
   const { privateKey, publicKey: publicAttributes, spec } = fields;
-  enforce(checkFips(machine.fips, spec.curve ?? spec.type));
-  const secretPlan = planObject(machine, session, privateKey, { class: 'private-key', ...origin });
+  enforce(checkFips(hsm.fips, spec.curve ?? spec.type));
+  const secretPlan = planObject(hsm, session, privateKey, { class: 'private-key', ...origin });
   // approvals and shares apply only to the private key
   const { quorum: _, share: __, ...open } = common;
   const publicOrigin = { class: 'public-key', local: true, common: open } as const;
-  const publicPlan =
-    publicAttributes && planObject(machine, session, publicAttributes, publicOrigin);
-  const newObject = await generatePrivate(machine, fields, deadlineIn(timeoutMs));
+  const publicPlan = publicAttributes && planObject(hsm, session, publicAttributes, publicOrigin);
+  const newObject = await generatePrivate(hsm, fields, deadlineIn(timeoutMs));
   const { spki } = newObject;
   if (!spki) throw new KeyspanError('HsmDeviceError');
-  const secret = finishObject(machine, session, privateKey, newObject, {
+  const secret = finishObject(hsm, session, privateKey, newObject, {
     plan: secretPlan,
     common,
   });
@@ -74,13 +73,13 @@ export async function generatePair(
   const as = { plan: publicPlan, common: open };
   return {
     privateKey: secret,
-    publicKey: finishObject(machine, session, publicAttributes, publicHalf, as),
+    publicKey: finishObject(hsm, session, publicAttributes, publicHalf, as),
   };
 }
 
 /** Imports a public key. */
 export function importPublic(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-import'>,
 ): HsmResults['key-import'] {
@@ -90,20 +89,20 @@ export function importPublic(
   if (read.type !== type) {
     throw new KeyspanError('HsmDataInvalid', `the public key is not of type ${type}`);
   }
-  const plan = planObject(machine, session, key, { class: 'public-key', local: false, common });
+  const plan = planObject(hsm, session, key, { class: 'public-key', local: false, common });
   const publicHalf = publicKey(read.spki, { ...read, keyId: key.keyId });
-  return finishObject(machine, session, key, publicHalf, { plan, common });
+  return finishObject(hsm, session, key, publicHalf, { plan, common });
 }
 
 /** Turns a session key into a persistent cluster key with a new id. */
 export function keepSessionKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'key-keep'>,
 ): HsmResults['key-keep'] {
   const { fromId, keyId, stamp } = fields;
-  if (machine.hasKey(keyId)) throw new KeyspanError('HsmAlreadyExists');
-  const held = heldKey(machine, session, fromId);
+  if (hsm.hasKey(keyId)) throw new KeyspanError('HsmAlreadyExists');
+  const held = heldKey(hsm, session, fromId);
   const { record, sessionKey } = held;
   enforce(checkOwner(session, record, 'keep'));
   const { object } = record;
@@ -116,32 +115,32 @@ export function keepSessionKey(
     object: { ...object, flags: withFlag(object.flags, 'token', true) },
     ...(stamp !== undefined && { stamp }),
   };
-  const { proof, blob } = copyContent(machine, held, kept);
-  return { masked: mask(machine.masking, { ...kept, proof }, blob), proof };
+  const { proof, blob } = copyContent(hsm, held, kept);
+  return { masked: mask(hsm.masking, { ...kept, proof }, blob), proof };
 }
 
 /** Creates an object from given bytes. */
 export function createObject(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'object-create'>,
 ): HsmResults['object-create'] {
   const { key, content } = fields;
   const common: CreationOptions = { isSession: fields.isSession, stamp: fields.stamp };
-  const plan = planObject(machine, session, key, { class: content.kind, local: false, common });
-  const newObject = objectFromContent(machine, content, key.keyId);
-  return finishObject(machine, session, key, newObject, { plan, common });
+  const plan = planObject(hsm, session, key, { class: content.kind, local: false, common });
+  const newObject = objectFromContent(hsm, content, key.keyId);
+  return finishObject(hsm, session, key, newObject, { plan, common });
 }
 
 /** Copies an object. The copy belongs to the caller and is not shared. */
 export function copyObject(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'object-copy'>,
 ): HsmResults['object-copy'] {
   const { key, isSession = false, stamp } = fields;
-  if (machine.hasKey(key.keyId)) throw new KeyspanError('HsmAlreadyExists');
-  const held = heldKey(machine, session, fields.fromId);
+  if (hsm.hasKey(key.keyId)) throw new KeyspanError('HsmAlreadyExists');
+  const held = heldKey(hsm, session, fields.fromId);
   const { record } = held;
   enforce(checkOwner(session, record, 'copy'));
   const { object } = record;
@@ -151,18 +150,18 @@ export function copyObject(
   const extra = mergeExtra(undefined, key.extra ?? object.extra);
   enforce(checkExtraAttributes(extra.extra));
   // otherwise a copy could be used without the original's approvals
-  requireKeyApproval(machine, session, record, { service: 'key-management', approval: undefined });
+  requireKeyApproval(hsm, session, record, { service: 'key-management', approval: undefined });
   const { id, wrapTemplate, unwrapTemplate, public: spki } = object;
   const templates = {
     ...(wrapTemplate && { wrapTemplate }),
     ...(unwrapTemplate && { unwrapTemplate }),
   };
   const copyAttributes = { id, ...templates, ...key, ...extra };
-  const material = copyContent(machine, held, { ...record, id: key.keyId });
+  const material = copyContent(hsm, held, { ...record, id: key.keyId });
   const plan = { flags: copied.flags, sharedWith: [] };
   const common: CreationOptions = { isSession, stamp };
   return finishObject(
-    machine,
+    hsm,
     session,
     copyAttributes,
     { ...object, spki, ...material },
@@ -172,15 +171,15 @@ export function copyObject(
 
 /** The bytes of an object, if the caller may read them. */
 export function revealObject(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId, isExtraction }: HsmFields<'object-reveal'>,
 ): HsmResults['object-reveal'] {
-  const held = heldKey(machine, session, keyId);
+  const held = heldKey(hsm, session, keyId);
   const { record } = held;
   enforce(isExtraction ? checkExtraction(session, record) : checkReveal(session, record));
-  requireKeyApproval(machine, session, record, { service: 'key-management', approval: undefined });
-  return { value: readContent(machine, held) };
+  requireKeyApproval(hsm, session, record, { service: 'key-management', approval: undefined });
+  return { value: readContent(hsm, held) };
 }
 
 /**
@@ -188,24 +187,24 @@ export function revealObject(
  * ledger.
  */
 export function checkDestroyable(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId }: HsmFields<'key-destroyable'>,
 ): HsmResults['key-destroyable'] {
-  enforce(checkDelete(session, heldKey(machine, session, keyId).record));
+  enforce(checkDelete(session, heldKey(hsm, session, keyId).record));
   return {};
 }
 
 /** Deletes a session key. */
 export function deleteSessionKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { keyId }: HsmFields<'key-drop'>,
 ): HsmResults['key-drop'] {
-  const sessionKey = machine.sessionKeys.get(session.id, keyId);
+  const sessionKey = hsm.sessionKeys.get(session.id, keyId);
   if (!sessionKey) throw new KeyspanError('HsmKeyNotFound');
   enforce(checkDelete(session, sessionKey.record));
-  machine.sessionKeys.delete(session.id, keyId);
-  machine.hotSecrets.drop(keyId);
+  hsm.sessionKeys.delete(session.id, keyId);
+  hsm.hotSecrets.drop(keyId);
   return {};
 }

@@ -6,7 +6,7 @@ import type { Session } from '../../authority/authority.js';
 import { mayFind, getKeyObject } from '../../authority/key-authority.js';
 import { findHeld } from '../../state/held-keys.js';
 import { forEachRecord, toKeyInfo, type FoundKey } from './key-search.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import type { KeyRecord } from '../../authority/records.js';
 
 /**
@@ -14,7 +14,7 @@ import type { KeyRecord } from '../../authority/records.js';
  * objects.
  */
 export function findObjects(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { ids, after = '', limit }: HsmFields<'object-find'>,
 ): HsmResults['object-find'] {
@@ -25,21 +25,21 @@ export function findObjects(
     const object = getKeyObject(record);
     if (object && object.reference > after) found.push({ record, object });
   };
-  if (ids) visitByIds(machine, session, ids, visit);
-  else forEachRecord(machine, session, visit);
+  if (ids) visitByIds(hsm, session, ids, visit);
+  else forEachRecord(hsm, session, visit);
   found.sort((a, b) => (a.object.reference < b.object.reference ? -1 : 1));
   const objects = takePage(found, limit);
   return { objects, more: objects.length < found.length };
 }
 
 function visitByIds(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   ids: readonly HsmKeyId[],
   visit: (record: KeyRecord) => void,
 ): void {
   for (const id of new Set(ids)) {
-    const held = findHeld(machine, session, id);
+    const held = findHeld(hsm, session, id);
     if (held) visit(held.record);
   }
 }

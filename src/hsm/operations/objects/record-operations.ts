@@ -7,7 +7,7 @@ import { checkTransfer, checkChange } from '../../authority/key-authority.js';
 import type { Session } from '../../authority/authority.js';
 import { enforce, checkDeadline, granted } from '../../authority/refusal.js';
 import { updateRecord, heldKey } from '../../state/held-keys.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { mask, maskRecord, unmask, unmaskRecord } from '../../state/masking.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import { digestRecord, type KeyRecord } from '../../authority/records.js';
@@ -18,50 +18,50 @@ import { digestRecord, type KeyRecord } from '../../authority/records.js';
  * uncommitted record.
  */
 export function prepareRecord(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'record-prepare'>,
 ): HsmResults['record-prepare'] {
   const { change, stamp, approval } = fields;
-  const held = heldKey(machine, session, fields.keyId);
+  const held = heldKey(hsm, session, fields.keyId);
   const { record } = held;
   enforce(checkChange(session, record, change));
-  const { users } = machine;
+  const { users } = hsm;
   const changed = granted(changedRecord(session, record, change, { users, stamp }));
   // last, because it consumes the approval
-  requireKeyApproval(machine, session, record, { service: 'key-management', approval });
+  requireKeyApproval(hsm, session, record, { service: 'key-management', approval });
   // session keys exist only on this HSM, so they need no commit
-  if (held.sessionKey) updateRecord(machine, held, changed.record);
-  return authenticated(machine, changed.record);
+  if (held.sessionKey) updateRecord(hsm, held, changed.record);
+  return authenticated(hsm, changed.record);
 }
 
 /** Writes on the main thread, because changes are rare and must take effect before the response. */
 export async function applyRecord(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   fields: HsmFields<'record-apply'>,
   timeoutMs: number,
 ): Promise<HsmResults['record-apply']> {
   const deadline = deadlineIn(timeoutMs);
-  const record = unmaskRecord(machine.masking, fields.masked);
-  while (machine.installing.has(record.id)) await machine.installing.get(record.id);
+  const record = unmaskRecord(hsm.masking, fields.masked);
+  while (hsm.installing.has(record.id)) await hsm.installing.get(record.id);
   checkDeadline(deadline);
-  const held = heldKey(machine, undefined, record.id);
+  const held = heldKey(hsm, undefined, record.id);
   enforce(checkReplacement(held.record, record));
   const digest = digestRecord(record);
-  if (record.revision > held.record.revision) updateRecord(machine, held, record);
+  if (record.revision > held.record.revision) updateRecord(hsm, held, record);
   return { revision: record.revision, digest };
 }
 
 /** Returns this HSM's record of a key, to update a ledger that has an older one. */
 export function extractRecord(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'record-extract'>,
 ): HsmResults['record-extract'] {
-  const { record } = heldKey(machine, undefined, fields.keyId);
+  const { record } = heldKey(hsm, undefined, fields.keyId);
   enforce(checkTransfer(session, record));
-  return authenticated(machine, record);
+  return authenticated(hsm, record);
 }
 
 /**
@@ -69,20 +69,20 @@ export function extractRecord(
  * until it is committed.
  */
 export function renewKey(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { masked, revision, stamp }: HsmFields<'key-renew'>,
 ): HsmResults['key-renew'] {
-  const { object, record: earlier } = unmask(machine.masking, masked);
+  const { object, record: earlier } = unmask(hsm.masking, masked);
   enforce(checkTransfer(session, earlier));
   if (revision <= earlier.revision) throw new KeyspanError('HsmRecordStale');
   const record = { ...earlier, revision, ...(stamp !== undefined && { stamp }) };
-  const renewed = mask(machine.masking, record, object.blob);
-  return { masked: renewed, record: authenticated(machine, record) };
+  const renewed = mask(hsm.masking, record, object.blob);
+  return { masked: renewed, record: authenticated(hsm, record) };
 }
 
-const authenticated = (machine: Machine, record: KeyRecord): AuthenticatedRecord => ({
-  masked: maskRecord(machine.masking, record),
+const authenticated = (hsm: Hsm, record: KeyRecord): AuthenticatedRecord => ({
+  masked: maskRecord(hsm.masking, record),
   revision: record.revision,
   digest: digestRecord(record),
 });

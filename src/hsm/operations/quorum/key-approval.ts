@@ -1,7 +1,7 @@
 import { type ApprovalRequirement, verifyApproval } from '../../authority/approvals.js';
 import type { Session } from '../../authority/authority.js';
 import { auditApprovals } from '../../state/command-audit.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { quorumValues } from '../../state/policies.js';
 import type { KeyRecord } from '../../authority/records.js';
 import type { Approval } from '../../../protocol/hsm/user-schemas.js';
@@ -12,7 +12,7 @@ import type { Approval } from '../../../protocol/hsm/user-schemas.js';
  * @throws KeyspanError when approvals are missing or wrong
  */
 export function requireKeyApproval(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   record: KeyRecord,
   request: {
@@ -25,7 +25,7 @@ export function requireKeyApproval(
   const approvals = request.service === 'key-usage' ? object.use : object.manage;
   if (approvals < 2) return;
   const key = { reference: record.id, owner, sharedWith };
-  requireApproval(machine, session, { service: request.service, key, approvals }, request.approval);
+  requireApproval(hsm, session, { service: request.service, key, approvals }, request.approval);
 }
 
 /**
@@ -34,15 +34,15 @@ export function requireKeyApproval(
  * valid
  */
 export function requireApproval(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   requirement: ApprovalRequirement,
   approval: Approval | undefined,
 ): void {
   const needed =
-    'approvals' in requirement ? requirement.approvals : quorumValues(machine)[requirement.service];
+    'approvals' in requirement ? requirement.approvals : quorumValues(hsm)[requirement.service];
   if (needed <= 1) return;
-  const { token, signers } = verifyApproval(machine, session, { ...requirement, needed }, approval);
-  machine.tokens.consume(token);
-  auditApprovals(machine, session, signers);
+  const { token, signers } = verifyApproval(hsm, session, { ...requirement, needed }, approval);
+  hsm.tokens.consume(token);
+  auditApprovals(hsm, session, signers);
 }

@@ -8,7 +8,7 @@ import type { Session } from '../../authority/authority.js';
 import { maySee, getKeyObject } from '../../authority/key-authority.js';
 import { findHeld } from '../../state/held-keys.js';
 import { splitTokens } from '../../../protocol/hsm/quorum-token.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import {
   changePolicies,
   quorumValueError,
@@ -18,35 +18,35 @@ import {
 import { requireApproval } from './key-approval.js';
 
 /** Operations on quorum tokens, and on the policies that quorums protect. */
-export const listValues = (machine: Machine): HsmResults['quorum-values'] => quorumValues(machine);
+export const listValues = (hsm: Hsm): HsmResults['quorum-values'] => quorumValues(hsm);
 
 export function setValue(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { service, value, approval }: HsmFields<'quorum-set'>,
 ): HsmResults['quorum-set'] {
-  const values = quorumValues(machine);
-  const admins = [...machine.users.values()].filter(({ role }) => role === 'admin').length;
+  const values = quorumValues(hsm);
+  const admins = [...hsm.users.values()].filter(({ role }) => role === 'admin').length;
   const message = quorumValueError(values, service, value, admins);
   if (message !== undefined) throw new KeyspanError('HsmQuorumValueRefused', message);
-  requireApproval(machine, session, { service: 'quorum' }, approval);
-  changePolicies(machine, { quorum: { ...values, [service]: value } });
+  requireApproval(hsm, session, { service: 'quorum' }, approval);
+  changePolicies(hsm, { quorum: { ...values, [service]: value } });
   return {};
 }
 
-export const readMtls = (machine: Machine): MtlsPolicy => readPolicies(machine).mtls;
+export const readMtls = (hsm: Hsm): MtlsPolicy => readPolicies(hsm).mtls;
 
 /** Builds the handler of a change to mutual TLS, which the quorum service `cluster` protects. */
 export const changeMtls =
   <Fields extends { readonly approval?: Approval | undefined }>(
     decide: (policy: MtlsPolicy, fields: Fields, session: Session) => MtlsDecision,
   ) =>
-  (machine: Machine, session: Session, fields: Fields): MtlsChange => {
-    const before = readMtls(machine);
+  (hsm: Hsm, session: Session, fields: Fields): MtlsChange => {
+    const before = readMtls(hsm);
     const mtls = decide(before, fields, session);
     if ('refuse' in mtls) throw new KeyspanError(mtls.refuse, mtls.message);
-    requireApproval(machine, session, { service: 'cluster' }, fields.approval);
-    if (mtls !== before) changePolicies(machine, { mtls });
+    requireApproval(hsm, session, { service: 'cluster' }, fields.approval);
+    if (mtls !== before) changePolicies(hsm, { mtls });
     return { isChanged: mtls !== before };
   };
 
@@ -57,7 +57,7 @@ const SERVICES_BY_ROLE: Readonly<Partial<Record<HsmRole, ReadonlySet<string>>>> 
 };
 
 export function createToken(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { service, key }: HsmFields<'token-create'>,
 ): HsmResults['token-create'] {
@@ -72,36 +72,36 @@ export function createToken(
       'key-usage and key-management tokens require a key, and other tokens must not have one',
     );
   }
-  if (key !== undefined && !canSeeKey(machine, session, key)) {
+  if (key !== undefined && !canSeeKey(hsm, session, key)) {
     throw new KeyspanError('HsmKeyNotFound');
   }
-  return { token: machine.tokens.issue(session, service, key) };
+  return { token: hsm.tokens.issue(session, service, key) };
 }
 
-function canSeeKey(machine: Machine, session: Session, key: string): boolean {
-  const held = isHsmKeyId(key) ? findHeld(machine, session, key) : undefined;
+function canSeeKey(hsm: Hsm, session: Session, key: string): boolean {
+  const held = isHsmKeyId(key) ? findHeld(hsm, session, key) : undefined;
   return held !== undefined && maySee(session, held.record);
 }
 
-export function listTokens(machine: Machine): HsmResults['token-list'] {
-  const tokens = machine.tokens.list().map(({ username, service, key, expiresInMs }) => ({
+export function listTokens(hsm: Hsm): HsmResults['token-list'] {
+  const tokens = hsm.tokens.list().map(({ username, service, key, expiresInMs }) => ({
     username,
     service,
     expiresInMs,
-    ...(key !== undefined && { key: findKeyReference(machine, key) }),
+    ...(key !== undefined && { key: findKeyReference(hsm, key) }),
   }));
-  return { tokens, values: quorumValues(machine) };
+  return { tokens, values: quorumValues(hsm) };
 }
 
 /** A key's reference, or its id if the key no longer exists. */
-function findKeyReference(machine: Machine, key: string): string {
-  const held = isHsmKeyId(key) ? findHeld(machine, undefined, key) : undefined;
+function findKeyReference(hsm: Hsm, key: string): string {
+  const held = isHsmKeyId(key) ? findHeld(hsm, undefined, key) : undefined;
   return (held && getKeyObject(held.record)?.reference) ?? key;
 }
 
 /** Deletes the caller's tokens. Admins may delete those of all users. */
 export function deleteTokens(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   { scope, among }: HsmFields<'token-delete'>,
 ): HsmResults['token-delete'] {
@@ -109,6 +109,6 @@ export function deleteTokens(
     throw new KeyspanError('HsmRoleRefused', 'only an admin may delete the tokens of others');
   }
   const some = among && (splitTokens(among) ?? []);
-  machine.tokens.delete(scope === 'all' ? undefined : session.username, some);
+  hsm.tokens.delete(scope === 'all' ? undefined : session.username, some);
   return {};
 }

@@ -5,45 +5,45 @@ import { checkPasswordChange, type Session } from '../../authority/authority.js'
 import { enforce } from '../../authority/refusal.js';
 import { requireApproval } from '../quorum/key-approval.js';
 import { requireActive, setPassword } from './user-operations.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { withKey, type UserRecord } from '../../authority/records.js';
 import { verifyPossession, readUserKey } from '../../authority/user-factors.js';
 
 /** Anybody may request a challenge for any user: it is useless without the user's key. */
 export function challenge(
-  machine: Machine,
+  hsm: Hsm,
   { username }: HsmFields<'mfa-challenge'>,
 ): HsmResults['mfa-challenge'] {
-  return { token: machine.tokens.challenge(username.toLowerCase()) };
+  return { token: hsm.tokens.challenge(username.toLowerCase()) };
 }
 
 /** Registers or removes a second factor. Admins may do it for other users. */
 export async function changeMfa(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'user-change-mfa'>,
 ): Promise<HsmResults['user-change-mfa']> {
-  const user = machine.user(fields.username);
+  const user = hsm.user(fields.username);
   enforce(checkPasswordChange(session, user, fields.role));
   if (!user) throw new KeyspanError('HsmUserNotFound');
   const { approval, password, changeQuorum = false, proof } = fields;
   const publicKey = fields.publicKey && readUserKey(fields.publicKey);
   // checked before tokens are consumed, and again when the user is changed
   requireSameKey(user, publicKey, changeQuorum);
-  const proven = publicKey && verifyPossession(machine.tokens, session, publicKey, proof);
-  if (session.role === 'admin') requireApproval(machine, session, { service: 'user' }, approval);
-  if (proven) machine.tokens.consume(proven);
+  const proven = publicKey && verifyPossession(hsm.tokens, session, publicKey, proof);
+  if (session.role === 'admin') requireApproval(hsm, session, { service: 'user' }, approval);
+  if (proven) hsm.tokens.consume(proven);
   const changed = (now: UserRecord): UserRecord => {
-    requireActive(machine, session);
+    requireActive(hsm, session);
     requireSameKey(now, publicKey, changeQuorum);
     const approves = changeQuorum ? publicKey !== undefined : now.quorum === true;
     const key = publicKey ?? now.publicKey;
     return withKey(now, { publicKey: key, mfa: publicKey !== undefined, quorum: approves });
   };
-  if (password !== undefined) await setPassword(machine, user, { password }, changed);
-  else machine.putUser(changed({ ...user, revision: user.revision + 1 }));
+  if (password !== undefined) await setPassword(hsm, user, { password }, changed);
+  else hsm.putUser(changed({ ...user, revision: user.revision + 1 }));
   // older logins used the old factor
-  machine.closeUserSessions(user.username, session.id);
+  hsm.closeUserSessions(user.username, session.id);
   return {};
 }
 
@@ -66,11 +66,11 @@ function requireSameKey(
 
 /** Registers the caller's key for approvals. */
 export function changeQuorum(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'user-change-quorum'>,
 ): HsmResults['user-change-quorum'] {
-  const user = machine.user(session.username);
+  const user = hsm.user(session.username);
   const { role } = user ?? {};
   if (!user || (role !== 'admin' && role !== 'crypto-user')) {
     throw new KeyspanError('HsmUserNotFound');
@@ -82,8 +82,8 @@ export function changeQuorum(
       'The user has a different key registered for MFA. Use that key, or change the second factor';
     throw new KeyspanError('HsmFactorRefused', message);
   }
-  machine.tokens.consume(verifyPossession(machine.tokens, session, publicKey, fields.proof));
+  hsm.tokens.consume(verifyPossession(hsm.tokens, session, publicKey, fields.proof));
   const changed = { ...user, revision: user.revision + 1 };
-  machine.putUser(withKey(changed, { publicKey, mfa: user.mfa === true, quorum: true }));
+  hsm.putUser(withKey(changed, { publicKey, mfa: user.mfa === true, quorum: true }));
   return { username: user.username, role };
 }

@@ -23,7 +23,7 @@ import {
 } from '../../../token/cryptography/identity.js';
 import type { Session } from '../../authority/authority.js';
 import { newUser } from './user-operations.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { witnessMasking } from '../../state/masking.js';
 import { changePolicies } from '../../state/policies.js';
 import { openUsers, sealUsers, replaceUsers } from './user-table.js';
@@ -33,8 +33,8 @@ import { openUsers, sealUsers, replaceUsers } from './user-table.js';
  * them from a member, which verifies their certificates (src/hsm/DESIGN.md, "Masking"). The last
  * step writes the `member` record; until then the phase stays `new`.
  */
-export function identity(machine: Machine): HsmResults['identity'] {
-  const { token } = machine;
+export function identity(hsm: Hsm): HsmResults['identity'] {
+  const { token } = hsm;
   const found = findIdentity(token);
   if (found && hasWorkingIdentity(token)) return { publicKey: found.publicKey };
   if (found) destroyObject(token, found.handle);
@@ -42,73 +42,68 @@ export function identity(machine: Machine): HsmResults['identity'] {
   return { publicKey };
 }
 
-function storeMembership(machine: Machine, root: string, certificates: readonly string[]): void {
-  const { metadata } = machine.member;
-  metadata.put('masking', witnessMasking(machine.masking));
+function storeMembership(hsm: Hsm, root: string, certificates: readonly string[]): void {
+  const { metadata } = hsm.member;
+  metadata.put('masking', witnessMasking(hsm.masking));
   metadata.put('root', Buffer.from(root));
   metadata.put('certificates', encodeCbor(certificates));
-  metadata.put('member', encodeCbor(machine.identity.hsm));
-  machine.watchFiles();
+  metadata.put('member', encodeCbor(hsm.identity.hsm));
+  hsm.watchFiles();
 }
 
-export async function found(
-  machine: Machine,
-  fields: HsmFields<'found'>,
-): Promise<HsmResults['found']> {
-  const { soPin, userPin } = machine.identity;
-  const appUser = await newUser(machine, { ...fields.appUser, role: 'appliance-user' });
-  const admin = await newUser(machine, { ...fields.admin, role: 'unactivated-admin' });
+export async function found(hsm: Hsm, fields: HsmFields<'found'>): Promise<HsmResults['found']> {
+  const { soPin, userPin } = hsm.identity;
+  const appUser = await newUser(hsm, { ...fields.appUser, role: 'appliance-user' });
+  const admin = await newUser(hsm, { ...fields.admin, role: 'unactivated-admin' });
   // a concurrent request may have made it a member
-  if (machine.phase !== 'new') throw new KeyspanError('HsmPhase');
+  if (hsm.phase !== 'new') throw new KeyspanError('HsmPhase');
   // reuse the keys of an interrupted attempt, so that there is only one set
-  const existing = findMaskingKeys(machine.token);
+  const existing = findMaskingKeys(hsm.token);
   if (existing && existing.id !== fields.maskingKeyId) throw new KeyspanError('HsmPhase');
   // every member has one
-  identity(machine);
-  machine.loadMember(
-    existing ?? createMaskingKeys(machine.token, { soPin, userPin }, fields.maskingKeyId),
-  );
-  machine.putUser(appUser);
-  machine.putUser(admin);
+  identity(hsm);
+  hsm.loadMember(existing ?? createMaskingKeys(hsm.token, { soPin, userPin }, fields.maskingKeyId));
+  hsm.putUser(appUser);
+  hsm.putUser(admin);
   // without this record, a repair would take a missed change to the policies for a lost one
-  changePolicies(machine, {});
-  storeMembership(machine, fields.root, fields.certificates);
+  changePolicies(hsm, {});
+  storeMembership(hsm, fields.root, fields.certificates);
   return {};
 }
 
 /** Generates a temporary join key, and signs it with the identity key. */
-export function joinOffer(machine: Machine): HsmResults['join-offer'] {
-  const { hsm, cluster } = machine.identity;
-  const offer = asOfficer(machine, () => {
+export function joinOffer(hsm: Hsm): HsmResults['join-offer'] {
+  const { hsm: id, cluster } = hsm.identity;
+  const offer = asOfficer(hsm, () => {
     // only one offer can be open at a time
-    if (machine.joinKey) abandonJoin(machine.token, machine.joinKey);
-    machine.joinKey = undefined;
-    return beginJoin(machine.token, machine.identity.soPin);
+    if (hsm.joinKey) abandonJoin(hsm.token, hsm.joinKey);
+    hsm.joinKey = undefined;
+    return beginJoin(hsm.token, hsm.identity.soPin);
   });
-  machine.joinKey = offer;
+  hsm.joinKey = offer;
   // signing needs the user's login because the identity key is private; the join key survives the
   // change of login
-  const transcript = joinTranscript(cluster, hsm, offer.publicKey);
-  return { publicKey: offer.publicKey, signature: signAsIdentity(machine.token, transcript) };
+  const transcript = joinTranscript(cluster, id, offer.publicKey);
+  return { publicKey: offer.publicKey, signature: signAsIdentity(hsm.token, transcript) };
 }
 
 /** Runs `work` as the security officer, then logs the user back in, even after an error. */
-function asOfficer<T>(machine: Machine, work: () => T): T {
-  const { soPin, userPin } = machine.identity;
-  machine.token.loginOfficer(soPin);
+function asOfficer<T>(hsm: Hsm, work: () => T): T {
+  const { soPin, userPin } = hsm.identity;
+  hsm.token.loginOfficer(soPin);
   try {
     return work();
   } finally {
-    machine.token.loginUser(userPin);
+    hsm.token.loginUser(userPin);
   }
 }
 
-export function join(machine: Machine, fields: HsmFields<'join'>): HsmResults['join'] {
-  machine.loadMember(receiveMaskingKeys(machine, fields));
-  return completeJoin(machine, fields, () => {
-    const table = openUsers(machine, fields.users);
-    replaceUsers(machine, table);
-    machine.raiseEpoch(table.epoch);
+export function join(hsm: Hsm, fields: HsmFields<'join'>): HsmResults['join'] {
+  hsm.loadMember(receiveMaskingKeys(hsm, fields));
+  return completeJoin(hsm, fields, () => {
+    const table = openUsers(hsm, fields.users);
+    replaceUsers(hsm, table);
+    hsm.raiseEpoch(table.epoch);
   });
 }
 
@@ -117,51 +112,50 @@ export function join(machine: Machine, fields: HsmFields<'join'>): HsmResults['j
  * restores those that it has lost afterwards.
  * @throws KeyspanError HsmDeviceError when it needs a handover from another HSM
  */
-export function rejoin(machine: Machine, fields: HsmFields<'rejoin'>): HsmResults['rejoin'] {
+export function rejoin(hsm: Hsm, fields: HsmFields<'rejoin'>): HsmResults['rejoin'] {
   const { wrapped, maskingKeyId, unverified, users } = fields;
   const masking = wrapped
-    ? receiveMaskingKeys(machine, { wrapped, maskingKeyId })
-    : findMaskingKeys(machine.token);
+    ? receiveMaskingKeys(hsm, { wrapped, maskingKeyId })
+    : findMaskingKeys(hsm.token);
   const damaged = new KeyspanError('HsmDeviceError', 'its masking keys are lost or damaged');
   if (masking?.id !== maskingKeyId) throw damaged;
-  machine.loadMember(masking);
-  return completeJoin(machine, fields, () => {
-    const isTrusted =
-      wrapped !== undefined || (unverified && !machine.member.metadata.get('masking'));
-    if (!isTrusted && !machine.hasSoundMasking()) throw damaged;
-    const table = users && openUsers(machine, users);
-    if (table) machine.raiseEpoch(table.epoch);
-    if (machine.hasApplianceUser) return;
+  hsm.loadMember(masking);
+  return completeJoin(hsm, fields, () => {
+    const isTrusted = wrapped !== undefined || (unverified && !hsm.member.metadata.get('masking'));
+    if (!isTrusted && !hsm.hasSoundMasking()) throw damaged;
+    const table = users && openUsers(hsm, users);
+    if (table) hsm.raiseEpoch(table.epoch);
+    if (hsm.hasApplianceUser) return;
     const user = table?.users.find(({ role }) => role === 'appliance-user');
     if (!user) throw new KeyspanError('HsmDeviceError', 'its appliance user is lost');
-    machine.putUser(user);
+    hsm.putUser(user);
   });
 }
 
 function receiveMaskingKeys(
-  machine: Machine,
+  hsm: Hsm,
   { wrapped, maskingKeyId }: Pick<HsmFields<'join'>, 'wrapped' | 'maskingKeyId'>,
 ): MaskingKeys {
-  const offer = machine.joinKey;
+  const offer = hsm.joinKey;
   if (!offer) throw new KeyspanError('HsmPhase', 'join needs a join-offer first');
-  machine.joinKey = undefined;
+  hsm.joinKey = undefined;
   // damaged ones, or those of an interrupted attempt
-  destroyMaskingKeys(machine.token);
-  const { userPin } = machine.identity;
-  return asOfficer(machine, () => finishJoin(machine.token, offer, wrapped, userPin, maskingKeyId));
+  destroyMaskingKeys(hsm.token);
+  const { userPin } = hsm.identity;
+  return asOfficer(hsm, () => finishJoin(hsm.token, offer, wrapped, userPin, maskingKeyId));
 }
 
 /** Stores the membership after `prepare`. After an error the phase is `new` again. */
 function completeJoin(
-  machine: Machine,
+  hsm: Hsm,
   { root, certificates }: Pick<HsmFields<'join'>, 'root' | 'certificates'>,
   prepare: () => void,
 ): Record<string, never> {
   try {
     prepare();
-    storeMembership(machine, root, certificates);
+    storeMembership(hsm, root, certificates);
   } catch (error) {
-    machine.unloadMember();
+    hsm.unloadMember();
     throw error;
   }
   return {};
@@ -169,14 +163,14 @@ function completeJoin(
 
 /** Wraps the masking keys for a joining HSM, if its certificate chain ends at this HSM's root. */
 export function handover(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   fields: HsmFields<'handover'>,
 ): HsmResults['handover'] {
-  const root = machine.member.metadata.get('root');
+  const root = hsm.member.metadata.get('root');
   if (!root) throw new KeyspanError('HsmPhase');
   const joiner = checkChain(fields.certificates, Buffer.from(root).toString('utf8'));
-  const { cluster } = machine.identity;
+  const { cluster } = hsm.identity;
   if (!joiner.subject.split('\n').includes(`CN=${fields.hsm}`)) {
     throw new KeyspanError('HsmBadRecord', 'the certificate belongs to a different HSM');
   }
@@ -184,33 +178,33 @@ export function handover(
   if (!isSignatureValid(joiner, transcript, fields.signature)) {
     throw new KeyspanError('HsmBadRecord', 'the joining HSM did not sign its key');
   }
-  return newHandover(machine, fields.publicKey);
+  return newHandover(hsm, fields.publicKey);
 }
 
 /** Wraps the masking keys for a backup key, if its certificate chain ends at this HSM's root. */
 export function backup(
-  machine: Machine,
+  hsm: Hsm,
   _session: Session,
   { certificates }: HsmFields<'backup'>,
 ): HsmResults['backup'] {
-  const root = machine.member.metadata.get('root');
+  const root = hsm.member.metadata.get('root');
   if (!root) throw new KeyspanError('HsmPhase');
   const { subject, publicKey } = checkChain(certificates, Buffer.from(root).toString('utf8'));
   if (!subject.split('\n').includes(`CN=${BACKUP_KEY_NAME}`)) {
     throw new KeyspanError('HsmBadRecord', 'the certificate is not for a backup key');
   }
-  return newHandover(machine, publicKey.export({ type: 'spki', format: 'der' }));
+  return newHandover(hsm, publicKey.export({ type: 'spki', format: 'der' }));
 }
 
-function newHandover(machine: Machine, publicKey: Uint8Array): MaskingHandover {
-  if (!machine.hasSoundMasking()) {
+function newHandover(hsm: Hsm, publicKey: Uint8Array): MaskingHandover {
+  if (!hsm.hasSoundMasking()) {
     throw new KeyspanError('HsmDeviceError', 'the masking keys on this token are damaged');
   }
-  const { masking } = machine.masking;
+  const { masking } = hsm.masking;
   return {
     maskingKeyId: masking.id,
-    wrapped: wrapForJoiner(machine.token, masking, publicKey),
-    users: sealUsers(machine),
+    wrapped: wrapForJoiner(hsm.token, masking, publicKey),
+    users: sealUsers(hsm),
   };
 }
 

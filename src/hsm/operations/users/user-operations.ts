@@ -11,7 +11,7 @@ import {
   checkUserDeletion,
   type Session,
 } from '../../authority/authority.js';
-import type { Machine } from '../../state/machine.js';
+import type { Hsm } from '../../state/hsm.js';
 import { requireApproval } from '../quorum/key-approval.js';
 import { noteDeletion } from './user-table.js';
 import { withKey, withVersion, type UserRecord } from '../../authority/records.js';
@@ -23,8 +23,8 @@ import { granted, enforce } from '../../authority/refusal.js';
  * was paused, an old request must not undo newer changes.
  * @throws KeyspanError HsmNotLoggedIn
  */
-export function requireActive(machine: Machine, { id }: Session): void {
-  if (!machine.session(id)) throw new KeyspanError('HsmNotLoggedIn');
+export function requireActive(hsm: Hsm, { id }: Session): void {
+  if (!hsm.session(id)) throw new KeyspanError('HsmNotLoggedIn');
 }
 
 /**
@@ -32,25 +32,25 @@ export function requireActive(machine: Machine, { id }: Session): void {
  * the password before the first ones lock the user.
  */
 export function login(
-  machine: Machine,
+  hsm: Hsm,
   fields: HsmFields<'login'>,
   timeoutMs: number,
 ): Promise<HsmResults['login']> {
   const name = fields.username.toLowerCase();
   const deadline = deadlineIn(timeoutMs);
-  return machine.logins.run(name, () => performLogin(machine, fields, deadline));
+  return hsm.logins.run(name, () => performLogin(hsm, fields, deadline));
 }
 
 async function performLogin(
-  machine: Machine,
+  hsm: Hsm,
   fields: HsmFields<'login'>,
   deadline: Deadline,
 ): Promise<HsmResults['login']> {
-  const start = granted(beginLogin(machine.user(fields.username)));
+  const start = granted(beginLogin(hsm.user(fields.username)));
   requireFactor(start.verify, fields);
-  const matches = await machine.passwords.matches(start.verify, fields.password, deadline);
+  const matches = await hsm.passwords.matches(start.verify, fields.password, deadline);
   // the record may have changed during the hashing
-  const user = start.verify && (machine.user(fields.username) ?? null);
+  const user = start.verify && (hsm.user(fields.username) ?? null);
   if (user?.locked === true) throw new KeyspanError('HsmUserLocked');
   // the password was changed meanwhile, so this does not count as a failed login
   if (user && start.verify && !equalConstantTime(user.salt, start.verify.salt)) {
@@ -58,12 +58,12 @@ async function performLogin(
   }
   requireFactor(user, fields);
   if (fields.isRepeated && !matches) throw new KeyspanError('HsmCredentialsRefused');
-  const proves = isFactorValid(machine.tokens, user, fields.mfa);
+  const proves = isFactorValid(hsm.tokens, user, fields.mfa);
   const outcome = endLogin(user, matches && proves);
-  if (outcome.persist) machine.putUser(outcome.persist);
+  if (outcome.persist) hsm.putUser(outcome.persist);
   if (outcome.refuse || !user) throw new KeyspanError(outcome.refuse ?? 'HsmCredentialsRefused');
-  if (user.mfa && fields.mfa) machine.tokens.consumeChallenge(fields.mfa.token);
-  const session = machine.openSession({
+  if (user.mfa && fields.mfa) hsm.tokens.consumeChallenge(fields.mfa.token);
+  const session = hsm.openSession({
     username: user.username,
     role: user.role,
     ...(fields.isKms && { isKms: true }),
@@ -76,13 +76,13 @@ function requireFactor(user: UserRecord | null, { mfa }: HsmFields<'login'>): vo
   if (user?.mfa && !mfa) throw new KeyspanError('HsmMfaRequired');
 }
 
-export function logout(machine: Machine, session: Session): Record<string, never> {
-  machine.closeSession(session.id);
+export function logout(hsm: Hsm, session: Session): Record<string, never> {
+  hsm.closeSession(session.id);
   return {};
 }
 
 export async function newUser(
-  machine: Machine,
+  hsm: Hsm,
   user: {
     username: string;
     role: UserRecord['role'];
@@ -93,7 +93,7 @@ export async function newUser(
   const { role } = user;
   const username = user.username.toLowerCase();
   const random = user.random ? ({ random: true } as const) : {};
-  const hashed = await machine.passwords.hash(user.password, { username, role, ...random });
+  const hashed = await hsm.passwords.hash(user.password, { username, role, ...random });
   const state = { revision: 1, failures: 0, locked: false };
   return withVersion({ username, role, ...hashed, ...random, ...state });
 }
@@ -106,48 +106,48 @@ interface NewPassword {
 
 /** @param change further changes, applied to the current record after the hashing */
 export async function setPassword(
-  machine: Machine,
+  hsm: Hsm,
   user: UserRecord,
   { password, random }: NewPassword,
   change: (user: UserRecord) => UserRecord = (now) => now,
 ): Promise<void> {
   const { username, role: owner } = user;
   const kind = random ? ({ random: true } as const) : {};
-  const hashed = await machine.passwords.hash(password, { username, role: owner, ...kind });
-  const known = machine.user(user.username);
+  const hashed = await hsm.passwords.hash(password, { username, role: owner, ...kind });
+  const known = hsm.user(user.username);
   // the user was deleted, replaced or activated during the hashing
   if (!known || known.role !== user.role) throw new KeyspanError('HsmUserNotFound');
   const { random: _random, cost: _cost, ...now } = known;
   const role = now.role === 'unactivated-admin' ? 'admin' : now.role;
   const revision = now.revision + 1;
-  machine.putUser(
+  hsm.putUser(
     change(withVersion({ ...now, ...kind, ...hashed, role, revision, failures: 0, locked: false })),
   );
 }
 
 /** Turns the unactivated admin into an admin with a new password. */
 export async function activate(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'activate'>,
 ): Promise<Record<string, never>> {
-  const user = machine.user(session.username);
+  const user = hsm.user(session.username);
   if (!user) throw new KeyspanError('HsmUserNotFound');
-  await setPassword(machine, user, fields, (now) => {
-    requireActive(machine, session);
+  await setPassword(hsm, user, fields, (now) => {
+    requireActive(hsm, session);
     return now;
   });
-  machine.closeUserSessions(user.username);
+  hsm.closeUserSessions(user.username);
   return {};
 }
 
-export function listLogins(machine: Machine): HsmResults['login-list'] {
-  const others = [...machine.sessions].filter(({ isKms }) => !isKms);
+export function listLogins(hsm: Hsm): HsmResults['login-list'] {
+  const others = [...hsm.sessions].filter(({ isKms }) => !isKms);
   return { usernames: [...new Set(others.map(({ username }) => username))] };
 }
 
-export function listUsers(machine: Machine): HsmResults['user-list'] {
-  const users = [...machine.users.values()].map(
+export function listUsers(hsm: Hsm): HsmResults['user-list'] {
+  const users = [...hsm.users.values()].map(
     ({ username, role, locked, mfa, quorum, publicKey }) => ({
       username,
       role,
@@ -165,66 +165,66 @@ export function listUsers(machine: Machine): HsmResults['user-list'] {
  * same order, even if the hashing finishes in a different order.
  */
 export async function createUser(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'user-create'>,
 ): Promise<Record<string, never>> {
   const name = fields.username.toLowerCase();
-  enforce(checkUserCreation(machine.users, name, machine.pendingUsers));
-  requireApproval(machine, session, { service: 'user' }, fields.approval);
-  machine.pendingUsers.add(name);
+  enforce(checkUserCreation(hsm.users, name, hsm.pendingUsers));
+  requireApproval(hsm, session, { service: 'user' }, fields.approval);
+  hsm.pendingUsers.add(name);
   try {
-    const user = await newUser(machine, fields);
-    requireActive(machine, session);
+    const user = await newUser(hsm, fields);
+    requireActive(hsm, session);
     // a user may have been copied from another cluster meanwhile
-    enforce(checkUserCreation(machine.users, name));
-    machine.putUser(user);
+    enforce(checkUserCreation(hsm.users, name));
+    hsm.putUser(user);
   } finally {
-    machine.pendingUsers.delete(name);
+    hsm.pendingUsers.delete(name);
   }
   return {};
 }
 
 export function deleteUser(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'user-delete'>,
 ): Record<string, never> {
-  const user = machine.user(fields.username);
+  const user = hsm.user(fields.username);
   enforce(checkUserDeletion(session, user, fields.role));
   if (!user) return {};
   // if the HSMs disagree about a user's role, the keys belong to the crypto-user
   if (user.role === 'crypto-user') {
-    enforce(checkOwnsNoKeys(user, machine.countKeysOf(user.username)));
+    enforce(checkOwnsNoKeys(user, hsm.countKeysOf(user.username)));
   }
-  requireApproval(machine, session, { service: 'user' }, fields.approval);
-  noteDeletion(machine, user.username);
-  machine.deleteUser(user.username);
+  requireApproval(hsm, session, { service: 'user' }, fields.approval);
+  noteDeletion(hsm, user.username);
+  hsm.deleteUser(user.username);
   return {};
 }
 
 export async function changePassword(
-  machine: Machine,
+  hsm: Hsm,
   session: Session,
   fields: HsmFields<'user-change-password'>,
 ): Promise<Record<string, never>> {
-  const user = machine.user(fields.username);
+  const user = hsm.user(fields.username);
   enforce(checkPasswordChange(session, user, fields.role));
   if (!user) throw new KeyspanError('HsmUserNotFound');
   const { approval, deregisterMfa = false, deregisterQuorum = false } = fields;
   const isOwn = user.username === session.username;
   // admins need no approval to change their own password, but do to deregister their keys
   if (session.role === 'admin' && (!isOwn || deregisterMfa || deregisterQuorum)) {
-    requireApproval(machine, session, { service: 'user' }, approval);
+    requireApproval(hsm, session, { service: 'user' }, approval);
   }
-  await setPassword(machine, user, { password: fields.password }, (now) => {
-    requireActive(machine, session);
+  await setPassword(hsm, user, { password: fields.password }, (now) => {
+    requireActive(hsm, session);
     return withKey(now, {
       publicKey: now.publicKey,
       mfa: now.mfa === true && !deregisterMfa,
       quorum: now.quorum === true && !deregisterQuorum,
     });
   });
-  machine.closeUserSessions(user.username, fields.onBehalfOf ?? session.id);
+  hsm.closeUserSessions(user.username, fields.onBehalfOf ?? session.id);
   return {};
 }

@@ -14,11 +14,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { CKM } from '../../../../src/core/pkcs11.js';
-import { MachineFixture, initialPassword } from '../../../support/hsm/hsm-machine.js';
+import { InProcessHsm, initialPassword } from '../../../support/hsm/in-process-hsm.js';
 import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 import { refusedWith } from '../../../support/refusal.js';
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 const rsa = rsaPair();
 const ec = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const pkcs8 = { format: 'der', type: 'pkcs8' } as const;
@@ -26,7 +26,7 @@ const spki = { format: 'der', type: 'spki' } as const;
 const AES = randomBytes(32);
 const ids: Record<string, HsmKeyId> = {};
 
-const as: MachineFixture['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
+const as: InProcessHsm['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
 
 let count = 0;
 const USES = ['encrypt', 'decrypt', 'sign', 'verify', 'derive', 'extractable', 'modifiable'];
@@ -46,7 +46,7 @@ async function create(content: object, uses: readonly string[], more = {}): Prom
 }
 
 beforeAll(async () => {
-  fixture = await MachineFixture.active();
+  fixture = await InProcessHsm.active();
   const privateUses = ['sign', 'decrypt', 'derive', 'private', 'modifiable'];
   const publicUses = ['verify', 'encrypt', 'modifiable'];
   const priv = (key: typeof rsa): object => ({
@@ -419,7 +419,7 @@ describe('a stream', () => {
     for (let i = 0; i < LIMITS.p11_streams_max; i += 1) await open(digest, 'later');
     expect(await refusedWith(open(digest, 'later'))).toBe('HsmBusy');
     await fixture.ask('logout', {}, { session });
-    expect(fixture.machine.streams.size).toBe(0);
+    expect(fixture.device.streams.size).toBe(0);
     const mac = { purpose: 'sign', mechanism: { type: CKM.AES_CMAC }, keyId: ids['aes'] };
     const macs: number[] = [];
     for (let i = 0; i < LIMITS.p11_mac_streams_max; i += 1) macs.push(await open(mac));

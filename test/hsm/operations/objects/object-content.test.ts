@@ -14,17 +14,17 @@ import { newHsmKeyId, type HsmKeyId } from '../../../../src/core/ids.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { KeyInfo } from '../../../../src/protocol/hsm/key-frames.js';
 import { hasFlag, type FlagName } from '../../../../src/protocol/hsm/objects.js';
-import { MachineFixture } from '../../../support/hsm/hsm-machine.js';
+import { InProcessHsm } from '../../../support/hsm/in-process-hsm.js';
 import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 import { refusedWith, refused } from '../../../support/refusal.js';
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 beforeAll(async () => {
-  fixture = await MachineFixture.active();
+  fixture = await InProcessHsm.active();
 });
 afterAll(() => fixture[Symbol.dispose]());
 
-const as: MachineFixture['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
+const as: InProcessHsm['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
 
 interface Making {
   readonly keyId: HsmKeyId;

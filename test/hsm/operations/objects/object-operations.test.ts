@@ -14,17 +14,21 @@ import { SessionKeys } from '../../../../src/hsm/state/session-keys.js';
 import type { CreatedKey } from '../../../../src/protocol/hsm/key-frames.js';
 import { HSM_ROLES } from '../../../../src/protocol/hsm/frames.js';
 import { encodeFrame } from '../../../support/hsm/hsm-frame.js';
-import { MachineFixture, newKeyRecord, initialPassword } from '../../../support/hsm/hsm-machine.js';
+import {
+  InProcessHsm,
+  newKeyRecord,
+  initialPassword,
+} from '../../../support/hsm/in-process-hsm.js';
 import { refused } from '../../../support/refusal.js';
 import { rsaPair } from '../../../support/cryptography/rsa-pair.js';
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 beforeAll(async () => {
-  fixture = await MachineFixture.active();
+  fixture = await InProcessHsm.active();
 });
 afterAll(() => fixture[Symbol.dispose]());
 
-const as: MachineFixture['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
+const as: InProcessHsm['as'] = (who, operation, fields) => fixture.as(who, operation, fields);
 
 let count = 0;
 const named = (given: Record<string, boolean> = {}, label = 'a key'): Record<string, unknown> => {
@@ -129,7 +133,7 @@ describe('a session key', () => {
     const again = await fixture.login('alice', initialPassword('alice'));
     const other = await fixture.ask('key-find', filter, { session: again });
     expect(other.keys.map(({ id }) => id)).not.toContain(keyId);
-    expect(fixture.machine.sessionKeys.size).toBeGreaterThan(0);
+    expect(fixture.device.sessionKeys.size).toBeGreaterThan(0);
     await expect(as('bob', 'key-drop', { keyId })).rejects.toEqual(refused('HsmKeyNotFound'));
     await as('alice', 'key-drop', { keyId });
     expect(await ids('alice')).not.toContain(keyId);
@@ -137,9 +141,9 @@ describe('a session key', () => {
     const spec = { type: 'aes', length: 32 };
     const fields = { key: lost, spec, isSession: true };
     await fixture.ask('key-generate', fields, { session: again });
-    const before = fixture.machine.sessionKeys.size;
+    const before = fixture.device.sessionKeys.size;
     await fixture.ask('logout', {}, { session: again });
-    expect(fixture.machine.sessionKeys.size).toBe(before - 1);
+    expect(fixture.device.sessionKeys.size).toBe(before - 1);
   });
 
   test.each([
@@ -213,8 +217,8 @@ describe('wrapping', () => {
     await as('alice', 'key-unwrap', { ...unwrap, wrappingId: secret });
     const keyId = (unwrap.key as { keyId: HsmKeyId }).keyId;
     const checks = [payloadId, keyId].map((id) => {
-      const session = fixture.machine.session(fixture.sessions['alice'] ?? 0);
-      return heldKey(fixture.machine, session, id).record.object?.check;
+      const session = fixture.device.session(fixture.sessions['alice'] ?? 0);
+      return heldKey(fixture.device, session, id).record.object?.check;
     });
     expect(checks[0]).toEqual(checks[1]);
     await expect(
@@ -253,12 +257,12 @@ describe('wrapping', () => {
 });
 
 test('FIPS mode refuses some mechanisms', async () => {
-  const { machine } = fixture;
+  const { device } = fixture;
   const wrappingId = (await pair({ type: 'rsa', bits: 2_048 })).open;
   const payloadId = await generateSessionKey({ type: 'aes', length: 32 });
   const wrap = { payloadId, wrappingId, mechanism: { name: 'rsa-pkcs' } };
   expect((await as('alice', 'key-wrap', wrap)).data).toHaveLength(256);
-  Object.assign(machine, { fips: true });
+  Object.assign(device, { fips: true });
   try {
     await expect(as('alice', 'key-wrap', wrap)).rejects.toMatchObject({
       code: 'HsmUsageRefused',
@@ -273,7 +277,7 @@ test('FIPS mode refuses some mechanisms', async () => {
       message: 'des3 is not available in FIPS mode',
     });
   } finally {
-    Object.assign(machine, { fips: false });
+    Object.assign(device, { fips: false });
   }
 });
 
@@ -318,7 +322,7 @@ describe('internals', () => {
   });
 
   test('encrypted keys are decoded once, and again after a change', () => {
-    const shelf = new SealedKeys(fixture.machine.member.metadata);
+    const shelf = new SealedKeys(fixture.device.member.metadata);
     expect(shelf.get(newHsmKeyId())).toBeUndefined();
     expect(computePublicCheckValue(Buffer.from('x'))).toHaveLength(3);
     expect(proveSecret(Buffer.from('x'), 'id')).toHaveLength(16);
@@ -329,7 +333,7 @@ describe('internals', () => {
       record: newKeyRecord({ id: newHsmKeyId() }),
       blob: Buffer.alloc(0),
     }));
-    const { secrets } = fixture.machine.member;
+    const { secrets } = fixture.device.member;
     const keys = vi.spyOn(secrets, 'keys').mockReturnValue(shelved as never);
     const page = await as('app_user', 'inventory', { after: '', limit: 1 });
     keys.mockRestore();
@@ -350,7 +354,7 @@ describe('internals', () => {
   });
 
   test('the number of session keys is limited', () => {
-    const keys = new SessionKeys(fixture.machine.token);
+    const keys = new SessionKeys(fixture.device.token);
     const record = newKeyRecord();
     for (let at = 0; at < 1_024; at += 1) {
       keys.add({ session: 1, record: { ...record, id: newHsmKeyId() } });
@@ -375,10 +379,10 @@ describe('internals', () => {
     const session = { id: 1, username: 'alice', role: HSM_ROLES[2] };
     const plain = newKeyRecord();
     const asked = { service: 'key-usage', approval: undefined } as const;
-    expect(() => requireKeyApproval(fixture.machine, session, plain, asked)).not.toThrow();
+    expect(() => requireKeyApproval(fixture.device, session, plain, asked)).not.toThrow();
     const object = { use: 2, manage: 2, reference: '0x0000000000000001' } as never;
     expect(() =>
-      requireKeyApproval(fixture.machine, session, { ...plain, object }, asked),
+      requireKeyApproval(fixture.device, session, { ...plain, object }, asked),
     ).toThrow();
   });
 });

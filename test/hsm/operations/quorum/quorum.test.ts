@@ -6,7 +6,7 @@ import type { ApprovalRequirement } from '../../../../src/hsm/authority/approval
 import { QuorumTokens } from '../../../../src/hsm/authority/quorum-tokens.js';
 import { requireApproval } from '../../../../src/hsm/operations/quorum/key-approval.js';
 import { quorumValueError, replacePolicies } from '../../../../src/hsm/state/policies.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
+import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { TokenSigner } from '../../../support/hsm/token-signer.js';
 import type { SignedToken, Approval } from '../../../../src/protocol/hsm/user-schemas.js';
 import { refused } from '../../../support/refusal.js';
@@ -23,13 +23,13 @@ const TOO_FEW = refused(
   'Too few quorum approvals: currently 1 approvals, but 2 approvals required',
 );
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 const signers = { admin: new TokenSigner(), admin2: new TokenSigner(), alice: new TokenSigner() };
 const sessions = { admin: 0, admin2: 0, alice: 0, bob: 0 };
 type Name = keyof typeof signers;
 
 beforeAll(async () => {
-  fixture = await MachineFixture.founded();
+  fixture = await InProcessHsm.founded();
   const before = await fixture.login('admin', PASSWORDS.admin);
   await fixture.ask('activate', { password: PASSWORD, random: true }, { session: before });
   sessions.admin = await fixture.login('admin', PASSWORD);
@@ -145,7 +145,7 @@ describe('an operation that needs M of N approvals', () => {
     await expect(create(approvedBy(others, 'admin', 'admin2'))).rejects.toEqual(WRONG);
     const identity = { ...fixture.ids, hsm: newHsmId(), boot: newBootId() };
     const another = new QuorumTokens({ identity, now: monotonic });
-    const session = fixture.machine.session(sessions.admin) ?? expect.unreachable();
+    const session = fixture.device.session(sessions.admin) ?? expect.unreachable();
     const token = another.issue(session, 'user');
     await expect(create(approvedBy(token, 'admin', 'admin2'))).rejects.toEqual(WRONG);
     // the approval is valid when this HSM's token is sent along with that of another HSM
@@ -268,13 +268,13 @@ describe('keys', () => {
   });
   /** issues a token as `token-create` would for a key on this HSM */
   function given(service: 'key-usage' | 'key-management', key: string): Approval {
-    const session = fixture.machine.session(sessions.bob) ?? expect.unreachable();
-    const data = fixture.machine.tokens.issue(session, service, key);
+    const session = fixture.device.session(sessions.bob) ?? expect.unreachable();
+    const data = fixture.device.tokens.issue(session, service, key);
     return approvedBy(data, 'alice');
   }
   const asked = (what: ApprovalRequirement, approval?: Approval) => (): void => {
-    const session = fixture.machine.session(sessions.bob) ?? expect.unreachable();
-    requireApproval(fixture.machine, session, what, approval);
+    const session = fixture.device.session(sessions.bob) ?? expect.unreachable();
+    requireApproval(fixture.device, session, what, approval);
   };
 
   test('need no approvals if the quorum value is at most 1', () => {
@@ -294,11 +294,11 @@ describe('keys', () => {
     expect(asked(need(2, []), given('key-usage', reference))).toThrow(WRONG);
     expect(asked(need(2), given('key-usage', newHsmKeyId()))).toThrow(FAILED);
     expect(asked(need(2), given('key-management', reference))).toThrow(FAILED);
-    const bob = fixture.machine.user('bob') ?? expect.unreachable();
+    const bob = fixture.device.user('bob') ?? expect.unreachable();
     const publicKey = signers.alice.der;
-    fixture.machine.putUser({ ...bob, version: 2, publicKey, quorum: true });
+    fixture.device.putUser({ ...bob, version: 2, publicKey, quorum: true });
     expect(asked(need(2), two(given('key-usage', reference), 'bob'))).not.toThrow();
-    fixture.machine.putUser(bob);
+    fixture.device.putUser(bob);
   });
 });
 
@@ -340,9 +340,9 @@ describe('quorum values', () => {
     for (const name of ['admin2', 'alice', 'bob'] as const) {
       sessions[name] = await fixture.login(name, PASSWORD);
     }
-    expect(fixture.machine.user('alice')).toMatchObject({ version: 2, quorum: true });
+    expect(fixture.device.user('alice')).toMatchObject({ version: 2, quorum: true });
     // as when restoring a backup taken before any quorum values were set
-    replacePolicies(fixture.machine);
+    replacePolicies(fixture.device);
     expect(await fixture.ask('quorum-values', {})).toEqual(ones);
   });
 });

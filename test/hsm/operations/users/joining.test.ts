@@ -3,7 +3,7 @@ import { newMaskingKeyId } from '../../../../src/core/ids.js';
 import { CKA } from '../../../../src/core/pkcs11.js';
 import { createMaskingKeys } from '../../../../src/token/keys/masking-keys.js';
 import { findObjects } from '../../../../src/token/objects.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
+import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { refused } from '../../../support/refusal.js';
 import { listData, isLoggedIn } from '../../../support/hsm/token-state.js';
 
@@ -15,9 +15,9 @@ const founding = (maskingKeyId = newMaskingKeyId()): Record<string, unknown> => 
   admin: { username: 'admin', password: PASSWORDS.admin },
 });
 
-const maskingKeys = ({ machine }: MachineFixture): number =>
+const maskingKeys = ({ device }: InProcessHsm): number =>
   ['wrap', 'seal', 'auth'].flatMap((role) =>
-    findObjects(machine.token, [
+    findObjects(device.token, [
       { type: CKA.TOKEN, value: true },
       { type: CKA.LABEL, value: `mask-${role}` },
     ]),
@@ -25,15 +25,15 @@ const maskingKeys = ({ machine }: MachineFixture): number =>
 
 describe('founding a cluster', () => {
   test('makes the HSM a member, and it stays one after a restart', async () => {
-    using fixture = await MachineFixture.founded();
-    expect(fixture.machine.phase).toBe('member');
+    using fixture = await InProcessHsm.founded();
+    expect(fixture.device.phase).toBe('member');
     expect(fixture.restart()).toBe(true);
-    expect(fixture.machine.users.size).toBe(2);
+    expect(fixture.device.users.size).toBe(2);
     await expect(fixture.ask('found', founding())).rejects.toEqual(refused('HsmPhase'));
   });
 
   test('happens once for concurrent requests', async () => {
-    using fixture = new MachineFixture();
+    using fixture = new InProcessHsm();
     const both = await Promise.allSettled([
       fixture.ask('found', founding()),
       fixture.ask('found', founding()),
@@ -44,23 +44,23 @@ describe('founding a cluster', () => {
   });
 
   test('continues with the existing keys after an interruption', async () => {
-    using fixture = new MachineFixture();
+    using fixture = new InProcessHsm();
     const { tokens } = fixture;
     const id = newMaskingKeyId();
     createMaskingKeys(tokens.token, tokens.pins, id);
     expect(fixture.restart()).toBe(false);
-    fixture.machine.unloadMember();
+    fixture.device.unloadMember();
     const other = fixture.ask('found', founding());
     await expect(other).rejects.toEqual(refused('HsmPhase'));
     await fixture.ask('found', founding(id));
     expect(maskingKeys(fixture)).toBe(3);
-    expect(fixture.machine.masking.masking.id).toBe(id);
+    expect(fixture.device.masking.masking.id).toBe(id);
     expect(fixture.restart()).toBe(true);
   });
 
   test('does not make the HSM a member if the last write was lost', async () => {
-    using fixture = await MachineFixture.founded();
-    const { token } = fixture.machine;
+    using fixture = await InProcessHsm.founded();
+    const { token } = fixture.device;
     for (const { handle, label } of listData(token, 'keyspan-fact')) {
       if (label === 'member') token.destroy(handle);
     }
@@ -70,9 +70,9 @@ describe('founding a cluster', () => {
 
 describe('an offer to join', () => {
   test('leaves the user logged in, and keeps only one key pair', async () => {
-    using fixture = new MachineFixture();
+    using fixture = new InProcessHsm();
     await fixture.ask('identity', {});
-    const { token } = fixture.machine;
+    const { token } = fixture.device;
     const first = await fixture.ask('join-offer', {});
     const second = await fixture.ask('join-offer', {});
     expect(Buffer.from(first.publicKey).equals(second.publicKey)).toBe(false);
@@ -83,13 +83,13 @@ describe('an offer to join', () => {
   });
 
   test('without an identity is refused, and the user stays logged in', async () => {
-    using fixture = new MachineFixture();
+    using fixture = new InProcessHsm();
     await expect(fixture.ask('join-offer', {})).rejects.toEqual(refused('HsmPhase'));
-    expect(isLoggedIn(fixture.machine.token)).toBe(true);
+    expect(isLoggedIn(fixture.device.token)).toBe(true);
   });
 
   test('is refused with invalid keys, and the user stays logged in', async () => {
-    using fixture = new MachineFixture();
+    using fixture = new InProcessHsm();
     await fixture.ask('identity', {});
     const fields = {
       maskingKeyId: newMaskingKeyId(),
@@ -101,8 +101,8 @@ describe('an offer to join', () => {
     await expect(fixture.ask('join', fields)).rejects.toEqual(refused('HsmPhase'));
     await fixture.ask('join-offer', {});
     await expect(fixture.ask('join', fields)).rejects.toEqual(refused('HsmDataInvalid'));
-    expect(fixture.machine.phase).toBe('new');
-    expect(isLoggedIn(fixture.machine.token)).toBe(true);
+    expect(fixture.device.phase).toBe('new');
+    expect(isLoggedIn(fixture.device.token)).toBe(true);
     expect(maskingKeys(fixture)).toBe(0);
     await expect(fixture.ask('join', fields)).rejects.toEqual(refused('HsmPhase'));
   });
@@ -110,14 +110,14 @@ describe('an offer to join', () => {
 
 describe('activation', () => {
   test('happens once for concurrent requests', async () => {
-    using fixture = await MachineFixture.founded();
+    using fixture = await InProcessHsm.founded();
     const session = await fixture.login('admin', PASSWORDS.admin);
     const results = await Promise.allSettled([
       fixture.ask('activate', { password: 'password-a' }, { session }),
       fixture.ask('activate', { password: 'password-b' }, { session }),
     ]);
     expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
-    expect(fixture.machine.session(session)).toBeUndefined();
+    expect(fixture.device.session(session)).toBeUndefined();
     const winner = results[0]?.status === 'fulfilled' ? 'password-a' : 'password-b';
     expect(await fixture.login('admin', winner)).toBeGreaterThan(0);
   });

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
+import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { refused } from '../../../support/refusal.js';
 import { useDefaultPasswordCost } from '../../../support/runner/password-cost.js';
 
 useDefaultPasswordCost();
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 let admin = 0;
 beforeAll(async () => {
-  fixture = await MachineFixture.founded();
+  fixture = await InProcessHsm.founded();
   const before = await fixture.login('admin', PASSWORDS.admin);
   await fixture.ask('activate', { password: 'after-activation' }, { session: before });
 });
@@ -25,7 +25,7 @@ const change = (session: number, username: string, password: string): Promise<un
 
 describe('activation', () => {
   test('turns the unactivated admin into an admin, once', async () => {
-    expect(fixture.machine.user('admin')?.role).toBe('admin');
+    expect(fixture.device.user('admin')?.role).toBe('admin');
     await expect(fixture.login('admin', PASSWORDS.admin)).rejects.toEqual(
       refused('HsmCredentialsRefused'),
     );
@@ -61,7 +61,7 @@ describe('lockout', () => {
         refused('HsmDeadlineExceeded'),
       );
     }
-    expect(fixture.machine.user('waity')?.failures).toBe(0);
+    expect(fixture.device.user('waity')?.failures).toBe(0);
     expect(await fixture.login('waity', 'password-1')).toBeGreaterThan(0);
   });
 
@@ -70,9 +70,9 @@ describe('lockout', () => {
     for (let time = 0; time < 3; time += 1) await wrong('county').catch(() => undefined);
     fixture.restart();
     await wrong('county').catch(() => undefined);
-    expect(fixture.machine.user('county')?.failures).toBe(4);
+    expect(fixture.device.user('county')?.failures).toBe(4);
     await fixture.login('county', 'password-1');
-    expect(fixture.machine.user('county')).toMatchObject({ failures: 0, locked: false });
+    expect(fixture.device.user('county')).toMatchObject({ failures: 0, locked: false });
   });
 
   test('cannot be avoided with concurrent logins', async () => {
@@ -81,7 +81,7 @@ describe('lockout', () => {
     await fixture.login('rushy', 'password-1');
     const guesses = Array.from({ length: 9 }, () => wrong('rushy'));
     const ends = await Promise.allSettled([...guesses, fixture.login('rushy', 'password-1')]);
-    expect(fixture.machine.user('rushy')).toMatchObject({ failures: 5, locked: true });
+    expect(fixture.device.user('rushy')).toMatchObject({ failures: 5, locked: true });
     expect(ends.at(-1)).toEqual({ status: 'rejected', reason: refused('HsmUserLocked') });
   });
 });
@@ -98,10 +98,10 @@ describe('users', () => {
   test('lose their sessions when they are deleted', async () => {
     await create('gone');
     const session = await fixture.login('gone', 'password-1');
-    const before = fixture.machine.sessionCount;
+    const before = fixture.device.sessionCount;
     const fields = { username: 'gone', role: 'crypto-user' };
     await fixture.ask('user-delete', fields, { session: admin });
-    expect(fixture.machine.sessionCount).toBe(before - 1);
+    expect(fixture.device.sessionCount).toBe(before - 1);
     await expect(fixture.ask('random', { length: 1 }, { session })).rejects.toEqual(
       refused('HsmNotLoggedIn'),
     );
@@ -109,7 +109,7 @@ describe('users', () => {
       refused('HsmCredentialsRefused'),
     );
     fixture.restart();
-    expect(fixture.machine.user('gone')).toBeUndefined();
+    expect(fixture.device.user('gone')).toBeUndefined();
   });
 
   test('lose their other sessions when their password changes', async () => {
@@ -119,8 +119,8 @@ describe('users', () => {
       await fixture.login('changer', 'password-1'),
     ];
     await change(one, 'changer', 'password-2');
-    expect(fixture.machine.session(one)).toBeDefined();
-    expect(fixture.machine.session(other)).toBeUndefined();
+    expect(fixture.device.session(one)).toBeDefined();
+    expect(fixture.device.session(other)).toBeUndefined();
     await expect(fixture.login('changer', 'password-1')).rejects.toEqual(
       refused('HsmCredentialsRefused'),
     );
@@ -141,7 +141,7 @@ describe('users', () => {
       { status: 'fulfilled' },
       { status: 'rejected', reason: refused('HsmCredentialsRefused') },
     ]);
-    expect(fixture.machine.user('racer')?.failures).toBe(0);
+    expect(fixture.device.user('racer')?.failures).toBe(0);
     expect(await fixture.login('racer', 'password-2')).toBeGreaterThan(0);
   });
 
@@ -151,9 +151,9 @@ describe('users', () => {
     const fields = { username: 'phoenix', role: 'crypto-user' };
     await fixture.ask('user-delete', fields, { session: admin });
     await expect(changing).rejects.toEqual(refused('HsmUserNotFound'));
-    expect(fixture.machine.user('phoenix')).toBeUndefined();
+    expect(fixture.device.user('phoenix')).toBeUndefined();
     expect(fixture.restart()).toBe(true);
-    expect(fixture.machine.user('phoenix')).toBeUndefined();
+    expect(fixture.device.user('phoenix')).toBeUndefined();
   });
 });
 
@@ -165,7 +165,7 @@ describe('epochs', () => {
     const late = fixture.ask('user-delete', remove, { session: admin, epoch: 8 });
     await expect(late).rejects.toEqual(refused('HsmEpochStale'));
     expect(fixture.restart()).toBe(true);
-    expect(fixture.machine.epoch).toBe(9);
+    expect(fixture.device.epoch).toBe(9);
     expect((await fixture.ask('info', {})).epoch).toBe(9);
     admin = await fixture.login('admin', 'after-activation');
     await fixture.ask('user-delete', remove, { session: admin, epoch: 9 });
@@ -178,6 +178,6 @@ describe('epochs', () => {
     );
     const bad = fixture.ask('user-create', { ...fields, role: 'x' }, { session: admin, epoch: 99 });
     await expect(bad).rejects.toEqual(refused('HsmBadFrame'));
-    expect(fixture.machine.epoch).toBe(9);
+    expect(fixture.device.epoch).toBe(9);
   });
 });

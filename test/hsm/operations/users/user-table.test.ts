@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { HsmResults } from '../../../../src/protocol/hsm/frames.js';
-import { MachineFixture, PASSWORDS } from '../../../support/hsm/hsm-machine.js';
+import { InProcessHsm, PASSWORDS } from '../../../support/hsm/in-process-hsm.js';
 import { expectCode } from '../../../support/machines/store-calls.js';
 
 const OLD = 'password-1';
@@ -9,7 +9,7 @@ const KEPT = { isTaken: false, changes: [] };
 const ADMIN = 'after-activation';
 const crypto = (username: string): object => ({ username, role: 'crypto-user' });
 
-let fixture: MachineFixture;
+let fixture: InProcessHsm;
 let admin = 0;
 let appliance = 0;
 
@@ -27,7 +27,7 @@ const apply = (fields: {
   fixture.ask('users-apply', { below: fields.stamp, ...fields }, { session: appliance });
 
 beforeEach(async () => {
-  fixture = await MachineFixture.founded();
+  fixture = await InProcessHsm.founded();
   const session = await fixture.login('admin', PASSWORDS.admin);
   await fixture.ask('activate', { password: ADMIN }, { session });
   admin = await fixture.login('admin', ADMIN);
@@ -64,7 +64,7 @@ describe('users from another HSM', () => {
     await fixture.login('carol', NEW);
     await fixture.login('dave', OLD);
     const isOpen = [alice, carol, stale, admin, appliance].map(
-      (session) => fixture.machine.session(session) !== undefined,
+      (session) => fixture.device.session(session) !== undefined,
     );
     expect(isOpen).toEqual([true, false, false, true, true]);
   });
@@ -128,7 +128,7 @@ test('a change is refused if the login ended while the password was being hashed
     fixture.ask('user-create', { ...crypto('dave'), password: OLD }, { session: admin }),
     fixture.ask('user-change-password', change, { session: admin }),
   ];
-  fixture.machine.closeSession(admin);
+  fixture.device.closeSession(admin);
   await Promise.all(late.map((one) => expectCode(one, 'HsmNotLoggedIn')));
   await fixture.login('carol', OLD);
   await expectCode(fixture.login('dave', OLD), 'HsmCredentialsRefused');

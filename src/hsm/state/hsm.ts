@@ -96,7 +96,7 @@ export type GenerateRsa = (
 ) => Promise<WrappedRsa>;
 
 /** The state of an HSM: its token, keys, users and sessions. */
-export class Machine {
+export class Hsm {
   readonly identity: HsmIdentity;
   readonly token: Token;
   readonly passwords: Passwords;
@@ -139,7 +139,7 @@ export class Machine {
   #member: Member | undefined;
   #masking: MaskingKeys | undefined;
   #users = new Map<string, UserRecord>();
-  #hardware: Machine['hardware'] | undefined;
+  #hardware: Hsm['hardware'] | undefined;
   #files: TokenFiles | undefined;
   #isFromManifest = false;
   #epoch = 0;

@@ -9,7 +9,7 @@ import {
   newHsmKeyId,
 } from '../../../src/core/ids.js';
 import type { Manifest } from '../../../src/hsm/state/manifest.js';
-import { Machine } from '../../../src/hsm/state/machine.js';
+import { Hsm } from '../../../src/hsm/state/hsm.js';
 import { perform } from '../../../src/hsm/operations.js';
 import type { HsmOperation, HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { RECORD_VERSION } from '../../../src/protocol/hsm/handshake.js';
@@ -24,29 +24,29 @@ export const PASSWORDS = {
 } as const;
 
 /**
- * The password of a user that `MachineFixture` creates. It is marked as random, so the HSM does not
+ * The password of a user that `InProcessHsm` creates. It is marked as random, so the HSM does not
  * stretch it.
  */
 export const initialPassword = (username: string): string => `the-first-password-of-${username}`;
 
 /**
- * An in-process HSM machine on a real token, to which tests send the requests that a daemon would.
+ * An in-process HSM on a real token, to which tests send the requests that a daemon would.
  */
-export class MachineFixture implements Disposable {
+export class InProcessHsm implements Disposable {
   readonly tokens = TokenFixture.ready();
   readonly ids = { hsm: newHsmId(), cluster: newClusterId() };
-  machine: Machine;
+  device: Hsm;
   /** the sessions of logged-in users, by name */
   readonly sessions: Record<string, number> = {};
-  /** how far the machine's clock is ahead */
+  /** how far the HSM's clock is ahead */
   aheadMs = 0;
 
   constructor() {
-    this.machine = this.#newMachine();
+    this.device = this.#newDevice();
   }
 
-  static async founded(): Promise<MachineFixture> {
-    const fixture = new MachineFixture();
+  static async founded(): Promise<InProcessHsm> {
+    const fixture = new InProcessHsm();
     await fixture.ask('found', {
       maskingKeyId: newMaskingKeyId(),
       certificates: ['certificate'],
@@ -61,8 +61,8 @@ export class MachineFixture implements Disposable {
    * Creates a fixture with logged-in users: the admin, the appliance user, and the crypto-users
    * Alice and Bob.
    */
-  static async active(): Promise<MachineFixture> {
-    const fixture = await MachineFixture.founded();
+  static async active(): Promise<InProcessHsm> {
+    const fixture = await InProcessHsm.founded();
     const { sessions } = fixture;
     const before = await fixture.login('admin', PASSWORDS.admin);
     const password = initialPassword('admin');
@@ -78,9 +78,9 @@ export class MachineFixture implements Disposable {
     return fixture;
   }
 
-  #newMachine(): Machine {
+  #newDevice(): Hsm {
     const { soPin, userPin } = this.tokens;
-    return new Machine({
+    return new Hsm({
       identity: { ...this.ids, boot: newBootId(), soPin, userPin },
       token: this.tokens.token,
       install: () => Promise.reject(new Error('there is no thread here')),
@@ -92,7 +92,7 @@ export class MachineFixture implements Disposable {
   }
 
   get #maskWrap(): Handle {
-    return this.machine.masking.masking.wrap;
+    return this.device.masking.masking.wrap;
   }
 
   /**
@@ -101,8 +101,8 @@ export class MachineFixture implements Disposable {
    */
   restart(manifest?: Manifest): boolean {
     this.tokens.restart();
-    this.machine = this.#newMachine();
-    return this.machine.load(manifest).length === 0;
+    this.device = this.#newDevice();
+    return this.device.load(manifest).length === 0;
   }
 
   async ask<Op extends HsmOperation>(
@@ -112,7 +112,7 @@ export class MachineFixture implements Disposable {
   ): Promise<HsmResults[Op]> {
     const { session = 0, epoch = 1, timeoutMs = 60_000 } = as;
     const request = { operation, epoch, session, fields, timeoutMs };
-    return (await perform(this.machine, request)) as HsmResults[Op];
+    return (await perform(this.device, request)) as HsmResults[Op];
   }
 
   /** Sends a request as a logged-in user. */

@@ -1,7 +1,7 @@
 import { copyFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CKO } from '../../../src/core/pkcs11.js';
-import { MachineFixture } from '../../support/hsm/hsm-machine.js';
+import { InProcessHsm } from '../../support/hsm/in-process-hsm.js';
 import {
   readObjectClass,
   exchangeValue,
@@ -10,7 +10,7 @@ import {
 } from '../../support/hsm/object-files.js';
 
 test('an HSM with damaged masking keys is no member', async () => {
-  using fixture = await MachineFixture.founded();
+  using fixture = await InProcessHsm.founded();
   const { directory } = fixture.tokens;
   expect(fixture.restart()).toBe(true);
   const masks = objectFiles(directory).filter((path) => readObjectClass(path) === CKO.SECRET_KEY);
@@ -30,22 +30,22 @@ test('an HSM with damaged masking keys is no member', async () => {
 });
 
 test('after a clean stop the masking keys are loaded on first use', async () => {
-  using fixture = await MachineFixture.founded();
-  const notes = fixture.machine.notes();
+  using fixture = await InProcessHsm.founded();
+  const notes = fixture.device.notes();
   if (!notes) expect.unreachable('all is in order');
   const manifest = { fingerprint: '', ...notes };
   expect(fixture.restart(manifest)).toBe(true);
-  expect([...fixture.machine.users.keys()].sort()).toEqual(['admin', 'app_user']);
-  expect(fixture.machine.masking.masking.id).toBe(fixture.machine.masking.masking.id);
-  const again = fixture.machine.notes();
+  expect([...fixture.device.users.keys()].sort()).toEqual(['admin', 'app_user']);
+  expect(fixture.device.masking.masking.id).toBe(fixture.device.masking.masking.id);
+  const again = fixture.device.notes();
   // not all objects have been scanned yet
   expect(again).toBeUndefined();
-  while (fixture.machine.member.keyring.listSome(9));
-  expect(fixture.machine.notes()).toEqual(notes);
+  while (fixture.device.member.keyring.listSome(9));
+  expect(fixture.device.notes()).toEqual(notes);
   const [mask] = objectFiles(fixture.tokens.directory).filter(
     (path) => readObjectClass(path) === CKO.SECRET_KEY,
   );
   exchangeValue(mask ?? '');
   expect(fixture.restart(manifest)).toBe(true);
-  expect(() => fixture.machine.masking).toThrow('the masking keys on this token are damaged');
+  expect(() => fixture.device.masking).toThrow('the masking keys on this token are damaged');
 });
