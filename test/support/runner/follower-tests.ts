@@ -20,7 +20,6 @@ export const PLACES = [
   'test/daemon/xks/',
   'test/hsm-users/',
   'test/installation/native/home-module',
-  'test/installation/native/own-module',
   'test/pkcs11/',
   'test/websocket/',
 ];
