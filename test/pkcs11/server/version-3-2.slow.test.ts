@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 import { kemClient, READABLE } from '../../support/pkcs11/kem-client.js';
 import { P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';
 
@@ -15,15 +16,18 @@ const open = () => fixture.open({ offer: P11_DIALECT, pin: fixture.pin });
 const onToken = (label: string) => ({ [CKA.TOKEN]: true, [CKA.LABEL]: label });
 
 test.each([
-  ['session', false],
-  ['token', true],
-])('after a failover, the ciphertext belongs to the %s key that was kept', async (_, isToken) => {
+  ['session', 'p11-derive'],
+  ['token', 'p11-derive'],
+  // the key is created again, with another id
+  ['token', 'insert'],
+])('a %s key matches its ciphertext if HSMs die after %s', async (place, operation) => {
+  needsOneMachine('etcd has no faults in HSMs');
   const { home } = fixture.daemon;
   const kem = kemClient(await open());
   const { publicKey, privateKey } = await kem.generate(onToken('open'), onToken('secret'));
-  // each HSM does the work once and dies before it answers, so only a third attempt succeeds
+  // each HSM does the work once and dies before it answers
   const rule = {
-    operation: 'p11-derive',
+    operation,
     when: 'after',
     nth: 1,
     times: 1,
@@ -34,7 +38,7 @@ test.each([
   }
   const { ciphertext, secret } = await kem.encapsulate(publicKey, {
     ...READABLE,
-    [CKA.TOKEN]: isToken,
+    [CKA.TOKEN]: place === 'token',
   });
   expect(await kem.read(await kem.decapsulate(privateKey, ciphertext))).toEqual(
     await kem.read(secret),
@@ -43,6 +47,7 @@ test.each([
 });
 
 test('a key and its CKA_UNIQUE_ID survive a snapshot, and the replacement of every HSM', async () => {
+  needsOneMachine('etcd has no snapshots');
   const { home } = fixture.daemon;
   const first = await open();
   const kem = kemClient(first);
