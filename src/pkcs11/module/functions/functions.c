@@ -41,7 +41,8 @@ static CK_FUNCTION_LIST_3_2 list_3_2 = {{3, 2}, FUNCTIONS_UP_TO_3_0, CK_FUNCTION
 #undef C_GetInfo
 
 static CK_UTF8CHAR name[] = "PKCS 11";
-static CK_INTERFACE interfaces[] = {{name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
+static CK_INTERFACE interfaces[] = {
+    {name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
 #define END (interfaces + sizeof interfaces / sizeof *interfaces)
 
 /* The newest interface that the daemon's profile has, which is the default. */
