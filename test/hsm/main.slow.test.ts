@@ -67,6 +67,7 @@ test('after a clean stop all keys are present and work', async () => {
 });
 
 test('changes made after a start from the manifest are present at the next start', async () => {
+  await client.newKey(alice);
   await restart();
   const [gone, ...kept] = await listKeyIds(true);
   const session = await client.login('app_user', PASSWORDS.appUser);

@@ -5,7 +5,6 @@ import type { Channel } from '../../hsm/supervision/channel.js';
 import { USERS } from '../records/new-cluster.js';
 import { Member } from '../records/member.js';
 import { Joining, type JoiningOptions } from './joining.js';
-
 import type { KeyCopier } from './key-copier.js';
 
 export interface MemberStartupOptions extends JoiningOptions {
