@@ -12,10 +12,10 @@ import { CLOUDHSM_REQUESTS, CLOUDHSM_RESPONSES } from '../../support/aws/declare
 const ACTIONS = Object.keys(CLOUDHSM_REQUESTS);
 const model = serviceModel('cloudhsmv2', '2017-04-28');
 
-/** Actions that are newer than the installable AWS models. */
+/** Actions that are newer than the model in Debian's botocore. */
 const NEWER_ACTIONS = ['DeleteResourcePolicy', 'GetResourcePolicy', 'PutResourcePolicy'];
 
-/** Fields that are newer than those models, grouped by structure. */
+/** Fields that are newer than that model, grouped by structure. */
 const NEWER_MEMBERS: Readonly<Record<string, readonly string[]>> = {
   CreateClusterRequest: ['Mode', 'NetworkType'],
   DescribeBackupsRequest: ['Shared'],
@@ -132,7 +132,7 @@ describe("the tables agree with AWS's model, except for newer parts", () => {
     expect(ACTIONS).toHaveLength(18);
     const commands = Object.keys(sdk).filter((one) => /^[A-Z]\w+Command$/.test(one));
     const names = commands.map((one) => one.slice(0, -'Command'.length));
-    expect([...names, ...NEWER_ACTIONS].toSorted()).toEqual(ACTIONS.toSorted());
+    expect(names.toSorted()).toEqual(ACTIONS.toSorted());
   });
 
   test('for every field, with its bounds and its pattern', () => {
@@ -163,20 +163,19 @@ function sdkMembers(name: string): string[] {
   return [...(body ?? '').matchAll(/^ {4}(\w+)\??:/gm)].map(([, member = '']) => member);
 }
 
-describe('the tables agree with the SDK, except for newer parts', () => {
-  test.each(ACTIONS.filter((action) => !NEWER_ACTIONS.includes(action)))('%s', (action) => {
+describe('the tables agree with the SDK', () => {
+  test.each(ACTIONS)('%s', (action) => {
     const sides: [string, Fields][] = [
       [`${action}Request`, CLOUDHSM_REQUESTS[action] ?? {}],
       [`${action}Response`, CLOUDHSM_RESPONSES[action] ?? {}],
     ];
     for (const [name, members] of sides) {
-      const expected = [...sdkMembers(name), ...(NEWER_MEMBERS[name] ?? [])];
-      expect(Object.keys(members).toSorted(), name).toEqual(expected.toSorted());
+      expect(Object.keys(members).toSorted(), name).toEqual(sdkMembers(name).toSorted());
     }
   });
 
   test('the states', () => {
-    expect(oldClusterStates().split('|')).toEqual(Object.values(sdk.ClusterState).toSorted());
+    expect(CLUSTER_STATES.toSorted()).toEqual(Object.values(sdk.ClusterState).toSorted());
     expect(HSM_STATES.toSorted()).toEqual(Object.values(sdk.HsmState).toSorted());
     expect(BACKUP_STATES.toSorted()).toEqual(Object.values(sdk.BackupState).toSorted());
   });
