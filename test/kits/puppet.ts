@@ -15,9 +15,8 @@ export class Puppet {
 
   constructor(socket: Socket) {
     this.#socket = socket.on('error', () => undefined);
-    this.#answers = createInterface(socket)
-      .on('error', () => undefined)
-      [Symbol.asyncIterator]();
+    const lines = createInterface(socket).on('error', () => undefined);
+    this.#answers = lines[Symbol.asyncIterator]();
   }
 
   /** @returns the kit's result, or the code and message of its error */

@@ -16,7 +16,7 @@ import {
 } from '../../protocol/schema.js';
 import { LEFTOVER_VARIABLES } from '../client-variables.js';
 import { routeServices, toJavaProperties, type RoutingOptions } from '../service-endpoints.js';
-import type { Keyspan, TestAccount, TestFault } from '../testing/keyspan.js';
+import type { Keyspan, TestAccount } from '../testing/keyspan.js';
 import type { Runner } from '../testing/test-scope.js';
 import type { KitInstallation } from './installation.js';
 
@@ -75,7 +75,7 @@ const METHODS: Readonly<Record<string, Method>> = {
   resetClock: method(none, async ({ clock }) => toTime(await clock.reset())),
   fault: method(object(FAULT), (keyspan, fault) => {
     const given = Object.entries(fault).filter(([, value]) => value !== undefined);
-    return keyspan.fault(Object.fromEntries(given) as TestFault);
+    return keyspan.fault(Object.fromEntries(given));
   }),
   faults: method(none, async (keyspan) => {
     const faults = (await keyspan.faults()).map((fault) => {
