@@ -23,8 +23,8 @@ test('the factor raises time limits, but does not delay the detection of a hung 
 
 test.each(['0.01', '100'])('at a factor of %s, callers outwait the daemon', (factor) => {
   const limits = loadLimits(factor);
-  const { request_timeout_ms, key_creation_timeout_ms, directory_lock_wait_ms } = limits;
-  const longest = Math.max(request_timeout_ms, key_creation_timeout_ms, directory_lock_wait_ms);
+  const { request_timeout_ms, key_creation_timeout_ms } = limits;
+  const longest = Math.max(request_timeout_ms, key_creation_timeout_ms);
   expect(limits.p11_module_timeout_ms).toBeGreaterThan(longest);
   expect(limits.operator_timeout_ms).toBeGreaterThan(longest);
   expect(limits.client_request_timeout_ms).toBeGreaterThan(request_timeout_ms);

@@ -20,29 +20,35 @@ import software.amazon.awssdk.services.cloudhsmv2.model.*;
 
 /** Calls CloudHSM with AWS's SDK. Reads lines of `ACTION JSON`, and answers each with JSON. */
 public class Caller {
-  static final ObjectMapper JSON = JsonMapper.builder()
-      .addModule(new JavaTimeModule())
-      .propertyNamingStrategy(PropertyNamingStrategies.UPPER_CAMEL_CASE)
-      .serializationInclusion(JsonInclude.Include.NON_NULL)
-      .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS, SerializationFeature.FAIL_ON_EMPTY_BEANS)
-      .build();
+  static final ObjectMapper JSON =
+      JsonMapper.builder()
+          .addModule(new JavaTimeModule())
+          .propertyNamingStrategy(PropertyNamingStrategies.UPPER_CAMEL_CASE)
+          .serializationInclusion(JsonInclude.Include.NON_NULL)
+          .disable(
+              SerializationFeature.WRITE_DATES_AS_TIMESTAMPS,
+              SerializationFeature.FAIL_ON_EMPTY_BEANS)
+          .build();
 
   public static void main(String[] args) throws Exception {
-    var client = CloudHsmV2Client.builder()
-        .endpointOverride(URI.create(args[0]))
-        .region(Region.of(args[1]))
-        .credentialsProvider(() -> AwsBasicCredentials.create("test", "test"))
-        .build();
+    var client =
+        CloudHsmV2Client.builder()
+            .endpointOverride(URI.create(args[0]))
+            .region(Region.of(args[1]))
+            .credentialsProvider(() -> AwsBasicCredentials.create("test", "test"))
+            .build();
     for (var lines = new Scanner(System.in, "UTF-8"); lines.hasNextLine(); ) {
       String[] words = lines.nextLine().split(" ", 2);
-      var input = (SdkRequest.Builder) JSON.readValue(words[1], builder(words[0] + "Request").getClass());
+      var input =
+          (SdkRequest.Builder) JSON.readValue(words[1], builder(words[0] + "Request").getClass());
       Object answer;
       try {
         answer = call(client, words[0], input.build()).toBuilder();
       } catch (AwsServiceException error) {
         var details = error.awsErrorDetails();
         String type = error.getClass().getSimpleName();
-        answer = Map.of("type", type, "code", details.errorCode(), "message", details.errorMessage());
+        answer =
+            Map.of("type", type, "code", details.errorCode(), "message", details.errorMessage());
       }
       System.out.writeBytes(JSON.writeValueAsBytes(answer));
       System.out.println();
@@ -50,31 +56,40 @@ public class Caller {
   }
 
   /** Connects the client to the SDK's CBOR protocol, as the module does itself from 2.58.0 on. */
-  static SdkResponse call(CloudHsmV2Client client, String action, SdkRequest input) throws Exception {
+  static SdkResponse call(CloudHsmV2Client client, String action, SdkRequest input)
+      throws Exception {
     var configuration = (SdkClientConfiguration) field(client, "clientConfiguration");
-    var protocol = SmithyRpcV2CborProtocolFactory.builder()
-        .clientConfiguration(configuration)
-        .protocol(AwsJsonProtocol.SMITHY_RPC_V2_CBOR)
-        .protocolVersion("1.1")
-        .defaultServiceExceptionSupplier(CloudHsmV2Exception::builder)
-        .build();
-    var operation = OperationInfo.builder()
-        .requestUri("/service/BaldrApiService/operation/" + action)
-        .httpMethod(SdkHttpMethod.POST)
-        .hasImplicitPayloadMembers(true)
-        .hasPayloadMembers(true)
-        .putAdditionalMetadata(BaseAwsJsonProtocolFactory.GENERATES_BODY, true)
-        .putAdditionalMetadata(BaseAwsJsonProtocolFactory.HTTP_EXTRA_HEADERS, Map.of("smithy-protocol", "rpc-v2-cbor"))
-        .build();
+    var protocol =
+        SmithyRpcV2CborProtocolFactory.builder()
+            .clientConfiguration(configuration)
+            .protocol(AwsJsonProtocol.SMITHY_RPC_V2_CBOR)
+            .protocolVersion("1.1")
+            .defaultServiceExceptionSupplier(CloudHsmV2Exception::builder)
+            .build();
+    var operation =
+        OperationInfo.builder()
+            .requestUri("/service/BaldrApiService/operation/" + action)
+            .httpMethod(SdkHttpMethod.POST)
+            .hasImplicitPayloadMembers(true)
+            .hasPayloadMembers(true)
+            .putAdditionalMetadata(BaseAwsJsonProtocolFactory.GENERATES_BODY, true)
+            .putAdditionalMetadata(
+                BaseAwsJsonProtocolFactory.HTTP_EXTRA_HEADERS,
+                Map.of("smithy-protocol", "rpc-v2-cbor"))
+            .build();
     var metadata = JsonOperationMetadata.builder().isPayloadJson(true).build();
     return ((SyncClientHandler) field(client, "clientHandler"))
-        .execute(new ClientExecutionParams<SdkRequest, SdkResponse>()
-            .withOperationName(action)
-            .withRequestConfiguration(configuration)
-            .withInput(input)
-            .withMarshaller(request -> protocol.createProtocolMarshaller(operation).marshall((SdkPojo) request))
-            .withResponseHandler(responseHandler(protocol, metadata, action))
-            .withErrorResponseHandler(protocol.createErrorResponseHandler(metadata, Caller::findException)));
+        .execute(
+            new ClientExecutionParams<SdkRequest, SdkResponse>()
+                .withOperationName(action)
+                .withRequestConfiguration(configuration)
+                .withInput(input)
+                .withMarshaller(
+                    request ->
+                        protocol.createProtocolMarshaller(operation).marshall((SdkPojo) request))
+                .withResponseHandler(responseHandler(protocol, metadata, action))
+                .withErrorResponseHandler(
+                    protocol.createErrorResponseHandler(metadata, Caller::findException)));
   }
 
   @SuppressWarnings("unchecked")
@@ -85,8 +100,14 @@ public class Caller {
   }
 
   static Optional<ExceptionMetadata> findException(String code) {
-    return Optional.ofNullable(code).filter(name -> name.startsWith("CloudHsm")).map(name ->
-        ExceptionMetadata.builder().errorCode(name).exceptionBuilderSupplier(() -> builder(name)).build());
+    return Optional.ofNullable(code)
+        .filter(name -> name.startsWith("CloudHsm"))
+        .map(
+            name ->
+                ExceptionMetadata.builder()
+                    .errorCode(name)
+                    .exceptionBuilderSupplier(() -> builder(name))
+                    .build());
   }
 
   static SdkPojo builder(String shape) {

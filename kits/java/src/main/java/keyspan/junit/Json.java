@@ -63,7 +63,8 @@ final class Json {
     if (token.startsWith("\"")) {
       return ESCAPE
           .matcher(token.substring(1, token.length() - 1))
-          .replaceAll(escape -> Matcher.quoteReplacement(unescape(escape.group(1), escape.group())));
+          .replaceAll(
+              escape -> Matcher.quoteReplacement(unescape(escape.group(1), escape.group())));
     }
     return token.matches("-?\\d+") ? (Object) Long.valueOf(token) : token;
   }

@@ -80,7 +80,8 @@ public final class KeyspanExtension
         Stream.iterate(context, one -> one != null, one -> one.getParent().orElse(null))
             .flatMap(
                 one ->
-                    AnnotationSupport.findAnnotation(one.getTestClass(), KeyspanTest.class).stream())
+                    AnnotationSupport.findAnnotation(one.getTestClass(), KeyspanTest.class)
+                        .stream())
             .map(annotation -> List.of(annotation.value()))
             .findFirst()
             .orElse(List.of());
