@@ -20,7 +20,7 @@ import {
   toJavaProperties,
   type RoutingOptions,
 } from '../../installation/service-endpoints.js';
-import type { Keyspan, TestAccount, TestFault } from '../keyspan.js';
+import type { Keyspan, TestAccount } from '../keyspan.js';
 import type { Runner } from '../test-scope.js';
 import type { KitInstallation } from './installation.js';
 
@@ -79,7 +79,7 @@ const METHODS: Readonly<Record<string, Method>> = {
   resetClock: method(none, async ({ clock }) => toTime(await clock.reset())),
   fault: method(object(FAULT), (keyspan, fault) => {
     const given = Object.entries(fault).filter(([, value]) => value !== undefined);
-    return keyspan.fault(Object.fromEntries(given) as TestFault);
+    return keyspan.fault(Object.fromEntries(given));
   }),
   faults: method(none, async (keyspan) => {
     const faults = (await keyspan.faults()).map((fault) => {
