@@ -13,6 +13,7 @@ import type { EniDataPlane } from '../../hsm-users/data-plane.js';
 import { Idempotency } from '../../websocket/idempotency.js';
 import type { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { WebSocketEndpoint } from '../../websocket/websocket.js';
+import type { MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';
 import type { ClientServices } from '../kms/kms-services.js';
@@ -74,14 +75,17 @@ export class ClusterEnis implements AsyncDisposable {
       streamRelay: options.streamRelay,
     });
     this.#unwatch = cluster.mtls.onChange(() => {
+      const { policy } = cluster.mtls;
       // requests are refused from now on, but the admin's own connection needs its response
       void this.#endpoint
         .finishMtlsRequests()
-        .then(() => setTimeout(() => this.#applyMtls(), LIMITS.mtls_close_delay_ms).unref());
+        .then(() => setTimeout(() => this.#applyMtls(policy), LIMITS.mtls_close_delay_ms).unref());
     });
   }
 
-  #applyMtls(): void {
+  #applyMtls(policy: MtlsPolicy): void {
+    // a newer change has its own timer, and may not have been answered yet
+    if (policy !== this.#options.cluster.mtls.policy) return;
     for (const listener of this.#listeners.values()) listener.applyMtls();
   }
 

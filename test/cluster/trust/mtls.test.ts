@@ -231,7 +231,8 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
     "deregistering an anchor disconnects its clients, but never all of a cluster's",
     async () => {
       const [dropped, leaving] = [await connect(byIssuing), await logIn(byIssuing)];
-      // a connection that is shut out still gets a slow response
+      // a connection that is shut out still gets a slow response, even right after other changes
+      for (const level of ['none', 'cluster']) await leaving('MtlsSetEnforcement', { level });
       const action = { do: 'delay', ms: 600 };
       const rule = { operation: 'mtls-policy', when: 'after', nth: 1, times: 1, action };
       if (!THROUGH_FOLLOWER) await scene.operate('FaultAdd', { hsm: (await listHsms())[0], rule });
