@@ -81,7 +81,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   const daemon = await startDaemon(config, log, ending, opened);
   const status = await daemon.status();
   report({ ready: status, warnings: daemon.warnings });
-  dismiss();
+  await dismiss();
   log.info({ cluster: status.cluster?.id, endpoints: status.endpoints }, 'the daemon is ready');
   if (!ending.signal.aborted) await once(ending.signal, 'abort');
   log.info('the daemon is stopping');
@@ -113,7 +113,7 @@ async function main(): Promise<number> {
     const config = await readConfig(argv);
     return await run(config, openHome(config));
   } catch (error) {
-    dismiss();
+    await dismiss();
     const known = error instanceof KeyspanError;
     const code = known ? error.code : 'InternalFailure';
     const message = error instanceof Error ? error.message : 'unknown';

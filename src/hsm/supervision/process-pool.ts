@@ -1,4 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
 import { HSM_FLAGS } from '../../core/node-flags.js';
 import { packageFile } from '../../core/package-file.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
@@ -59,7 +60,8 @@ export function takeProcess(): ChildProcess {
   return start();
 }
 
-/** Kills the unused processes. */
-export function dismiss(): void {
-  for (const child of waiting.splice(0)) child.kill('SIGKILL');
+/** Kills the unused processes, and resolves when they have ended. */
+export async function dismiss(): Promise<void> {
+  const killed = waiting.splice(0).filter((child) => child.kill('SIGKILL'));
+  await Promise.allSettled(killed.map((child) => once(child, 'exit')));
 }

@@ -139,7 +139,18 @@ describe('closing the pipe to the daemon', () => {
     const killed = once(other, 'exit');
     other.kill('SIGKILL');
     expect(await soon(killed, 'the process to exit')).toEqual([null, 'SIGKILL']);
-    dismiss();
+    await dismiss();
+  });
+
+  test('is not needed for unused processes, which are gone once dismissed', async () => {
+    const listChildren = (): string[] =>
+      readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').split(' ');
+    const before = listChildren();
+    const listNew = (): string[] => listChildren().filter((pid) => !before.includes(pid));
+    warm(2);
+    expect(listNew()).toHaveLength(2);
+    await dismiss();
+    expect(listNew()).toEqual([]);
   });
 });
 
