@@ -153,11 +153,13 @@ test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
   expect((await runScript(script)).match(/"KeyId"/g)).toHaveLength(2);
 });
 
-test('faults fire as the page describes', async () => {
-  const [start = '', end = ''] = blockIn('Faults on demand', 'sh').split(/\n(?=keyspan down)/);
-  const source = blockIn('Faults on demand', 'js');
+test('faults fire as their page describes', async () => {
+  const page = 'docs/faults.md';
+  const faults = loadRecipes(page)('Faults inside an HSM');
+  const [source = ''] = blocksByHeading(page, 'js').get('Over WebSocket') ?? [];
   const program = `cat > fault.mjs <<'END'\n${source}\nEND\nnode fault.mjs`;
-  const told = await runScript(`${start}\n${program}\n${end}`);
+  const start = 'keyspan up --ephemeral --detach --faults';
+  const told = await runScript([start, faults, program, 'keyspan down'].join('\n'));
   expect(told).toContain('Removed all faults.');
   const [, dead, other] = /(hsm-\w+) died, (hsm-\w+) took over/.exec(told) ?? [];
   expect(other).toBeDefined();
