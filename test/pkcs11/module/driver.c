@@ -82,15 +82,19 @@ static void be_told(int signal) {
   is_told = 1;
 }
 
-/* Signs until SIGTERM arrives, and prints a line for every hundred signatures. */
+#define PAIRS 16
+
+/* Signs with several keys in turn until SIGTERM arrives, and prints a line for every hundred. */
 static void run_counting(void) {
   CK_BYTE digest[32] = {1}, signature[64];
   CK_SESSION_HANDLE session = start(1);
+  CK_OBJECT_HANDLE open_keys[PAIRS], secret_keys[PAIRS];
+  for (int i = 0; i < PAIRS; i++) make_pair(p11, session, 1, open_keys + i, secret_keys + i);
   signal(SIGTERM, be_told);
   for (int i = 0; !is_told; i++) {
     digest[1] = (CK_BYTE)i;
-    CHECK(CKR_OK, sign(p11, session, secret_key, digest, signature));
-    CHECK(CKR_OK, verify(p11, session, open_key, digest, signature));
+    CHECK(CKR_OK, sign(p11, session, secret_keys[i % PAIRS], digest, signature));
+    CHECK(CKR_OK, verify(p11, session, open_keys[i % PAIRS], digest, signature));
     if (i % 100 == 0) tell("a hundred");
   }
   CHECK(CKR_OK, p11->C_Finalize(NULL));

@@ -130,6 +130,8 @@ describe('an application', () => {
       // wait for two lines, because the first may have been nearly due already
       for (let i = 0; i < 2; i += 1) await running.saysMore();
     };
+    // by then, each key has been used often enough to go directly to an HSM
+    await more();
     await more();
     signal(fixture.daemon.pid, 'SIGSTOP');
     await more();

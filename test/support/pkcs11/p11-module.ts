@@ -50,12 +50,8 @@ export class RunningProgram {
 
   /** Waits for more output. */
   async saysMore(): Promise<void> {
-    const { length } = this.#output;
     await Promise.race([
-      new Promise<void>((resolve) => {
-        const look = (): void => (this.#output.length > length ? resolve() : undefined);
-        this.#child.stdout?.on('data', look);
-      }),
+      new Promise((resolve) => this.#child.stdout?.once('data', resolve)),
       this.ended,
     ]);
   }

@@ -1,6 +1,5 @@
 #include "inits.h"
 #include <stdlib.h>
-#include <string.h>
 #include "connection.h"
 #include "mechanism.h"
 
@@ -21,7 +20,9 @@ struct known_init {
   enum { UNDECIDED, DIRECT, REFUSED } route;
 };
 
+/* When the list is full, a new entry replaces the oldest. */
 static struct known_init known_inits[KNOWN_INITS];
+static size_t inits_added;
 
 static struct known_init describe_init(const struct request *request,
                                        const struct session *session) {
@@ -37,20 +38,22 @@ static bool is_same(const struct known_init *a, const struct known_init *b) {
          a->mechanism == b->mechanism && a->key == b->key && a->shape == b->shape;
 }
 
-static struct known_init *find_entry(const struct known_init *init) {
-  CK_ULONG mixed = init->key * 31 + init->mechanism * 7 + init->operation + init->shape;
-  return known_inits + (mixed ^ mixed >> 17) % KNOWN_INITS;
+/* Returns NULL if the Init is not known. */
+static struct known_init *find_known(const struct known_init *init) {
+  for (size_t i = 0; i < KNOWN_INITS && i < inits_added; i++) {
+    if (is_same(known_inits + i, init)) return known_inits + i;
+  }
+  return NULL;
 }
 
 void remember_init(const struct request *request, const struct session *session) {
   struct known_init init = describe_init(request, session);
-  struct known_init *known = find_entry(&init);
-  if (!is_same(known, &init)) *known = init;
+  if (find_known(&init) == NULL) known_inits[inits_added++ % KNOWN_INITS] = init;
 }
 
 void forget_inits(void) {
   pthread_mutex_lock(&module_lock);
-  memset(known_inits, 0, sizeof known_inits);
+  inits_added = 0;
   pthread_mutex_unlock(&module_lock);
 }
 
@@ -68,8 +71,8 @@ static bool hold_init(const struct request *request, struct session *session, bo
   if (session->states[request->operation] != IDLE) return false;
   if (is_strict ? !session->is_idle : is_chosen_by_hsm(mechanism)) return false;
   struct known_init init = describe_init(request, session);
-  struct known_init *known = find_entry(&init);
-  if (!is_same(known, &init)) return false;
+  struct known_init *known = find_known(&init);
+  if (known == NULL) return false;
   /* an Init that is held cannot fail at once, which only frequent ones are worth */
   if (is_strict && known->uses + 1 < DIRECT_AFTER) {
     known->uses++;
@@ -100,8 +103,8 @@ void set_init_route(const struct request *request, bool is_direct) {
   const struct session *session = session_find(request->values.arguments[0].number);
   if (session != NULL) {
     struct known_init init = describe_init(request, session);
-    struct known_init *known = find_entry(&init);
-    if (is_same(known, &init)) known->route = is_direct ? DIRECT : REFUSED;
+    struct known_init *known = find_known(&init);
+    if (known != NULL) known->route = is_direct ? DIRECT : REFUSED;
   }
   pthread_mutex_unlock(&module_lock);
 }
