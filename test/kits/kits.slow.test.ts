@@ -4,7 +4,6 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KITS } from '../../src/console/pages/connect/kit-snippets.js';
 import { currentPlatform } from '../../src/installation/native/platform.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { goProgram } from '../support/programs/go.js';
@@ -52,7 +51,10 @@ function runScenarios(runner: Runner): void {
     test(title, MANY_STEPS, () => scenario(runner, keyspan()));
 }
 
-test("the README and the console show the manual's tests", () => {
+test("the README and the console show the manual's tests", async () => {
+  // the console's pages are bundled, so `dist` has no such module
+  const snippets = packageFile('src/console/pages/connect/kit-snippets.ts');
+  const { KITS } = (await import(snippets)) as { KITS: { file: { text: string } }[] };
   const examples = ['python', 'java', 'go'].map(readExample);
   expect(KITS.map(({ file }) => `${file.text}\n`)).toEqual(examples);
   expect(readFileSync(packageFile('README.md'), 'utf8')).toContain(examples[0]);
