@@ -3,13 +3,12 @@ import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-const PROFILE_PAGE = 'docs/softhsm-profile.md';
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
-test('a script moves from SoftHSM2 to Keyspan as the pages describe', async () => {
+test('a script moves from SoftHSM2 to Keyspan as the page describes', async () => {
   using installed = new InstalledPackage();
   const project = installed.project();
-  await expectWalkthrough(['docs/softhsm.md', PROFILE_PAGE], (printed) => {
+  await expectWalkthrough(['docs/softhsm.md'], (printed) => {
     const script = printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
     return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
   });
