@@ -17,7 +17,7 @@ import { LeaderPartitions } from './partitions/leader-partitions.js';
 import { ClusterRecords } from './records/cluster-records.js';
 import type { ClusterRecord, HsmRecord } from './records/cluster.js';
 import type { Eni } from './records/eni-addresses.js';
-import { FaultInjector, type StepName } from './records/fault-injector.js';
+import { FaultInjector, type StepName } from './fault-injector.js';
 import type { Member } from './records/member.js';
 import { KeyCopier, type Repair } from './repair/key-copier.js';
 import { Lease } from './repair/lease.js';

@@ -11,7 +11,7 @@ import { toWatermark } from './keys/store-age.js';
 import type { Partitions } from './partitions/partitions.js';
 import { ClusterRecords } from './records/cluster-records.js';
 import { getFamily, type ClusterRecord, type HsmRecord } from './records/cluster.js';
-import type { FaultInjector } from './records/fault-injector.js';
+import type { FaultInjector } from './fault-injector.js';
 import { fetchHsmStatus, Member } from './records/member.js';
 import { USERS } from './records/new-cluster.js';
 import type { ClusterSession } from './sessions/cluster-session.js';

@@ -17,8 +17,8 @@ import type { SeedResult } from '../protocol/keyspan/operator.js';
 import type { Callers } from '../auth/callers.js';
 import type { SeededTokens } from './seeded-tokens.js';
 import type { Seed } from './seed-file.js';
-import type { SeededAccounts } from './seed-accounts.js';
-import type { SeededKey } from './seed-keys.js';
+import type { SeededAccounts } from './account-schema.js';
+import type { SeededKey } from './key-schema.js';
 import { warnOfSeed } from './seed-warnings.js';
 
 /** The default account and region. */

@@ -21,7 +21,7 @@ import {
   type Schema,
 } from '../protocol/schema.js';
 import { materialSchema } from './key-material.js';
-import { refuseDuplicates, type SeededKey } from './seed-keys.js';
+import { refuseDuplicates, type SeededKey } from './key-schema.js';
 import { checked, withSchemaErrors } from './seed-schemas.js';
 
 const ROTATION_DAYS = 365;

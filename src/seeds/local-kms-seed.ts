@@ -2,7 +2,7 @@ import { LIMITS } from '../core/limits.js';
 import { strictObject } from '../protocol/file-schemas.js';
 import { SchemaError, list, orElse, text, type Infer, type Schema } from '../protocol/schema.js';
 import { aesKey, eccKey, hmacKey, rsaKey } from './local-kms-keys.js';
-import { aliasName, type SeededKey } from './seed-keys.js';
+import { aliasName, type SeededKey } from './key-schema.js';
 
 /** local-kms has the sections `Keys`, grouped by kind, and `Aliases`. */
 export const isLocalKmsSeed = (value: unknown): boolean => {

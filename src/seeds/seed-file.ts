@@ -7,9 +7,9 @@ import { tokenSpecs, type TokenSpec } from '../protocol/keyspan/token-specs.js';
 import { SchemaError, optional, orElse } from '../protocol/schema.js';
 import { parseInputYaml } from '../core/text/input-yaml.js';
 import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
-import { readAccounts, type SeededAccounts } from './seed-accounts.js';
+import { readAccounts, type SeededAccounts } from './account-schema.js';
 import type { SeededBucket } from './seed-buckets.js';
-import { readKeys, type SeededKey } from './seed-keys.js';
+import { readKeys, type SeededKey } from './key-schema.js';
 
 /**
  * The contents of a seed file; docs/seeds.md describes the format. Errors name fields but never

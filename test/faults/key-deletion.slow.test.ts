@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { StepName } from '../../src/cluster/records/fault-injector.js';
+import type { StepName } from '../../src/cluster/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import {

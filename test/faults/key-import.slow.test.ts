@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import type { StepName } from '../../src/cluster/records/fault-injector.js';
+import type { StepName } from '../../src/cluster/fault-injector.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import {

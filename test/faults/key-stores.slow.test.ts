@@ -1,6 +1,6 @@
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { StepName } from '../../src/cluster/records/fault-injector.js';
+import type { StepName } from '../../src/cluster/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
 import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
 import type { OperatorAction } from '../../src/protocol/keyspan/operator.js';

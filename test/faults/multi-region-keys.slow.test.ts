@@ -1,7 +1,7 @@
 import type { KMS } from '@aws-sdk/client-kms';
 import { KMS as Kms } from '@aws-sdk/client-kms';
 import { describe, expect, test } from 'vitest';
-import type { StepName } from '../../src/cluster/records/fault-injector.js';
+import type { StepName } from '../../src/cluster/fault-injector.js';
 import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/faults/fault-scene.js';
 import {
   expectFaultsFired,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { StepName } from '../../src/cluster/records/fault-injector.js';
+import type { StepName } from '../../src/cluster/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';

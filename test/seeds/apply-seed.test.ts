@@ -4,7 +4,7 @@ import { systemClock } from '../../src/core/clock.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import type { KmsKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
-import type { SeededKey } from '../../src/seeds/seed-keys.js';
+import type { SeededKey } from '../../src/seeds/key-schema.js';
 import type { Seed } from '../../src/seeds/seed-file.js';
 import { applySeed, type SeedTarget } from '../../src/seeds/apply-seed.js';
 import type { Directory } from '../../src/auth/directory/directory.js';

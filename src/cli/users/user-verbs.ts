@@ -3,7 +3,7 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { CliRole } from '../../protocol/hsm/session.js';
 import type { ChangedUser, ListedUser } from '../../protocol/hsm/session-results.js';
-import { checkName, readApprovalParam } from '../../cloudhsm-client/cli/commands/user-commands.js';
+import { checkName, readApprovalParam } from '../../cloudhsm-client/cli/commands/user-handlers.js';
 import { OperatorTransport } from '../../cloudhsm-client/cli/transport.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';

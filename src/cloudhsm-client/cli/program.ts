@@ -1,17 +1,17 @@
 import { Command, CommanderError } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterOptions, Context } from './context.js';
-import { addCrypto } from './commands/crypto-tree.js';
-import { addKeys } from './commands/key-tree.js';
+import { addCrypto } from './commands/crypto-options.js';
+import { addKeys } from './commands/key-options.js';
 import {
   hasDefaultLogin,
   loginByEnvironment,
   explainMissingRole,
-} from './commands/login-commands.js';
-import { addQuorum } from './commands/quorum-tree.js';
+} from './commands/login-handlers.js';
+import { addQuorum } from './commands/quorum-options.js';
 import { OperatorTransport } from './transport.js';
 import { addVersion, clusterCommand, type Outcome, type Tree } from './tree.js';
-import { addCluster, addLogin, addUsers } from './commands/user-tree.js';
+import { addCluster, addLogin, addUsers } from './commands/user-options.js';
 
 export interface ProgramOptions {
   readonly context: Context;

@@ -3,7 +3,7 @@ import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 import type { ClusterRecords } from '../records/cluster-records.js';
 import type { ClusterRecord } from '../records/cluster.js';
-import type { Step } from '../records/fault-injector.js';
+import type { Step } from '../fault-injector.js';
 import type { Member } from '../records/member.js';
 import type { Secrets } from '../records/secrets.js';
 import type { CopyDiscarder } from './copy-discarder.js';

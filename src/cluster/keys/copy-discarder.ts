@@ -1,7 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Step } from '../records/fault-injector.js';
+import type { Step } from '../fault-injector.js';
 import type { KeyLedger } from './key-ledger.js';
 import type { Member } from '../records/member.js';
 

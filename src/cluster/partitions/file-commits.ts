@@ -8,7 +8,7 @@ import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Store } from '../../store/store.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
-import type { Step } from '../records/fault-injector.js';
+import type { Step } from '../fault-injector.js';
 import { formatPurpose, type TokenInfo } from './catalog.js';
 
 export interface FileCommitOptions {

@@ -1,6 +1,6 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
-import type { FaultInjector } from '../../cluster/records/fault-injector.js';
+import type { FaultInjector } from '../../cluster/fault-injector.js';
 import type { Member } from '../../cluster/records/member.js';
 import { removeWatchFolder } from '../../core/system/softhsm-library.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';

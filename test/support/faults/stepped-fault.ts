@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { expect } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import type { StepName } from '../../../src/cluster/records/fault-injector.js';
+import type { StepName } from '../../../src/cluster/fault-injector.js';
 import type { FaultAction, FaultRule } from '../../../src/core/faults/fault-rules.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';

@@ -1,8 +1,8 @@
 import type { AdminService, QuorumService } from '../../../protocol/hsm/session.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
-import { findReference, type KeyOptions } from './key-commands.js';
+import { findReference, type KeyOptions } from './key-handlers.js';
 import { writeApproval, writeUnsigned } from '../files/token-files.js';
-import { readApprovalParam } from './user-commands.js';
+import { readApprovalParam } from './user-handlers.js';
 
 /** `quorum token-sign generate`: writes a token for others to sign. */
 export async function generateToken(

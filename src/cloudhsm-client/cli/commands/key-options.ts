@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { HASH_NAMES } from '../../../core/cryptography/hashes.js';
 import { ML_DSA_SETS, nameSet } from '../../../core/cryptography/post-quantum.js';
 import { UNWRAP_KINDS, WRAP_MECHANISMS } from '../../../protocol/hsm/mechanisms.js';
-import { unwrap, wrap } from './crypto-commands.js';
+import { unwrap, wrap } from './crypto-handlers.js';
 import {
   FILE_ENCODINGS,
   deleteKey,
@@ -17,7 +17,7 @@ import {
   setAttribute,
   shareKey,
   type OneKeyOptions,
-} from './key-commands.js';
+} from './key-handlers.js';
 import {
   withApproval,
   choiceOption,

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { HASH_NAMES } from '../../../core/cryptography/hashes.js';
 import { SIGN_MECHANISMS } from '../../../protocol/hsm/mechanisms.js';
-import { sign, verify } from './crypto-commands.js';
+import { sign, verify } from './crypto-handlers.js';
 import {
   withApproval,
   choiceOption,

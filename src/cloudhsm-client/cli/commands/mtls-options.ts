@@ -9,7 +9,7 @@ import {
 import { note } from '../../../terminal/output.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { choiceOption, clusterCommand, group, withApproval, type Tree } from '../tree.js';
-import { readApprovalParam } from './user-commands.js';
+import { readApprovalParam } from './user-handlers.js';
 
 type ChangeOptions<Own> = ClusterOptions & { readonly approval?: string } & Readonly<Own>;
 

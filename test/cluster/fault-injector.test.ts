@@ -1,14 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { FaultInjector, STEPS } from '../../../src/cluster/records/fault-injector.js';
-import type { Member } from '../../../src/cluster/records/member.js';
-import { KeyspanError } from '../../../src/core/errors.js';
-import {
-  FaultRules,
-  type FaultAction,
-  type FaultRule,
-} from '../../../src/core/faults/fault-rules.js';
-import { LIMITS } from '../../../src/core/limits.js';
-import { expectCode } from '../../support/machines/store-calls.js';
+import { FaultInjector, STEPS } from '../../src/cluster/fault-injector.js';
+import type { Member } from '../../src/cluster/records/member.js';
+import { KeyspanError } from '../../src/core/errors.js';
+import { FaultRules, type FaultAction, type FaultRule } from '../../src/core/faults/fault-rules.js';
+import { LIMITS } from '../../src/core/limits.js';
+import { expectCode } from '../support/machines/store-calls.js';
 
 const rule = (operation: string, action: FaultAction = { do: 'drop' }): FaultRule => ({
   operation,

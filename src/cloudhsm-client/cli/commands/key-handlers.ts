@@ -7,7 +7,7 @@ import type { KeyQuorum, PairSpec } from '../../../protocol/hsm/session.js';
 import type { HsmSessionResults } from '../../../protocol/hsm/session-results.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { readAttributes, readFilter } from './key-filter.js';
-import { readApprovalParam, withDestination, type ReplicateOptions } from './user-commands.js';
+import { readApprovalParam, withDestination, type ReplicateOptions } from './user-handlers.js';
 import { referencePem, type ReferenceEncoding } from '../files/reference-pem.js';
 import { writePrivateFile } from '../files/user-files.js';
 

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import type { ClusterOptions } from '../context.js';
-import { login, loginByToken, logout, type LoginOptions } from './login-commands.js';
-import { addMtls } from './mtls-tree.js';
+import { login, loginByToken, logout, type LoginOptions } from './login-handlers.js';
+import { addMtls } from './mtls-options.js';
 import { withUser, withApproval, group, clusterCommand, roleOption, type Tree } from '../tree.js';
 import {
   activate,
@@ -15,7 +15,7 @@ import {
   userList,
   type PasswordOptions,
   type UserOptions,
-} from './user-commands.js';
+} from './user-handlers.js';
 
 /** `login`, `logout`. */
 export function addLogin(program: Command, { context, run, runOpen }: Tree): void {

@@ -22,10 +22,10 @@ import {
   type Key,
   type KeyOptions,
   type KeyCreationOptions,
-} from './key-commands.js';
+} from './key-handlers.js';
 import { signedData, type SignedData } from '../files/signed-data.js';
 import { readApproval } from '../files/token-files.js';
-import { readApprovalParam } from './user-commands.js';
+import { readApprovalParam } from './user-handlers.js';
 import { readData, writePrivateFile, type DataOptions } from '../files/user-files.js';
 
 /** Options that depend on the mechanism. */

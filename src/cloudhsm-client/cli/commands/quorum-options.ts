@@ -6,7 +6,7 @@ import {
   listTokens,
   listValues,
   setValue,
-} from './quorum-commands.js';
+} from './quorum-handlers.js';
 import { ADMIN_SERVICES, QUORUM_SERVICES } from '../../../protocol/hsm/user-schemas.js';
 import {
   choiceOption,

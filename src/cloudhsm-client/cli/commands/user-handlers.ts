@@ -6,7 +6,7 @@ import type { CliRole } from '../../../protocol/hsm/session.js';
 import { checkNewPassword } from '../../../terminal/passwords.js';
 import { usageError, type ClusterOptions, type Context } from '../context.js';
 import { requestPublicKey, requestSignatures } from './mfa-prompts.js';
-import { askNewPassword, credentialsIn } from './login-commands.js';
+import { askNewPassword, credentialsIn } from './login-handlers.js';
 import { readApproval, readSigned } from '../files/token-files.js';
 
 /** Options of commands that act on one user. */

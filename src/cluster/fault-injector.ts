@@ -1,10 +1,10 @@
-import { pause, deadlineIn } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
-import { FaultRules, type FaultRule } from '../../core/faults/fault-rules.js';
-import { LIMITS } from '../../core/limits.js';
-import { FAULT_OPERATIONS } from '../../protocol/fault-names.js';
-import type { PlacedFault } from '../../protocol/keyspan/operator.js';
-import type { Member } from './member.js';
+import { pause, deadlineIn } from '../core/deadline.js';
+import { KeyspanError } from '../core/errors.js';
+import { FaultRules, type FaultRule } from '../core/faults/fault-rules.js';
+import { LIMITS } from '../core/limits.js';
+import { FAULT_OPERATIONS } from '../protocol/fault-names.js';
+import type { PlacedFault } from '../protocol/keyspan/operator.js';
+import type { Member } from './records/member.js';
 
 /** The process that a fault targets: an HSM's id, `next` for the next HSM process, or `daemon`. */
 export type FaultTarget = string;
