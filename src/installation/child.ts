@@ -5,12 +5,7 @@ import { KeyspanError } from '../core/errors.js';
 import { findHome } from '../core/system/home.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
-import {
-  CALLER_VARIABLES,
-  credentialVariables,
-  endpointVariables,
-  LEFTOVER_VARIABLES,
-} from './client-variables.js';
+import { CALLER_VARIABLES, credentialVariables, endpointVariables } from './client-variables.js';
 import { routeServices, type RoutingOptions } from './service-endpoints.js';
 
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
@@ -26,7 +21,7 @@ export function environmentWith(
 ): NodeJS.ProcessEnv {
   const env = { ...process.env };
   const { variables, unset } = routeServices(given, routing, env);
-  for (const name of [...LEFTOVER_VARIABLES, ...unset]) delete env[name];
+  for (const name of [...CALLER_VARIABLES, ...unset]) delete env[name];
   return { ...env, ...variables };
 }
 

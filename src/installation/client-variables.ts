@@ -20,6 +20,9 @@ export const VARIABLES = [
   'KEYSPAN_CERTIFICATE',
   'KEYSPAN_PRIVATE_KEY',
   'AWS_ENDPOINT_URL',
+  'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS',
+  'AWS_USE_FIPS_ENDPOINT',
+  'AWS_USE_DUALSTACK_ENDPOINT',
   'AWS_REGION',
   'AWS_DEFAULT_REGION',
   'AWS_ACCESS_KEY_ID',
@@ -49,9 +52,6 @@ export const CALLER_VARIABLES = [
   'AWS_SECURITY_TOKEN',
   'AWS_CREDENTIAL_EXPIRATION',
 ];
-
-/** The caller variables, plus the one that would switch off the endpoint variables. */
-export const LEFTOVER_VARIABLES = [...CALLER_VARIABLES, 'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'];
 
 /**
  * Fetches a running installation's status and the environment variables for its clients.
@@ -163,6 +163,11 @@ export function clientVariables({
 /** Variables for AWS's SDKs and CLI: the endpoint and region. */
 export const endpointVariables = (status: InstallationStatus): Record<string, string> => ({
   AWS_ENDPOINT_URL: status.endpoints.aws,
+  // the user's AWS config file may switch these on: the first would send clients to the real AWS,
+  // and with the others the SDKs refuse a custom endpoint
+  AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'false',
+  AWS_USE_FIPS_ENDPOINT: 'false',
+  AWS_USE_DUALSTACK_ENDPOINT: 'false',
   AWS_REGION: status.region,
   AWS_DEFAULT_REGION: status.region,
 });

@@ -2,6 +2,9 @@
 
 const GLOBAL = 'AWS_ENDPOINT_URL';
 
+/** With `--per-service`, these would affect the services that stay with AWS too. */
+const FOR_ALL_SERVICES = [GLOBAL, 'AWS_USE_FIPS_ENDPOINT', 'AWS_USE_DUALSTACK_ENDPOINT'];
+
 interface Service {
   readonly variable: string;
   /** Another emulator often has this service, so a variable that the user set for it is kept. */
@@ -57,7 +60,7 @@ export function routeServices(
   { perService = false, except = [], with: extras = [] }: RoutingOptions,
   environment: NodeJS.ProcessEnv,
 ): { readonly variables: Variables; readonly unset: readonly string[] } {
-  const { [GLOBAL]: url = '', ...others } = variables;
+  const url = variables[GLOBAL] ?? '';
   const own = [url, environment[MARKER]].map(withoutScheme);
   const isOwn = (name: string): boolean =>
     Boolean(environment[name]) && own.includes(withoutScheme(environment[name]));
@@ -69,8 +72,9 @@ export function routeServices(
     .filter((service) => !isElsewhere(service))
     .map(([, { variable }]) => variable);
   if (!perService) return { variables, unset: served };
+  const others = Object.entries(variables).filter(([name]) => !FOR_ALL_SERVICES.includes(name));
   return {
-    variables: { ...others, ...Object.fromEntries(served.map((name) => [name, url])) },
+    variables: Object.fromEntries([...others, ...served.map((name) => [name, url] as const)]),
     unset: [GLOBAL, ...listVariables()].filter((name) => isOwn(name) && !served.includes(name)),
   };
 }
@@ -82,10 +86,17 @@ export function findOwnEndpoints(environment: NodeJS.ProcessEnv): string[] {
   return [GLOBAL, ...listVariables()].filter((name) => environment[name] === url);
 }
 
-/** The system properties in which AWS's SDK for Java looks before it reads the environment. */
-export function toJavaProperties(variables: Variables): Variables {
+/**
+ * The system properties in which AWS's SDK for Java looks before it reads the environment. A JVM
+ * cannot unset a service's variable, so the service's property overrides it.
+ */
+export function toJavaProperties(
+  { variables, unset }: ReturnType<typeof routeServices>,
+  environment: NodeJS.ProcessEnv,
+): Variables {
   const properties = Object.entries(JAVA_PROPERTIES).flatMap(([variable, property]) => {
-    const value = variables[variable];
+    const isInTheWay = unset.includes(variable) && environment[variable] !== undefined;
+    const value = variables[isInTheWay ? GLOBAL : variable];
     return value === undefined ? [] : [[`aws.${property}`, value] as const];
   });
   return Object.fromEntries(properties);
@@ -95,6 +106,9 @@ const JAVA_PROPERTIES: Variables = {
   AWS_REGION: 'region',
   AWS_ACCESS_KEY_ID: 'accessKeyId',
   AWS_SECRET_ACCESS_KEY: 'secretAccessKey',
+  AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'ignoreConfiguredEndpointUrls',
+  AWS_USE_FIPS_ENDPOINT: 'useFipsEndpoint',
+  AWS_USE_DUALSTACK_ENDPOINT: 'useDualstackEndpoint',
   [GLOBAL]: 'endpointUrl',
   AWS_ENDPOINT_URL_KMS: 'endpointUrlKms',
   AWS_ENDPOINT_URL_CLOUDHSM_V2: 'endpointUrlCloudHsmV2',

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import {
   findOwnEndpoints,
   routeServices,
+  toJavaProperties,
   type RoutingOptions,
 } from '../../src/installation/service-endpoints.js';
 
@@ -67,4 +68,22 @@ test("unsetting leaves the other emulator's variables", () => {
   const before = { AWS_ENDPOINT_URL: OTHER, AWS_ENDPOINT_URL_S3: OTHER };
   const after = evaluate(before, PER_SERVICE);
   expect(without(after, findOwnEndpoints(after))).toEqual(before);
+});
+
+test("the services that stay with AWS keep the user's choice of FIPS endpoints", () => {
+  const given = { AWS_ENDPOINT_URL: KEYSPAN, AWS_USE_FIPS_ENDPOINT: 'false' };
+  expect(routeServices(given, {}, {}).variables).toEqual(given);
+  expect(routeServices(given, PER_SERVICE, {}).variables).not.toHaveProperty(
+    'AWS_USE_FIPS_ENDPOINT',
+  );
+});
+
+test("Java's properties override the variables that a JVM cannot unset", () => {
+  const given = { AWS_ENDPOINT_URL: KEYSPAN, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'false' };
+  const before = { AWS_ENDPOINT_URL_KMS: OTHER, AWS_ENDPOINT_URL_S3: OTHER };
+  expect(toJavaProperties(routeServices(given, {}, before), before)).toEqual({
+    'aws.endpointUrl': KEYSPAN,
+    'aws.endpointUrlKms': KEYSPAN,
+    'aws.ignoreConfiguredEndpointUrls': 'false',
+  });
 });

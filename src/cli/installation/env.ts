@@ -3,8 +3,8 @@ import { Option } from 'commander';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import {
+  CALLER_VARIABLES,
   formatVariables,
-  LEFTOVER_VARIABLES,
   ownTlsVariables,
   PROFILE_VARIABLES,
   readVariables,
@@ -68,7 +68,7 @@ async function env(options: EnvOptions): Promise<number> {
   // a PIN of another cluster would count towards the lockout of this one's users
   const stale =
     options.cluster === undefined ? [] : LOGIN_VARIABLES.filter((name) => !(name in variables));
-  const unset = [...LEFTOVER_VARIABLES, ...endpoints, ...stale];
+  const unset = [...CALLER_VARIABLES, ...endpoints, ...stale];
   if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
   else if (options.github)
     printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));

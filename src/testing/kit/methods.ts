@@ -14,7 +14,7 @@ import {
   text,
   type Schema,
 } from '../../protocol/schema.js';
-import { LEFTOVER_VARIABLES } from '../../installation/client-variables.js';
+import { CALLER_VARIABLES } from '../../installation/client-variables.js';
 import {
   routeServices,
   toJavaProperties,
@@ -162,7 +162,7 @@ export class KitMethods {
       account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
         properties: {
-          ...toJavaProperties(this.#route(keyspan.env).variables),
+          ...toJavaProperties(this.#route(keyspan.env), process.env),
           ...(jce && (await findJceProperties(this.#installation.keyspan))),
         },
       })),
@@ -171,20 +171,23 @@ export class KitMethods {
 
   #describeAccount({ id, aws: { credentials, ...aws }, env }: TestAccount): object {
     const { variables, unset } = this.#route(env);
-    const all = [...LEFTOVER_VARIABLES, ...unset].filter((one) => !(one in variables));
+    const all = [...CALLER_VARIABLES, ...unset].filter((one) => !(one in variables));
     return { id, aws: { ...aws, ...credentials }, env: variables, unset: all };
   }
 
   #route(env: TestAccount['env']): ReturnType<typeof routeServices> {
     if (!this.#installation.isJoined) return routeServices(env, this.#routing, process.env);
     // the surrounding command has decided which services go to Keyspan
-    const { AWS_ENDPOINT_URL: url, ...others } = env;
-    const endpoints = Object.entries(process.env).filter(
-      ([one, value]) => one.startsWith('AWS_ENDPOINT_URL') && value === url,
+    const isEndpoint = (one: string): boolean => one.startsWith('AWS_ENDPOINT_URL');
+    const endpoints = Object.keys(process.env).filter(
+      (one) => isEndpoint(one) && process.env[one] === env['AWS_ENDPOINT_URL'],
     );
     if (endpoints.length === 0) return routeServices(env, this.#routing, process.env);
-    const variables = { ...others, ...(Object.fromEntries(endpoints) as typeof others) };
-    return { variables, unset: [] };
+    const perService = !endpoints.includes('AWS_ENDPOINT_URL');
+    const { variables } = routeServices(env, { perService }, process.env);
+    const others = Object.entries(variables).filter(([one]) => !isEndpoint(one));
+    const inherited = endpoints.map((one) => [one, process.env[one] ?? ''] as const);
+    return { variables: Object.fromEntries([...others, ...inherited]), unset: [] };
   }
 }
 

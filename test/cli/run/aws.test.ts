@@ -85,8 +85,11 @@ describe('keyspan aws', () => {
       `AWS_ACCESS_KEY_ID=${rootAccessKey.accessKeyId}`,
       'AWS_DEFAULT_REGION=us-east-1',
       `AWS_ENDPOINT_URL=${endpoint}`,
+      'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=false',
       'AWS_REGION=us-east-1',
       `AWS_SECRET_ACCESS_KEY=${rootAccessKey.secretAccessKey}`,
+      'AWS_USE_DUALSTACK_ENDPOINT=false',
+      'AWS_USE_FIPS_ENDPOINT=false',
     ]);
   });
 

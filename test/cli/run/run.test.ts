@@ -36,7 +36,25 @@ kms.send(new CreateKeyCommand())
   .then(() => console.log('encrypted at', process.env.AWS_ENDPOINT_URL));
 `;
 
+/** Prints the host to which a request would go, and sends nothing. */
+const RESOLVE = `
+const { KMS } = require('@aws-sdk/client-kms');
+const handle = ({ hostname }) => Promise.reject(new Error(hostname));
+new KMS({ requestHandler: { handle }, maxAttempts: 1 })
+  .listKeys()
+  .catch(({ message }) => console.log(message));
+`;
+
 describe('keyspan run', () => {
+  test("overrides the settings of AWS's config file that would lead past Keyspan", async () => {
+    const AWS_CONFIG_FILE = join(temporaryDirectory(), 'config');
+    const names = 'ignore_configured_endpoint_urls use_fips_endpoint use_dualstack_endpoint';
+    const settings = names.split(' ').map((name) => `${name} = true\n`);
+    writeFileSync(AWS_CONFIG_FILE, `[default]\n${settings.join('')}`);
+    const words = [...ONE, process.execPath, '-e', RESOLVE];
+    expect((await sandbox.run(words, { AWS_CONFIG_FILE })).stdout).toBe('127.0.0.1\n');
+  });
+
   test('gives each of several commands a cluster of its own', async () => {
     const stale = { AWS_PROFILE: 'other', AWS_SESSION_TOKEN: 'old', AWS_ENDPOINT_URL_KMS: 'x' };
     const env = { ...stale, NODE_NO_WARNINGS: '1' };
