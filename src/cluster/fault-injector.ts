@@ -92,8 +92,8 @@ export class FaultInjector {
    * KeyspanConnection if the HSM does not respond
    */
   async add(place: FaultTarget, rule: FaultRule): Promise<number> {
-    const known = place === 'daemon' ? STEPS : FAULT_OPERATIONS;
-    if (rule.operation !== '*' && !(known as readonly string[]).includes(rule.operation)) {
+    const known: readonly string[] = place === 'daemon' ? STEPS : FAULT_OPERATIONS;
+    if (rule.operation !== '*' && !known.includes(rule.operation)) {
       const message = `${rule.operation} must be one of: *, ${known.join(', ')}`;
       throw new KeyspanError('KeyspanUsage', message);
     }

@@ -241,7 +241,9 @@ function readInteger(
 ): number {
   const number = typeof value === 'bigint' ? Number(value) : value;
   if (typeof number !== 'number' || !Number.isFinite(number)) throw wrongType(value, 'Integer');
+  // AWS truncates a fraction in JSON, but in CBOR it is a value of another type
   const whole = Math.trunc(number);
+  if (whole !== number && parsing.encoding === 'rpc-v2-cbor') throw wrongType(value, 'Integer');
   const { max, min } = shape;
   if (max !== undefined && whole > max) {
     addProblem(parsing, path, `${VALUE_BOUND} less than or equal to ${max}`, `'${whole}'`);

@@ -7,6 +7,7 @@ import { tryOr } from '../fallback.js';
 import { installCommand, type PackageManager } from './package-manager.js';
 import { locateSoftHsmCache, type SoftHsmCache } from './softhsm-cache.js';
 import { locateSoftHsm } from './softhsm-library.js';
+import { isTruncated } from './truncated-library.js';
 import type { CKR } from '../pkcs11.js';
 
 /** The content of native-config/modules/NAME.json. */
@@ -74,9 +75,11 @@ function readPackagedProfile(name: string): ModuleProfileFile {
 export function findModuleLibrary(file: ModuleProfileFile = readModuleProfile()): string {
   const path = findLibraryPath(file);
   const { isInstalled, real } = locateSoftHsm(path);
-  if (!isInstalled) return path;
-  if (existsSync(real)) return real;
-  throw notInstalled(file);
+  if (isInstalled && !existsSync(real)) throw notInstalled(file);
+  const library = isInstalled ? real : path;
+  if (!tryOr(() => isTruncated(library), false)) return library;
+  const advice = isArchive() ? 'Unpack the archive again.' : `Install ${file.title} again.`;
+  throw new KeyspanError('KeyspanConfig', `${library} is truncated. ${advice}`);
 }
 
 /**

@@ -176,6 +176,11 @@ test.each<[string, Changes, string]>([
   expect(item['message']).toMatch(/\w/);
 });
 
+test('refuses a fraction in place of an integer', async () => {
+  const { item } = await ask('kms:GenerateRandom', { body: { NumberOfBytes: 3.5 } });
+  expect(item['__type']).toContain(UNREADABLE);
+});
+
 describe.each([
   ['kms:ListKeys', 'com.amazonaws.kms', 'KMSInternalException', 'message'],
   [
