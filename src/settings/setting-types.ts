@@ -12,11 +12,16 @@ export interface SettingType<T = unknown> {
   readonly range?: readonly [min: number, max: number];
   readonly choices?: readonly string[];
   readonly expected?: string;
+  /** what the manual says about values that none of the above describes */
+  readonly values?: string | undefined;
 }
 
 export const boolean: SettingType<boolean> = { schema: looseFlag, kind: 'switch' };
 export const path: SettingType<string> = { schema: text({ max: 4_096 }), kind: 'path' };
-export const string = (max: number): SettingType<string> => ({ schema: text({ max }) });
+export const string = (max: number): SettingType<string> => ({
+  schema: text({ max }),
+  values: `up to ${max} characters`,
+});
 
 export function integer(min: number, max: number): SettingType<number> {
   return { schema: looseInt({ min, max }), range: [min, max] };
@@ -43,11 +48,11 @@ export function matching(check: (value: string) => boolean, what: string): Setti
     if (typeof value === 'string' && check(value)) return value;
     throw new SchemaError(`must be ${what}`);
   };
-  return { schema };
+  return { schema, values: what };
 }
 
 export function listOf<T>(item: SettingType<T>, max: number): SettingType<readonly T[]> {
-  return { schema: list(item.schema, { max }), kind: 'list' };
+  return { schema: list(item.schema, { max }), kind: 'list', values: item.values };
 }
 
 export const storeUrl: SettingType<string> = {
@@ -56,6 +61,7 @@ export const storeUrl: SettingType<string> = {
     parseStoreUrl(url);
     return url;
   },
+  values: 'a URL',
 };
 
 const groupName = matching(
@@ -66,6 +72,7 @@ const groupName = matching(
 /** An operating system group. In YAML it may be a number. */
 export const group: SettingType<string> = {
   schema: (value) => groupName.schema(typeof value === 'number' ? String(value) : value),
+  values: groupName.values,
 };
 
 const isHostname = (name: string): boolean =>

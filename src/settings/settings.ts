@@ -1,7 +1,7 @@
 import { isFreeAccount, isRegion } from '../core/arn.js';
 import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import { accountId, looseInt, strictObject, toFlag, toNumber } from '../protocol/file-schemas.js';
+import { accountId, strictObject, toFlag, toNumber } from '../protocol/file-schemas.js';
 import { anything, mapOf, number, optional, SchemaError } from '../protocol/schema.js';
 import { XKS_BOUNDS } from '../core/limits/xks.js';
 import { isAddressRange, LOOPBACK } from '../core/text/address-range.js';
@@ -49,14 +49,24 @@ function requestQuotas(given: unknown): boolean | Record<string, number> {
 
 /** The settings under `kms:`. The daemon checks the names of the actions in `requestQuotas`. */
 export const KMS_SETTINGS = {
-  consistencyDelayMs: optional(looseInt({ min: 0, max: LIMITS.kms_consistency_delay_max_ms })),
-  requestQuotas: optional(requestQuotas),
+  /** How long a change to a key policy or alias takes to become effective, by default 0. */
+  consistencyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
+  /**
+   * `true` throttles requests at AWS's quotas. A map of requests per second overrides them for the
+   * actions that it names.
+   */
+  requestQuotas: { type: { schema: requestQuotas } },
 };
+
+const kmsSettings = strictObject({
+  consistencyDelayMs: optional(KMS_SETTINGS.consistencyDelayMs.type.schema),
+  requestQuotas: optional(KMS_SETTINGS.requestQuotas.type.schema),
+});
 
 /**
  * Every setting of an installation. The flags of `up` and `run`, the options of `startKeyspan`, the
- * daemon's arguments and `keyspan.yaml` all derive from this table. docs/configuration.md explains
- * each setting, and a test checks that page against the table.
+ * daemon's arguments and `keyspan.yaml` all derive from this table. So does docs/configuration.md,
+ * which describes a setting with its help text and its doc comment, under the line comment above.
  */
 export const SETTINGS = {
   // one start
@@ -83,25 +93,33 @@ export const SETTINGS = {
   },
 
   // cluster
+  /** An existing cluster keeps its HSMs. */
   hsms: {
     type: types.integer(1, LIMITS.hsms_per_cluster_max),
     default: 3,
     flag: '--hsms <n>',
     help: 'number of HSMs of a new cluster',
   },
+  /** An existing cluster keeps its region. */
   region: {
     type: { ...types.matching(isRegion, 'a region'), expected: 'a region' },
     default: 'us-east-1',
     flag: '--region <name>',
     help: 'the AWS region',
   },
+  /**
+   * Stores the KMS keys of these regions in [separate
+   * clusters](docs/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
+   */
   regions: { type: { schema: clustersByRegion }, default: {} },
+  /** An existing cluster keeps it. [local-kms](docs/migrating.md#free-ids) allows other ids. */
   account: {
     type: { schema: accountOfKeys, expected: '12 digits' },
     default: '123456789012',
     flag: '--account <id>',
     help: 'the AWS account',
   },
+  /** It cannot be changed after the first start. On macOS the default is `ports`. */
   eniMode: {
     type: types.choice('addresses', 'ports'),
     // only Linux can listen on every address in 127/8
@@ -109,12 +127,14 @@ export const SETTINGS = {
     flag: '--eni-mode <mode>',
     help: 'give each HSM its own address or its own port',
   },
+  /** For the AWS endpoint, XKS proxy and PKCS #11 port, and new HSMs with `eniMode: ports`. */
   bind: {
     type: types.string(256),
     default: '127.0.0.1',
     flag: '--bind <address>',
     help: 'an address for other machines, or 0.0.0.0 for all',
   },
+  /** It applies to the AWS endpoint and the XKS proxy. */
   names: {
     type: types.listOf(types.serverName, 64),
     default: [],
@@ -126,12 +146,18 @@ export const SETTINGS = {
     flag: '--seed <file>',
     help: 'create accounts, keys and tokens from a file (docs/seeds.md)',
   },
+  /** How often the HSMs are compared and [repaired](docs/operators.md#repair). */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
+  /**
+   * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default; `up
+   * --timeout` is separate.
+   */
   startTimeoutSeconds: {
     type: types.integer(1, 3_600),
     default: Math.min(3_600, Math.ceil(LIMITS.work_timeout_ms / 1_000)),
     flag: '--start-timeout <s>',
   },
+  /** The metrics are for [Prometheus](docs/operators.md#watching-it). */
   metricsPort: {
     type: types.port,
     flag: '--metrics <port>',
@@ -139,6 +165,7 @@ export const SETTINGS = {
   },
 
   // several machines
+  /** The home remembers it. */
   store: {
     type: types.storeUrl,
     flag: '--store <url>',
@@ -150,21 +177,25 @@ export const SETTINGS = {
     help: 'join the installation at --store, with an invitation from keyspan invite',
     flagOnly: true,
   },
+  /** The home remembers it. */
   advertise: {
     type: types.address,
     flag: '--advertise <address>',
     help: 'HOST[:PORT] at which the other machines reach this one (127.0.0.1:4600)',
   },
+  /** The home remembers it. */
   shared: {
     type: types.path,
     flag: '--shared <directory>',
     help: 'a directory that all machines mount, for backups and S3 objects',
   },
+  /** By default the emptiest of a, b and c. It cannot be changed later. */
   zone: {
     type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
     flag: '--zone <zone>',
     help: "this machine's availability zone, as a letter or a name",
   },
+  /** It cannot be changed later. */
   machine: {
     type: types.matching(
       (name) => /^\w[\w.-]{0,63}$/.test(name),
@@ -173,7 +204,10 @@ export const SETTINGS = {
     flag: '--machine <name>',
     help: "this machine's name (its host name)",
   },
-  // long enough to outlast an election in etcd, which takes up to 3 s
+  /**
+   * How long a machine serves without hearing from etcd, and how long changes wait when one dies.
+   * The default outlasts etcd's elections (up to 3 s).
+   */
   leaseSeconds: { type: types.integer(2, 60), default: 5 },
 
   // AWS endpoint
@@ -182,23 +216,30 @@ export const SETTINGS = {
     flag: '--port <port>',
     help: 'port of the AWS endpoint; 0 is any free port (up: 4599 unless it is taken)',
   },
+  /** The access key id of the account's root user, by default `test`. */
   accessKeyId: {
     type: types.matching(isAccessKeyId, '3 to 128 letters and digits'),
     variable: 'KEYSPAN_ACCESS_KEY_ID',
     secret: true,
     pairedWith: 'secretAccessKey',
   },
+  /** The secret of that access key, by default `test`. */
   secretAccessKey: {
     type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
     variable: 'KEYSPAN_SECRET_ACCESS_KEY',
     secret: true,
   },
+  /** See [any credentials](docs/aws.md#any-credentials). */
   auth: {
     type: types.choice('verify', 'any'),
     default: 'verify',
     flag: '--auth <mode>',
     help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
   },
+  /**
+   * Trusts a header that names the [AWS service](docs/kms.md#aws-managed-keys) that a request came
+   * through. Any caller can forge it.
+   */
   trustServiceHeader: { type: types.boolean, default: false },
 
   // KMS
@@ -208,11 +249,20 @@ export const SETTINGS = {
     flag: '--check-principals',
     help: 'refuse key policies with unknown users or roles',
   },
+  /**
+   * How long a new grant takes to work without its token, and a retired or revoked one to stop
+   * working.
+   */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
+  /** The root certificates for [attestation documents](docs/kms.md#nitro-enclaves). */
   attestationRoots: { type: types.path, default: 'attestation-root.pem' },
-  kms: { type: { schema: strictObject(KMS_SETTINGS) }, default: {} },
+  kms: { type: { schema: kmsSettings }, default: {} },
 
   // S3
+  /**
+   * The folder for encrypted object data, by default `objects` in the home. Each installation uses
+   * a subfolder of its own.
+   */
   s3Directory: { type: types.path },
   s3RequireTls: {
     type: types.boolean,
@@ -227,13 +277,19 @@ export const SETTINGS = {
     flag: '--xks-port <port>',
     help: 'serve the XKS proxy API, for external key stores of AWS KMS; 0 is any free port',
   },
+  /** Another name for the generated certificate, besides `localhost` and its addresses. */
   xksHostname: { type: types.hostname },
+  /** Your own certificate, with its chain. */
   xksCertificate: { type: types.path, pairedWith: 'xksPrivateKey' },
+  /** The private key of that certificate. */
   xksPrivateKey: { type: types.path },
+  /** CA certificates. If set, clients must present a certificate from one of these CAs. */
   xksClientCa: { type: types.path },
+  /** The common name that client certificates must have. */
   xksClientName: { type: types.string(256) },
 
   // external key stores
+  /** The addresses at which KMS may connect to proxies. All others are refused. */
   keyStoreAddresses: {
     type: types.listOf(
       types.matching(isAddressRange, 'an address or a block such as 10.0.0.0/8'),
@@ -241,10 +297,15 @@ export const SETTINGS = {
     ),
     default: LOOPBACK,
   },
+  /** A CA to trust for the proxies' certificates, in addition to the public CAs. */
   keyStoreCa: { type: types.path },
+  /** A client certificate for proxies that request one. */
   keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
+  /** The private key of that certificate. */
   keyStorePrivateKey: { type: types.path },
+  /** Where the proxy behind a VPC endpoint service listens: `{ PRIVATE-DNS-NAME: 'HOST:PORT' }`. */
   keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema) }, default: {} },
+  /** How long a proxy has to respond. The default is what AWS allows. */
   keyStoreTimeoutMs: { type: types.integer(1, 10_000), default: XKS_BOUNDS.answer_ms },
 
   // CloudHSM API
@@ -254,9 +315,16 @@ export const SETTINGS = {
     flag: '--time-scale <factor>',
     help: 'duration of CloudHSM operations: 0 is instant (default), 1 is as long as on AWS',
   },
+  /** How many clusters an account may have in one region. */
   clustersPerRegion: { type: types.integer(0, 1_000), default: 4 },
+  /** How many HSMs an account may have in one region. */
   hsmsPerRegion: { type: types.integer(0, 1_000), default: 6 },
+  /**
+   * How many VPCs and internet gateways an account may have in one region. Above 5, it also raises
+   * the quota of Elastic IP addresses.
+   */
   vpcsPerRegion: { type: types.integer(0, 1_000), default: 5 },
+  /** Zones in which `CreateHsm` fails, and which EC2 does not list for CloudHSM. */
   zonesWithoutCloudHsm: {
     type: types.listOf(
       types.matching(
@@ -267,6 +335,7 @@ export const SETTINGS = {
     ),
     default: [],
   },
+  /** Allows new clusters of type `hsm1.medium`, which AWS refuses. */
   allowHsm1: { type: types.boolean, default: false },
 
   // PKCS #11
@@ -276,18 +345,21 @@ export const SETTINGS = {
     flag: '--pkcs11-profile <name>',
     help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
   },
+  /** They keep [their own token directories](docs/softhsm.md). */
   softhsm: {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
     help: 'for programs that load SoftHSM2: watch their calls',
   },
+  /** Installs [it](docs/cloudhsm-client.md). */
   cloudhsm: {
     type: types.boolean,
     default: false,
     flag: '--cloudhsm',
     help: "for programs that load AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli",
   },
+  /** The user to log in as when a PIN has no user name, by default the crypto-user of `up`. */
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
     type: types.group,
@@ -299,6 +371,7 @@ export const SETTINGS = {
     flag: '--pkcs11-port <port>',
     help: 'serve PKCS #11 over TCP, for applications in other containers; 0 is any free port',
   },
+  /** The secret that this port demands. Required beyond loopback, unless `auth` is `any`. */
   pkcs11Secret: {
     type: types.matching(
       (secret) => /^[!-~]+$/.test(secret) && secret.length <= LIMITS.p11_port_secret_max_chars,

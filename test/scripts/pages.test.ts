@@ -3,7 +3,6 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
 import { VARIABLES } from '../../src/installation/client-variables.js';
-import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { anchorsIn, readFiles } from '../support/runner/tidy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -66,24 +65,4 @@ test('the reference of the JavaScript API is current', () => {
   execFileSync(process.execPath, [packageFile('scripts/api-page.mjs'), generated]);
   const advice = 'run node scripts/api-page.mjs';
   expect(read('docs/api.md'), advice).toBe(readFileSync(generated, 'utf8'));
-});
-
-/** The units of docs/limits.md, as multiples of the units that the limits' names end in. */
-const UNITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
-  bytes: { bytes: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
-  ms: { s: 1_000, minutes: 60_000 },
-  chars: { characters: 1 },
-};
-
-test('every number on the page of limits is that of the limit named beside it', () => {
-  const cells = read('docs/limits.md').matchAll(/^\| .+? \| (?!limit \|)(.+?) \|/gm);
-  const numbers = [...cells].flatMap(([, cell = '']) => [
-    ...cell.matchAll(/(?<digits>\d[\d,]*)(?: (?<unit>\w+))?(?: <!-- (?<name>\w+) -->)?/g),
-  ]);
-  expect(numbers.length).toBeGreaterThan(50);
-  for (const { 0: text, groups: { digits = '', unit = '', name = '' } = {} } of numbers) {
-    const units = UNITS[name.split('_').at(-1) ?? ''] ?? { '': 1 };
-    const value = Number(digits.replaceAll(',', '')) * (units[unit] ?? Number.NaN);
-    expect.soft(value, text).toBe(LIMITS[name as keyof typeof LIMITS]);
-  }
 });

@@ -1,6 +1,4 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../../src/core/package-file.js';
 import {
   CALL_RULES,
   FIPS_RULES,
@@ -15,8 +13,14 @@ import {
   type RuleTable,
 } from '../../../src/protocol/cloudhsm/rule.js';
 import { RULES, RuleSet } from '../../../src/protocol/cloudhsm/rules.js';
+import {
+  capitalize,
+  expectCurrentPage,
+  fillSections,
+  wrap,
+} from '../../support/manual/generated-page.js';
 
-const PAGE = packageFile('docs/cloudhsm-rules.md');
+const PAGE = 'docs/cloudhsm-rules.md';
 const SECTIONS: Readonly<Record<string, RuleTable>> = {
   templates: TEMPLATE_RULES,
   sizes: SIZE_RULES,
@@ -35,9 +39,6 @@ const CLIENTS: Readonly<Record<Client, string>> = {
 
 const quoteNames = (text: string): string =>
   text.replaceAll(/\bCK?[A-Z]*_\w+(?:=\w+)?|(?:configure-\w+ )?--[a-z-]+/g, '`$&`');
-const capitalize = (text: string): string =>
-  text.replace(/^(?!hsm\d)./, (one) => one.toUpperCase());
-const wrap = (text: string): string => text.replaceAll(/(.{1,125})(?: |$)/g, '  $1\n').trimEnd();
 
 function formatRule([id, rule]: [string, Rule]): string {
   const { title, clients, outcome = 'refused', rv, reason, advice, source } = rule;
@@ -46,19 +47,14 @@ function formatRule([id, rule]: [string, Rule]): string {
   const code = rv && clients.includes('pkcs11') ? ` (\`CKR_${rv}\`)` : '';
   const result = `${capitalize(outcome)}${code} for ${names}`;
   const text = `${result}: ${quoteNames(`${reason}. ${advice}`)} *Source: ${source}.*`;
-  return `- **${capitalize(quoteNames(title))}** (\`${id}\`).\n${wrap(text)}`;
+  const lines = wrap(text, { indent: 2, columns: 125 });
+  return `- **${capitalize(quoteNames(title))}** (\`${id}\`).\n  ${lines}`;
 }
 
-test('the manual is generated from the rules; --update writes it', async () => {
-  const page = readFileSync(PAGE, 'utf8').replaceAll(
-    /(<!-- generated: (\w+) -->\n)[^]*?(?=<!-- end -->)/g,
-    (_, start: string, name: string) =>
-      `${start}\n${Object.entries(SECTIONS[name] ?? {})
-        .map(formatRule)
-        .join('\n')}\n\n`,
-  );
+test('the manual is generated from the rules', async () => {
+  const page = fillSections(PAGE, (name) => Object.entries(SECTIONS[name] ?? {}).map(formatRule));
   expect(Object.keys(RULES).filter((id) => !page.includes(`(\`${id}\`)`))).toEqual([]);
-  await expect(page).toMatchFileSnapshot(PAGE);
+  await expectCurrentPage(PAGE, page);
 });
 
 test('a set has the rules of its client and mode, except those that an option lifts', () => {

@@ -1,0 +1,39 @@
+import { readFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import { expect } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
+
+/** Returns a page with new lines between each `<!-- generated: NAME -->` and `<!-- end -->`. */
+export const fillSections = (path: string, format: (name: string) => string[]): string =>
+  readFileSync(packageFile(path), 'utf8').replaceAll(
+    /(<!-- generated: (.+?) -->\n)[^]*?(?=<!-- end -->)/g,
+    (_, start: string, name: string) => `${start}\n${format(name).join('\n')}\n\n`,
+  );
+
+/** Fails if the page differs from `text`, except that vitest's `--update` writes it instead. */
+export async function expectCurrentPage(path: string, text: string): Promise<void> {
+  const file = relative(packageFile('.'), expect.getState().testPath ?? '');
+  const advice = `${path} is stale (npx vitest run ${file} --update rewrites it)`;
+  await expect(text).toMatchFileSnapshot(packageFile(path), advice);
+}
+
+/** Breaks text at spaces, and indents all lines but the first. */
+export function wrap(text: string, at: { indent: number; columns: number }): string {
+  const line = new RegExp(`(.{1,${at.columns}})(?: |$)`, 'g');
+  return text.replaceAll(line, `$1\n${' '.repeat(at.indent)}`).trimEnd();
+}
+
+/** Turns a text of `--help` into a sentence in Markdown. */
+export function formatHelpText(text: string): string {
+  const code =
+    /(`.+?`|(?<=: )(?:keyspan|eval) .+|(?<![\w-])--[a-z][\w-]*|[^\s"]*(?:[$_]|:\/\/)\S*\w)/;
+  const marked = text
+    .split(code)
+    .map((part, at) => (at % 2 === 0 || part.startsWith('`') ? part : `\`${part}\``))
+    .join('')
+    .replaceAll(/\(docs\/([\w-]+\.md)\)/g, '([$1]($1))');
+  return marked.endsWith('…') ? marked : `${marked}.`;
+}
+
+export const capitalize = (text: string): string =>
+  text.replace(/^(?!hsm\d|kill )./, (one) => one.toUpperCase());
