@@ -24,6 +24,15 @@ const GROUPS: OptionGroups = [
 
 const COMMON = 'detach softhsm cloudhsm token seed port region hsms home';
 
+/** For the end of the help. */
+export const SEED_EXAMPLE = `
+A file for --seed. A key without an id gets the same one every time:
+  keys:
+    - { aliases: [app], id: 1234abcd-12ab-34cd-56ef-1234567890ab }
+    - { aliases: [release], keySpec: RSA_2048, keyUsage: SIGN_VERIFY }
+  tokens:
+    - { label: ci, pin: '1234' }`;
+
 /** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
 export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
   for (const { name, flag, help, type } of flags) {

@@ -26,6 +26,7 @@ import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
+import type { TokenContentAction } from './pkcs11/endpoint.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction =
@@ -56,7 +57,7 @@ export async function openOperatorSocket(
   const { clusters } = hsms;
   const handlers: Omit<
     OperatorHandlers,
-    ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault' | 'TokenShow' | 'TokenImport'
+    ServiceAction | ConsoleAction | 'Credentials' | TokenContentAction
   > = {
     ...dataPlane.operator(),
     ...hsmHandlers(hsms, events),

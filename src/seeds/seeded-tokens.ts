@@ -80,6 +80,11 @@ export class SeededTokens {
     return { label, slot, pin: (named && this.#named?.pin) ?? '' };
   }
 
+  /** Keeps `keyspan env` current after the operator has changed a PIN. */
+  notePin(serial: string, pin: string): void {
+    if (this.#named?.serial === serial) this.#named = { serial, pin };
+  }
+
   #list(): Partition[] {
     return findTokenCluster(this.#clusters.all)?.partitions.list() ?? [];
   }

@@ -144,7 +144,7 @@ export const SETTINGS = {
   seed: {
     type: types.path,
     flag: '--seed <file>',
-    help: 'create accounts, keys and tokens from a file (docs/seeds.md)',
+    help: 'create the same keys, tokens and accounts at every start (docs/seeds.md)',
   },
   /** How often the HSMs are compared and [repaired](docs/operators.md#repair). */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },

@@ -10,7 +10,7 @@ export function define(program: Command): void {
   program
     .command('completion')
     .description('print a shell completion script: eval "$(keyspan completion bash)"')
-    .addArgument(new Argument('<shell>').choices(SHELLS))
+    .addArgument(new Argument('<shell>', 'the shell').choices(SHELLS))
     .handle(({ shell }: { shell: Shell }) => printed(SCRIPTS[shell]));
   program
     .command('man')

@@ -12,7 +12,7 @@ export const SYNONYMS: readonly (readonly string[])[] = [
   'check verify test validate',
   'explain simulate why check test',
   'advance forward skip set',
-  'change-password passwd password unlock reset-password',
+  'change-password change-pin passwd password pin unlock reset-password set-pin reset-pin init-pin',
   'public-key pubkey public export get-public-key',
   'install setup',
   'uninstall remove rm delete',

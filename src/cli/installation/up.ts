@@ -23,7 +23,7 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { ownCommand, shellWord } from '../../installation/own-command.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
-import { withStartOptions } from '../start-options.js';
+import { SEED_EXAMPLE, withStartOptions } from '../start-options.js';
 import { statusText } from '../status-text.js';
 import {
   printError,
@@ -49,7 +49,7 @@ export function define(program: Command): void {
     .add('up', 'start the installation, or print its status if it is already running')
     .alias('start')
     .option('-d, --detach', 'return when it is ready, and leave it running');
-  withStartOptions(command, FLAGS).handle(up);
+  withStartOptions(command, FLAGS).addHelpText('after', SEED_EXAMPLE).handle(up);
 }
 
 /**

@@ -30,6 +30,13 @@ const TOOLS = [
   'module',
 ] as const;
 
+const CONFIG_EXAMPLE = `
+A certificate request for the key with the label web:
+  eval "$(keyspan env)"
+  keyspan pkcs11 config openssl-provider --out openssl.cnf
+  OPENSSL_CONF=openssl.cnf openssl req -new -subj /CN=web \\
+    -key "pkcs11:object=web;type=private;pin-value=$KEYSPAN_P11_PIN"`;
+
 export function define(program: Command): void {
   const group = program.command('pkcs11').description('connect PKCS #11 applications');
   group
@@ -44,8 +51,9 @@ export function define(program: Command): void {
     .addOption(stock())
     .handle(pkcs11Env);
   group
-    .add('config', 'print the configuration of a tool for this machine')
-    .addArgument(new Argument('<tool>').choices(TOOLS))
+    .add('config', 'print the configuration for OpenSSL, Java, OpenSSH or another tool')
+    .addArgument(new Argument('<tool>', 'what will load the module').choices(TOOLS))
+    .addHelpText('after', CONFIG_EXAMPLE)
     .option('--out <file>', 'write it to a file')
     .addOption(stock())
     .handle(pkcs11Config);

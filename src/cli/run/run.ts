@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import { CHECK_TARGETS } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Command } from '../command.js';
+import { SEED_EXAMPLE } from '../start-options.js';
 import { withDrillOptions } from './drill-options.js';
 import { run, type RunOptions, type Words } from './execution.js';
 import { addRunningCommand, withInstallationOptions } from './running-command.js';
@@ -21,6 +22,7 @@ export function define(program: Command): void {
       'exit with 1 if that report has new findings, or no call reached Keyspan',
     );
   command.addHelpText('after', 'A keyspan.config.yaml in this folder can hold the settings.');
+  command.addHelpText('after', SEED_EXAMPLE);
   withInstallationOptions(withDrillOptions(command)).handle(
     ({ command: words }: { command: Words }) =>
       // the options before `run` name the caller's own installation, which it leaves alone

@@ -23,10 +23,13 @@ interface PinOptions extends SharedOptions {
   readonly pinFile?: string;
 }
 
-interface CreateOptions extends PinOptions {
-  readonly label: string;
+interface SoPinOptions {
   readonly soPin?: string;
   readonly soPinFile?: string;
+}
+
+interface CreateOptions extends PinOptions, SoPinOptions {
+  readonly label: string;
 }
 
 interface OneToken extends PinOptions {
@@ -144,19 +147,70 @@ export async function importKey(options: ImportOptions): Promise<number> {
   const home = findHome(options.home);
   const status = await callOperator(home, 'Status');
   if (!status.tokens) throw usage(explainProfile(status, options.home));
-  const { serial, slot, label: name } = await findToken(home, options.token);
+  const token = await findToken(home, options.token);
   using passwords = new Passwords();
   const material = await readKeyFiles(
     files,
     async (path) => options.password ?? (await passwords.read(path, options.passwordFile)),
   );
-  const { token: known } = await callOperator(home, 'TokenDefault');
-  const pin = readPin(options.pin, options.pinFile) ?? (known?.slot === slot && known.pin);
-  if (!pin) throw usage(line`Give the PIN of the token ${name} with --pin or --pin-file.`);
-  const params = { serial, pin, label, id, ...material };
-  const imported = await callLongRunning(home, 'TokenImport', params);
-  const text = line`Imported into the token ${name}:` + `\n${formatObjects(imported.objects)}`;
+  const imported = await withUserPin(home, token, options, (pin) =>
+    callLongRunning(home, 'TokenImport', { serial: token.serial, pin, label, id, ...material }),
+  );
+  const text =
+    line`Imported into the token ${token.label}:` + `\n${formatObjects(imported.objects)}`;
   return printResult(options, imported, text);
+}
+
+/**
+ * Does the work with the PIN of the options, or else with the one that `keyspan env` prints, which
+ * an application may have changed.
+ * @param options `others` names further ways to log in, as the end of a sentence
+ */
+async function withUserPin<T>(
+  home: Home,
+  { slot, label }: TokenStatus,
+  options: PinOptions & { readonly others?: string },
+  work: (pin: string) => Promise<T>,
+): Promise<T> {
+  const given = readPin(options.pin, options.pinFile);
+  if (given !== undefined) return await work(given);
+  const advice = `with --pin or --pin-file${options.others ?? ''}.`;
+  const { token: known } = await callOperator(home, 'TokenDefault');
+  if (known?.slot !== slot || !known.pin) {
+    throw usage(line`Give the PIN of the token ${label} ${advice}`);
+  }
+  return await work(known.pin).catch((error: unknown) => {
+    if (error instanceof ServiceError && error.message.endsWith('has another PIN.')) {
+      error.message += ` Give it ${advice}`;
+    }
+    throw error;
+  });
+}
+
+interface ChangePinOptions extends OneToken, SoPinOptions {
+  readonly newPin?: string;
+  readonly newPinFile?: string;
+}
+
+export async function changePin(options: ChangePinOptions): Promise<number> {
+  const home = findHome(options.home);
+  const token = await findToken(home, options.token);
+  const { serial, label } = token;
+  const soPin = readPin(options.soPin, options.soPinFile);
+  if (soPin !== undefined && (options.pin ?? options.pinFile) !== undefined) {
+    throw usage('Give either the old PIN or the SO PIN.');
+  }
+  // the daemon has the rules
+  using pins = new Passwords('PIN', (typed) => typed);
+  const change = async (role: 'user' | 'so', pin: string): Promise<TokenStatus> => {
+    const newPin = options.newPin ?? (await pins.readNew(label, options.newPinFile));
+    return await callLongRunning(home, 'TokenChangePin', { serial, role, pin, newPin });
+  };
+  const others = ", or the security officer's with --so-pin";
+  const changed = await (soPin === undefined
+    ? withUserPin(home, token, { ...options, others }, (pin) => change('user', pin))
+    : change('so', soPin));
+  return printResult(options, changed, line`Changed the PIN of the token ${label}.`);
 }
 
 const formatContents = ({ token, objects }: TokenContents): string =>

@@ -12,6 +12,13 @@ Start Keyspan with --token, and then add more:
   eval "$(keyspan env)"
   pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots`;
 
+const PIN_EXAMPLE = `
+  keyspan token change-pin first --pin 1234 --new-pin 5678
+  keyspan token change-pin first --so-pin 1234 --new-pin 5678
+
+As in SoftHSM2, wrong PINs never lock a token. To test a locked one:
+  keyspan fault add --call C_Login --error CKR_PIN_LOCKED`;
+
 const parseId = checked((text) => /^(?:[\da-f]{2})+$/i.test(text), 'bytes in hex, such as 01');
 
 export function define(program: Command): void {
@@ -39,13 +46,19 @@ export function define(program: Command): void {
     .handleLazily(async () => (await load()).importKey);
   withPin(imports, 'pin', "the user's PIN, unless keyspan env has it");
   withPin(imports, 'password', 'the password of an encrypted file; prompted for by default');
+  const change = onToken('change-pin', "change the user's PIN, or reset a forgotten one")
+    .addHelpText('after', PIN_EXAMPLE)
+    .handleLazily(async () => (await load()).changePin);
+  withPin(change, 'new-pin', 'the new PIN; prompted for by default');
+  withPin(change, 'pin', 'the old PIN, unless keyspan env has it');
+  withPin(change, 'so-pin', "the security officer's PIN, instead of the old PIN");
   onToken('delete', 'delete a token with all its objects')
     .asksFirst()
     .handleLazily(async () => (await load()).deleteToken);
 }
 
 function withPin(command: Command, name: string, help: string): void {
-  const pin = new Option(`--${name} <${name.replace('so-', '')}>`, help);
+  const pin = new Option(`--${name} <${name.replace(/^\w+-/, '')}>`, help);
   const file = new Option(`--${name}-file <file>`, 'read it from the first line of a file');
   command.addOption(pin).addOption(file.conflicts(pin.attributeName()));
 }

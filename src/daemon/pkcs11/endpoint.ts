@@ -11,15 +11,17 @@ import type { DefaultToken } from '../../protocol/keyspan/operator.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from '../../seeds/seeded-tokens.js';
-import { importIntoToken, showToken } from './show-token.js';
+import { changeTokenPin, importIntoToken, showToken } from './show-token.js';
 import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
+
+export type TokenContentAction = 'TokenDefault' | 'TokenShow' | 'TokenImport' | 'TokenChangePin';
 
 export interface Pkcs11Services {
   readonly endpoint: P11Endpoint;
   readonly listApplications: P11Endpoint['listApplications'];
   readonly tracer: Tracer;
   readonly tokens: SeededTokens;
-  readonly handlers: Pick<OperatorHandlers, 'TokenDefault' | 'TokenShow' | 'TokenImport'>;
+  readonly handlers: Pick<OperatorHandlers, TokenContentAction>;
 }
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
@@ -73,6 +75,12 @@ export async function openPkcs11(
         const imported = await importIntoToken(clusters.all, params);
         events.operatorEvent({ action: 'token import', target: params.serial });
         return imported;
+      },
+      TokenChangePin: async (params) => {
+        const token = await changeTokenPin(clusters.all, params);
+        tokens.notePin(params.serial, params.newPin);
+        events.operatorEvent({ action: 'token change-pin', target: params.serial });
+        return token;
       },
     },
   };

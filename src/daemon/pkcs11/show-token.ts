@@ -1,6 +1,7 @@
 import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
+import { CKU } from '../../core/pkcs11.js';
 import { line } from '../../core/text/printable-text.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import { describeToken, encodePin, requireToken } from '../../operator/token-actions.js';
@@ -34,6 +35,25 @@ export async function importIntoToken(
   const token = describeToken(partition);
   if (objects) return { token, objects, total: objects.length };
   throw refusePin(token);
+}
+
+/** @throws the errors of `showToken` */
+export async function changeTokenPin(
+  clusters: readonly ServedCluster[],
+  { serial, role, ...given }: Parameters<OperatorHandlers['TokenChangePin']>[0],
+): Promise<TokenStatus> {
+  const partition = requireToken(findTokenCluster(clusters)?.partitions.list(), serial);
+  const { changeUserPin } = await import('../../pkcs11/softhsm/inspection.js');
+  const [user, name] = role === 'so' ? [CKU.SO, 'SO PIN'] : [CKU.USER, 'PIN'];
+  const [pin, newPin] = [encodePin(given.pin, name), encodePin(given.newPin, 'PIN')];
+  const isChanged = await changeUserPin(partition, { user, pin }, newPin).finally(() => {
+    pin.fill(0);
+    newPin.fill(0);
+  });
+  const token = describeToken(partition);
+  if (isChanged) return token;
+  if (role === 'user') throw refusePin(token);
+  throw new KeyspanError('KeyspanRefused', line`The token ${token.label} has another SO PIN.`);
 }
 
 function refusePin(token: TokenStatus): KeyspanError {

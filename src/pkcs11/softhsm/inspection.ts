@@ -81,6 +81,31 @@ export function createObjects(
   return withSession(partition, create, CKF.SERIAL_SESSION | CKF.RW_SESSION);
 }
 
+/**
+ * Sets the user's PIN.
+ * @param login the user with the old PIN, or the security officer
+ * @returns false if the PIN of the login is wrong
+ */
+export function changeUserPin(
+  partition: Partition,
+  login: { readonly user: number; readonly pin: Uint8Array },
+  newPin: Uint8Array,
+): Promise<boolean> {
+  const change = async (session: TokenSession): Promise<boolean> => {
+    if (!(await logIn(session, login.pin, login.user))) return false;
+    const isReset = login.user === CKU.SO;
+    const body = encodeCall(isReset ? 'C_InitPIN' : 'C_SetPIN', (writer) => {
+      for (const pin of isReset ? [newPin] : [login.pin, newPin]) {
+        writer.u8(1);
+        writer.array(pin);
+      }
+    });
+    await relay(session, body).finally(() => body.fill(0));
+    return true;
+  };
+  return withSession(partition, change, CKF.SERIAL_SESSION | CKF.RW_SESSION);
+}
+
 /** Applications look for a key by its label or its id, and would get either of two. */
 async function refuseTaken(
   session: TokenSession,
@@ -130,10 +155,14 @@ function relay(session: TokenSession, body: Buffer, object?: number): Promise<P1
   return session.client.relay(session, request, RELAYED_CALLS[request.call] as RelayedCall);
 }
 
-async function logIn(session: TokenSession, pin: Uint8Array): Promise<boolean> {
+async function logIn(
+  session: TokenSession,
+  pin: Uint8Array,
+  user: number = CKU.USER,
+): Promise<boolean> {
   const { partition } = session.client;
   const body = encodeCall('C_Login', (writer) => {
-    writer.u64(CKU.USER);
+    writer.u64(user);
     writer.u8(1);
     writer.array(pin);
   });

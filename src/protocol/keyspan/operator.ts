@@ -301,6 +301,13 @@ export const OPERATOR_ACTIONS = {
     privateKey: optional(text({ max: LIMITS.pem_file_max_bytes })),
     certificates: optional(text({ max: LIMITS.token_import_max_bytes })),
   }),
+  /** sets the user's PIN; `pin` is the present one of `role` */
+  TokenChangePin: object({
+    serial: text({ max: 16 }),
+    role: oneOf('user', 'so'),
+    pin: tokenText,
+    newPin: tokenText,
+  }),
   TokenDelete: object({ serial: text({ max: 16 }) }),
   /** `from`: the previous page's `next`; without it, the trace starts now */
   Pkcs11Trace: object({
@@ -369,6 +376,7 @@ export interface OperatorResults
   TokenShow: TokenContents;
   /** lists only the new objects */
   TokenImport: TokenContents;
+  TokenChangePin: TokenStatus;
   TokenDelete: TokenStatus;
   Pkcs11Trace: TracePage;
   /** the last refusals that are not routine, oldest first, and the number of all calls */

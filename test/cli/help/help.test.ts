@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { parseSeed } from '../../../src/seeds/seed-file.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 
 async function piped(line: string): Promise<string> {
@@ -49,6 +50,18 @@ describe('the help', () => {
     ]);
   });
 
+  test.each([
+    ['pkcs11 config', 'openssl-provider'],
+    ['completion', 'fish'],
+  ])('of %s lists the choices of its argument', async (name, choice) => {
+    expect(await piped(`${name} --help`)).toMatch(new RegExp(`choices:[^)]*"${choice}"`));
+  });
+
+  test.each(['run', 'up'])('of %s shows a seed that works', async (name) => {
+    const [seed = ''] = /^ {2}keys:[^]*/m.exec(await piped(`${name} --help`)) ?? [];
+    expect((await parseSeed(seed)).keys).toHaveLength(2);
+  });
+
   test('is found for a command at any depth, and for a wrong guess', async () => {
     expect(await piped('help key alias add')).toMatch(/^Usage: keyspan key alias add /);
     expect(await piped('help backup restore')).toBe(await piped('backup restore'));
@@ -76,6 +89,7 @@ describe('a wrong guess', () => {
     ['create-custom-key-store', 'key-store create', 'call CreateCustomKeyStore'],
     ['create-alias', 'key alias add', 'call CreateAlias'],
     ['token init', 'token create'],
+    ['token unlock', 'token change-pin'],
     ['user passwd', 'user change-password'],
     ['backup restore', 'cluster create --from-backup ID'],
     ['keys create', 'key create'],
