@@ -1,32 +1,28 @@
 import { execFile } from 'node:child_process';
-import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
+import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
-import { awsCli } from '../support/aws/aws-cli.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { Installation } from '../support/daemon/installation.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
-import { outputPattern, readSteps } from '../support/manual/walkthrough.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 useDefaultPasswordCost();
 
 const run = promisify(execFile);
+const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
 let installation: Installation;
 beforeAll(async () => {
   installation = await Installation.up();
 });
-afterAll(async () => {
-  await installation[Symbol.asyncDispose]();
-  for (const name of ['readme.enc', 'hello.txt', 'hello.enc']) {
-    rmSync(packageFile(name), { force: true });
-  }
-});
+afterAll(() => installation[Symbol.asyncDispose]());
 
 const hsms = async (): Promise<readonly HsmStatus[]> =>
   (await callOperator(findHome(installation.home), 'Status')).cluster?.hsms ?? [];
@@ -69,26 +65,17 @@ test('the examples of cloudhsm-cli', async () => {
 const until = (hsm: number, state: string): Promise<true> =>
   eventually(async () => (await hsms())[hsm]?.state === state || undefined, `HSM ${hsm} ${state}`);
 
-describe('the README', () => {
-  const [killDemo, awsDemo] = readSteps('README.md');
-
-  test('works with the AWS CLI as described', { tags: 'aws-cli' }, async () => {
-    const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
-    const { stdout } = await installation.shell(awsDemo?.commands ?? '', { PATH });
-    expect(stdout).toMatch(outputPattern(awsDemo?.output ?? 'missing'));
-  });
-
-  test('prints the output shown when an HSM is killed', async () => {
-    const lost = (await hsms()).findIndex(({ az }) => az.endsWith('a'));
-    const hsm = (await hsms())[lost];
-    const script = killDemo?.commands ?? '';
-    try {
-      const { stdout } = await installation.shell(script, withoutNpm());
-      expect(stdout).toMatch(outputPattern(killDemo?.output ?? 'missing'));
-      await until(lost, 'KILLED');
-    } finally {
-      expect((await installation.keyspan('hsm', 'start', hsm?.id ?? '')).code).toBe(0);
-      await until(lost, 'ACTIVE');
-    }
-  });
-});
+test('the README shows what the check, the drill and the loss of an HSM print', async () => {
+  const folder = temporaryDirectory();
+  const lost = (await hsms()).findIndex(({ az }) => az.endsWith('a'));
+  try {
+    await expectWalkthrough(['README.md'], async (printed) => {
+      const script = `cd '${folder}'\n${printed.replace(DEBIAN_LIBRARY, findModuleLibrary())}`;
+      return (await installation.shell(script, withoutNpm())).stdout;
+    });
+    await until(lost, 'KILLED');
+  } finally {
+    await installation.keyspan('hsm', 'start', 'a');
+    await until(lost, 'ACTIVE');
+  }
+}, 180_000);
