@@ -99,5 +99,5 @@ test('the guide lists every metric', () => {
     new Set(readFileSync(packageFile(path), 'utf8').match(pattern));
   const declared = findNames('src/audit/metrics.ts', /\bkeyspan_\w+/g);
   expect(declared).toContain('keyspan_requests_total');
-  expect(findNames('docs/operators.md', /(?<=^\| `)keyspan_\w+/gm)).toEqual(declared);
+  expect(findNames('docs/operators.md', /(?<=`)keyspan_\w+/g)).toEqual(declared);
 });
