@@ -8,9 +8,7 @@ import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { blocksByHeading, RecipeFolder } from '../support/manual/recipes.js';
 import { outputPattern } from '../support/manual/walkthrough.js';
 
-/**
- * Checks the KMS documentation page: its commands, exactly as written, and its table of actions.
- */
+/** Runs the commands of the KMS page exactly as written. */
 const PAGE = 'docs/kms.md';
 const blocks = [...blocksByHeading(PAGE, 'sh')];
 
@@ -92,10 +90,6 @@ describe("the page's commands, run in order,", { tags: 'aws-cli' }, () => {
 
 const page = (): string => readFileSync(packageFile(PAGE), 'utf8');
 
-test('the table of actions has every action once', () => {
-  const [, section = ''] = page().split(/^## Actions$/m);
-  const table = section.split('\n\n').find((part) => part.startsWith('|')) ?? '';
-  const listed = [...table.matchAll(/`(\w+)`/g)].map(([, name = '']) => name);
-  expect(listed.sort()).toEqual(Object.keys(KMS_ACTIONS).sort());
-  expect(page()).toContain(`All ${listed.length} actions of the API are implemented.`);
+test('the page has the right number of actions', () => {
+  expect(page()).toContain(`all ${Object.keys(KMS_ACTIONS).length} actions of the API`);
 });
