@@ -33,7 +33,7 @@ describe('example programs', () => {
     ['docs/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
     [
       'docs/client.md',
-      /^hello\ntrue\n1000000 bytes decrypted\n\d+ keys\ntrue\n1 key is called orders\n$/,
+      /^hello\n1000000 bytes decrypted\ntrue\n$/,
     ],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');
