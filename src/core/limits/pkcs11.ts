@@ -75,6 +75,8 @@ export const PKCS11_LIMITS = {
   /** findings of a check, and the keys of one application that it remembers */
   p11_check_findings_max: 500,
   p11_check_keys_max: 10_000,
+  /** token keys with the same label and id that it compares with a search */
+  p11_check_namesakes_max: 32,
   /** programs and mechanisms that its report names */
   p11_check_names_max: 200,
   p11_check_test_name_max_chars: 512,
@@ -116,6 +118,8 @@ export const PKCS11_LIMITS = {
   watch_refresh_ms: 250,
   /** turns of the event loop in which the daemon reads all that a socket can hold */
   watch_settle_turns: 6,
+  /** turns in which it reads the earlier connections, before it begins with a new one */
+  watch_order_turns: 2,
   /** a record's data counts as at most this long */
   watch_data_max_bytes: 1 << 30,
   /** lost session objects of one program that cannot be destroyed, and are hidden instead */

@@ -1,6 +1,4 @@
-import { LIMITS } from '../../core/limits.js';
-import { BoundedMap } from '../../core/memo.js';
-import { CKA, CKF, CKO } from '../../core/pkcs11.js';
+import { CKA, CKO } from '../../core/pkcs11.js';
 import { RuleSet, type Breach } from '../../protocol/cloudhsm/rules.js';
 import { hasFlag, isKeyClass, type FlagName } from '../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
@@ -9,14 +7,19 @@ import type { MechanismInfo, Profile } from '../../protocol/p11/mechanism-table.
 import { MECHANISM_USES, type MechanismUse } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
+import { P11Failure } from '../failure.js';
 import { JCE_CALLS } from '../server/calls/jce-calls.js';
 import { findClient } from '../server/cloudhsm/refusal.js';
+import { Template } from '../server/template.js';
 import type { FinishedCall } from '../trace/tracer.js';
+import { attempt } from './attempt.js';
 import { findAnsweringProfile, findSession } from './caller.js';
 import { KnownObjects, type KnownObject, type ObjectHistory } from './known-objects.js';
 import { checkMechanism } from './mechanism-rules.js';
 import { checkReading, checkSearch } from './object-rules.js';
 import { OperationCheck } from './operation-check.js';
+import { checkDefaultsInSearch } from './search-rules.js';
+import { SessionCheck } from './session-check.js';
 import { checkCreation } from './template-rules.js';
 import { checkFunction, LOGIN_DETECTORS, LoginHistory } from './token-rules.js';
 
@@ -38,6 +41,13 @@ function checkUse(key: KnownObject | undefined, use: MechanismUse): Breach[] {
   ];
 }
 
+interface CheckOptions {
+  readonly isFips: boolean;
+  readonly history: ObjectHistory;
+  /** for a forked child that still has its parent's state */
+  readonly fork: { readonly parent: ApplicationCheck | undefined; readonly at: number } | undefined;
+}
+
 /** Checks the calls of one application, and keeps the state needed to check its later calls. */
 export class ApplicationCheck {
   /** the rules that the application would get on CloudHSM; only their breaches count */
@@ -47,33 +57,32 @@ export class ApplicationCheck {
   readonly #objects: KnownObjects;
   readonly #operations: OperationCheck;
   readonly #logins = new LoginHistory();
-  /** by session, whether it is read-only */
-  readonly #isReadOnly = new BoundedMap<boolean>(LIMITS.p11_sessions_max);
+  readonly #sessions: SessionCheck;
 
-  constructor(
-    application: FinishedCall['application'],
-    { isFips, history }: { readonly isFips: boolean; readonly history: ObjectHistory },
-  ) {
+  constructor(application: FinishedCall['application'], { isFips, history, fork }: CheckOptions) {
     const { cloudHsm: options } = application.options;
     const client = findClient(options);
     this.rules = new RuleSet({ client, isFips, options });
     this.#profile = findAnsweringProfile(application);
     this.#isJce = client === 'jce';
     this.#objects = new KnownObjects(history);
+    if (fork?.parent) this.#objects.inherit(fork.parent.#objects, fork.at);
+    this.#sessions = new SessionCheck({ isChild: fork !== undefined });
     this.#operations = new OperationCheck(this.rules);
   }
 
   check(finished: FinishedCall): Results {
-    const { application, request, result } = finished;
-    const { call, args } = request;
+    const { call, refusal } = finished.request;
     if (call === undefined) return [];
     const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
     if (unsupported) return [[unsupported]];
-    if (request.refusal !== undefined) return [];
-    if (call === 'C_OpenSession' && result.values) {
-      const isReadOnly = ((args[1] as number) & CKF.RW_SESSION) === 0;
-      this.#isReadOnly.set((result.values[0] as number).toString(), isReadOnly);
-    }
+    if (refusal !== undefined) return [];
+    return [this.#sessions.check(call, finished), ...this.#checkInSession(call, finished)];
+  }
+
+  #checkInSession(call: P11CallName, finished: FinishedCall): Results {
+    const { application, request, result } = finished;
+    const { args } = request;
     if (this.#logins.isRepeatedLogout(finished)) return [[{ rule: 'logout-without-login' }]];
     if (CALLS_WITHOUT_SESSION.has(call)) return [];
     const session = findSession(application, args[0] as number);
@@ -84,6 +93,7 @@ export class ApplicationCheck {
     const lacksLogin = result.values !== undefined && session?.hasUser === false;
     return [
       lacksLogin ? checkWithoutLogin(call, args) : [],
+      session?.hasParentsLogin && needsLogin(call) ? [{ rule: 'fork-login' }] : [],
       ...this.#checkArguments(call, finished, { lacksLogin }),
     ];
   }
@@ -99,7 +109,12 @@ export class ApplicationCheck {
       case 'C_CreateObject':
         return [this.#checkCreation(call, undefined, finished)];
       case 'C_FindObjectsInit':
-        return this.#profile === 'softhsm' ? [] : [checkSearch(request.args[1] as P11Attribute[])];
+        return this.#checkSearch(finished);
+      case 'C_DestroyObject':
+        return [this.#objects.destroy(finished)];
+      case 'C_Logout':
+        if (result.values) this.#objects.logOut(finished);
+        return [];
       case 'C_SetAttributeValue': {
         const judge = (known: KnownObject | undefined): Breach[] =>
           known?.class === 'certificate' ? [] : [{ rule: 'change-key', subject: call }];
@@ -121,6 +136,16 @@ export class ApplicationCheck {
           : [this.#operations.checkStep(call, finished)];
       }
     }
+  }
+
+  #checkSearch(finished: FinishedCall): Results {
+    const search = finished.request.args[1] as P11Attribute[];
+    const keys = this.#objects.listSearchable(finished, (one) => this.#sessions.isOpen(one));
+    const differing = attempt(() => checkDefaultsInSearch(new Template(search), keys));
+    return [
+      this.#profile === 'softhsm' ? [] : checkSearch(search),
+      differing instanceof P11Failure ? [] : differing,
+    ];
   }
 
   /** Checks a call that has a mechanism. */
@@ -153,9 +178,14 @@ export class ApplicationCheck {
     const { rules } = this;
     const { breaches, objects } = checkCreation({ call, args, info, rules, hasSameDefaults });
     this.#objects.add(finished, objects);
-    const isReadOnly = this.#isReadOnly.get((args[0] as number).toString());
+    const isReadOnly = this.#sessions.isReadOnly(args[0] as number);
     return isReadOnly ? [{ rule: 'read-only-session' }, ...breaches] : breaches;
   }
+}
+
+function needsLogin(call: P11CallName): boolean {
+  const { effect, objects = [] } = RELAYED_CALLS[call] ?? {};
+  return effect === 'create' || objects.length > 0 || call === 'C_FindObjectsInit';
 }
 
 function checkWithoutLogin(call: P11CallName, args: readonly unknown[]): Breach[] {

@@ -16,7 +16,10 @@ const findView = (application: ObservedApplication, session: number) =>
 interface SessionState {
   /** known only for a token whose label the user chose */
   readonly label: string | undefined;
+  /** tells its token from others, as well as that is possible */
+  readonly token: string | undefined;
   readonly hasUser: boolean;
+  readonly hasParentsLogin?: boolean;
 }
 
 export function findSession(
@@ -24,9 +27,13 @@ export function findSession(
   handle: number,
 ): SessionState | undefined {
   const state = application.softHsm?.findSession(handle);
-  if (state) return { label: state.label, hasUser: state.user === CKU.USER };
+  if (state) {
+    const { label, serial, user, lacksOwnLogin = false } = state;
+    const hasParentsLogin = lacksOwnLogin && user !== undefined;
+    return { label, token: serial ?? label, hasUser: user === CKU.USER, hasParentsLogin };
+  }
   const view = findView(application, handle);
-  return view && { label: undefined, hasUser: view.user === 'user' };
+  return view && { label: undefined, token: undefined, hasUser: view.user === 'user' };
 }
 
 const DESCRIBING = [CKA.CLASS, CKA.KEY_TYPE, CKA.LABEL, CKA.ID];

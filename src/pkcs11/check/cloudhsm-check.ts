@@ -23,7 +23,8 @@ const isNote = ({ outcome }: Pick<Finding, 'outcome'>): boolean =>
 
 /** Collects what CloudHSM would refuse or do differently, for `keyspan check`. */
 export class CloudHsmCheck {
-  #applications = new WeakMap<FinishedCall['application'], ApplicationCheck>();
+  /** by the application, or by its life if it has one */
+  #applications = new WeakMap<object, ApplicationCheck>();
   readonly #history = new ObjectHistory();
   readonly #findings = new Map<string, Finding>();
   readonly #notes = new Map<string, Finding>();
@@ -70,7 +71,7 @@ export class CloudHsmCheck {
       this.#failedCalls += 1;
       return;
     }
-    const check = this.#applications.get(application) ?? this.#startChecking(application);
+    const check = this.#findCheck(finished);
     const subjects = new Set<string>();
     const test = this.#testNames.find(application);
     const add = (breaches: readonly Breach[]): void => {
@@ -84,7 +85,7 @@ export class CloudHsmCheck {
       if (breaches instanceof Promise) this.#waitFor(breaches.then(add));
       else add(breaches);
     }
-    // handles begin again
+    // handles begin again. A life ends here, but its children may still need its state
     if (request.call === 'C_Finalize') this.#applications.delete(application);
   }
 
@@ -112,10 +113,22 @@ export class CloudHsmCheck {
     this.#pending.add(pending);
   }
 
-  #startChecking(application: FinishedCall['application']): ApplicationCheck {
-    const isFips = this.#target === 'cloudhsm-fips';
-    const check = new ApplicationCheck(application, { isFips, history: this.#history });
-    this.#applications.set(application, check);
+  #findCheck({ application, request }: FinishedCall): ApplicationCheck {
+    const { life } = application;
+    // with library.reset_on_fork, a child starts afresh
+    const isReset = life !== undefined && request.call === 'C_Initialize';
+    const known = this.#applications.get(life ?? application);
+    if (known && !isReset) return known;
+    const { parent, at = 0 } = life?.fork ?? {};
+    const check = new ApplicationCheck(application, {
+      isFips: this.#target === 'cloudhsm-fips',
+      history: this.#history,
+      fork:
+        life?.fork && !isReset
+          ? { parent: parent && this.#applications.get(parent), at }
+          : undefined,
+    });
+    this.#applications.set(life ?? application, check);
     return check;
   }
 

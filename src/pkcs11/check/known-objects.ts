@@ -7,16 +7,33 @@ import { P11Failure } from '../failure.js';
 import { readObjectClass, Template } from '../server/template.js';
 import type { FinishedCall } from '../trace/tracer.js';
 import { attempt } from './attempt.js';
-import { findSession, readObject, type Attributes } from './caller.js';
+import { findAnsweringProfile, findSession, readObject, type Attributes } from './caller.js';
 import { checkKeyType, checkObject, findKind, type ObjectKind } from './object-rules.js';
+import { describeKey, type SearchableKey } from './search-rules.js';
 import type { CheckedCreation } from './template-rules.js';
-import { TokenKeys } from './token-keys.js';
+import { nameTokenKey, TokenKeys } from './token-keys.js';
 
 export interface KnownObject extends ObjectKind {
   /** the flags that CloudHSM would have given it; undefined if its template was not seen */
   readonly flags: number | undefined;
   /** whether it is a private key whose size or curve was hidden in the wrapped bytes */
   readonly isUnwrapped?: boolean;
+  /** its name among the `TokenKeys`; undefined for a session object */
+  readonly name: string | undefined;
+  /** absent if the application has not created it */
+  readonly origin?: Origin | undefined;
+}
+
+interface Origin {
+  readonly token: string | undefined;
+  readonly session: number;
+  /** the number of the call's record in its program's life */
+  readonly at: number;
+  readonly searchable: SearchableKey | undefined;
+  /** whether the parent of a forked child has created it */
+  readonly isInherited?: boolean;
+  /** whether it has been destroyed. A child that was forked before still has it */
+  isGone?: boolean;
 }
 
 /** What all applications of a check share. */
@@ -28,6 +45,15 @@ export class ObjectHistory {
 
 type Judge = (object: KnownObject | undefined) => readonly Breach[];
 
+const findToken = ({ application, request }: FinishedCall): string | undefined =>
+  findSession(application, request.args[0] as number)?.token;
+
+function describeObject(attributes: NonNullable<Attributes>, token: string | undefined) {
+  const template = new Template(attributes.filter(({ value }) => value !== undefined));
+  const kind = findKind(readObjectClass(template), template);
+  return { template, kind, name: nameTokenKey({ token, class: kind.class, template }) };
+}
+
 /** The objects behind one application's handles. */
 export class KnownObjects {
   readonly #objects = new BoundedMap<KnownObject>(LIMITS.p11_check_keys_max);
@@ -37,26 +63,42 @@ export class KnownObjects {
     this.#history = history;
   }
 
-  add({ application, request, result }: FinishedCall, objects: CheckedCreation['objects']): void {
+  /** Takes over what a parent had created when it forked. Its later handles mean nothing here. */
+  inherit(parent: KnownObjects, forkedAt: number): void {
+    for (const [handle, object] of parent.#objects) {
+      if (!object.origin || object.origin.at > forkedAt) continue;
+      // in its child's life, it has been there from the start
+      const origin = { ...object.origin, at: 0, isInherited: true };
+      this.#objects.set(handle, { ...object, origin, isUnwrapped: false });
+    }
+  }
+
+  add(finished: FinishedCall, objects: CheckedCreation['objects']): void {
+    const { application, request, result } = finished;
     if (!result.values || objects.length === 0) return;
     const handles = result.values.slice(-objects.length);
-    const token = findSession(application, request.args[0] as number)?.label;
-    for (const [i, { call, class: of, kind, template, flags }] of objects.entries()) {
+    const [token, session] = [findToken(finished), request.args[0] as number];
+    const profile = findAnsweringProfile(application);
+    for (const [i, object] of objects.entries()) {
+      const { call, class: of, kind, template, flags } = object;
       const isUnwrapped = call === 'C_UnwrapKey' && of === 'private-key';
       if (isUnwrapped) this.#history.unwrappedKeys += 1;
-      this.#objects.set(String(handles[i]), { class: of, kind, flags, isUnwrapped });
-      if (template.value(CKA.TOKEN) !== true) continue;
-      this.#history.tokenKeys.add({ token, class: of, template }, flags);
+      const mayDiffer = flags !== undefined && profile !== 'cloudhsm';
+      const searchable = mayDiffer ? describeKey(object, flags, profile) : undefined;
+      const key = template.value(CKA.TOKEN) === true ? { token, class: of, template } : undefined;
+      if (key) this.#history.tokenKeys.add(key, flags, searchable);
+      const origin = { token, session, at: application.life?.records ?? 0, searchable };
+      const name = key && nameTokenKey(key);
+      this.#objects.set(String(handles[i]), { class: of, kind, flags, isUnwrapped, name, origin });
     }
   }
 
   /** Judges a call's use of an object, and the object itself when the application first uses it. */
   use(finished: FinishedCall, object: number, judge: Judge): Breach[] | Promise<Breach[]> {
     const known = this.#objects.get(String(object));
-    if (known && !known.isUnwrapped) return [...judge(known)];
+    if (known && !known.isUnwrapped) return [...checkInheritance(known), ...judge(known)];
     const { application, request, result } = finished;
-    const session = request.args[0] as number;
-    const token = findSession(application, session)?.label;
+    const token = findToken(finished);
     const learn = (attributes: Attributes): Breach[] => {
       const read = attributes && attempt(() => this.#identify(attributes, token, known));
       if (!read || read instanceof P11Failure) {
@@ -67,8 +109,44 @@ export class KnownObjects {
       this.#objects.set(String(object), read.object);
       return [...read.breaches, ...judge(read.object)];
     };
-    const reading = readObject(application, { session, object });
+    const reading = readObject(application, { session: request.args[0] as number, object });
     return reading instanceof Promise ? reading.then(learn) : learn(reading);
+  }
+
+  /** Takes note of a C_DestroyObject. */
+  destroy(finished: FinishedCall): Breach[] {
+    const { application, request, result } = finished;
+    if (!result.values) return [];
+    const [session, object] = request.args as [number, number];
+    const known = this.#objects.get(String(object));
+    if (known?.origin) known.origin.isGone = true;
+    let name = known?.name;
+    // only a watched program describes an object before it destroys it
+    const attributes = !known && application.life && readObject(application, { session, object });
+    if (attributes && !(attributes instanceof Promise)) {
+      const read = attempt(() => describeObject(attributes, findToken(finished)));
+      if (!(read instanceof P11Failure)) ({ name } = read);
+    }
+    if (name !== undefined) this.#history.tokenKeys.remove(name, known?.origin?.searchable);
+    return known ? checkInheritance(known) : [];
+  }
+
+  /** The keys of the call's token whose creation was seen, and which still exist. */
+  *listSearchable(finished: FinishedCall, isOpen: (session: number) => boolean) {
+    const token = findToken(finished);
+    yield* this.#history.tokenKeys.listSearchable(token);
+    for (const { name, origin } of this.#objects.values()) {
+      if (name !== undefined || !origin?.searchable || origin.isGone) continue;
+      if (origin.token === token && isOpen(origin.session)) yield origin.searchable;
+    }
+  }
+
+  /** A logout destroys the token's session keys, except SoftHSM2's public ones. */
+  logOut(finished: FinishedCall): void {
+    const token = findToken(finished);
+    for (const { origin } of this.#objects.values()) {
+      if (origin?.searchable?.here.get(CKA.PRIVATE) && origin.token === token) origin.isGone = true;
+    }
   }
 
   #identify(
@@ -76,16 +154,18 @@ export class KnownObjects {
     token: string | undefined,
     known: KnownObject | undefined,
   ): { readonly object: KnownObject; readonly breaches: readonly Breach[] } {
-    const template = new Template(attributes.filter(({ value }) => value !== undefined));
-    const kind = findKind(readObjectClass(template), template);
-    const key = { token, class: kind.class, template };
+    const { template, kind, name } = describeObject(attributes, token);
     const created =
-      known ?? (isKeyClass(kind.class) ? this.#history.tokenKeys.find(key) : undefined);
+      known ?? (isKeyClass(kind.class) ? this.#history.tokenKeys.find(name) : undefined);
     // the creation of a key of a foreign type has been reported
     const breaches = [
       ...checkObject(kind, template),
       ...(created ? [] : checkKeyType(kind, template)),
     ];
-    return { object: { ...kind, flags: created?.flags }, breaches };
+    const object = { name, ...known, ...kind, flags: created?.flags, isUnwrapped: false };
+    return { object, breaches };
   }
 }
+
+const checkInheritance = ({ name, origin }: KnownObject): Breach[] =>
+  origin?.isInherited && name === undefined ? [{ rule: 'fork-session-key' }] : [];

@@ -4,12 +4,22 @@ import { BoundedMap } from '../../core/memo.js';
 import { CKA } from '../../core/pkcs11.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { Template } from '../server/template.js';
+import type { SearchableKey } from './search-rules.js';
 
 export interface TokenKey {
-  /** the label of its token */
+  /** identifies its token */
   readonly token: string | undefined;
   readonly class: ObjectClass;
   readonly template: Template;
+}
+
+/** The keys of one token that have the same class, label and id, and so cannot be told apart. */
+interface Namesakes {
+  readonly token: string | undefined;
+  count: number;
+  /** the flags that CloudHSM would have given any of them */
+  flags: number | undefined;
+  readonly searchable: Set<SearchableKey>;
 }
 
 function readNames({ template }: TokenKey): string[] {
@@ -19,12 +29,12 @@ function readNames({ template }: TokenKey): string[] {
   });
 }
 
-const identify = (key: TokenKey): string => [key.token, key.class, ...readNames(key)].join();
+export const nameTokenKey = (key: TokenKey): string =>
+  [key.token, key.class, ...readNames(key)].join();
 
 /** The token keys of a whole check. Handles differ between programs, so it goes by label and id. */
 export class TokenKeys {
-  /** the flags that CloudHSM would have given them */
-  readonly #created = new BoundedMap<number | undefined>(LIMITS.p11_check_keys_max);
+  readonly #created = new BoundedMap<Namesakes>(LIMITS.p11_check_keys_max);
   readonly #earlier = new BoundedMap<true>(LIMITS.p11_check_keys_max);
 
   /** how many keys were found whose creation was not seen */
@@ -32,20 +42,35 @@ export class TokenKeys {
     return this.#earlier.size;
   }
 
-  /** Keys with the same label and id cannot be told apart, so each gets the flags of all. */
-  add(key: TokenKey, flags: number | undefined): void {
-    const id = identify(key);
-    const before = this.#created.has(id) ? this.#created.get(id) : 0;
+  add(key: TokenKey, flags: number | undefined, searchable: SearchableKey | undefined): void {
+    const all = this.#created.getOrCreate(nameTokenKey(key), () => {
+      return { token: key.token, count: 0, flags: 0, searchable: new Set() };
+    });
     const isNamed = readNames(key).some((name) => name !== '');
-    const isKnown = isNamed && flags !== undefined && before !== undefined;
-    this.#created.set(id, isKnown ? flags | before : undefined);
+    const isKnown = isNamed && flags !== undefined;
+    all.flags = isKnown && all.flags !== undefined ? flags | all.flags : undefined;
+    all.count += 1;
+    const hasRoom = all.searchable.size < LIMITS.p11_check_namesakes_max;
+    if (searchable && hasRoom) all.searchable.add(searchable);
+  }
+
+  /** @param searchable known only to the program that has created the key */
+  remove(name: string, searchable: SearchableKey | undefined): void {
+    const all = this.#created.get(name);
+    if (!all) return;
+    if (searchable) all.searchable.delete(searchable);
+    all.count -= 1;
+    if (all.count === 0) this.#created.delete(name);
   }
 
   /** @returns undefined for a key that existed before the check */
-  find(key: TokenKey): { readonly flags: number | undefined } | undefined {
-    const id = identify(key);
-    if (this.#created.has(id)) return { flags: this.#created.get(id) };
-    this.#earlier.set(id, true);
-    return undefined;
+  find(name: string): Pick<Namesakes, 'flags'> | undefined {
+    const all = this.#created.get(name);
+    if (!all) this.#earlier.set(name, true);
+    return all;
+  }
+
+  *listSearchable(token: string | undefined): Generator<SearchableKey> {
+    for (const all of this.#created.values()) if (all.token === token) yield* all.searchable;
   }
 }

@@ -223,7 +223,8 @@ const UNSUPPORTED_USES: Readonly<Record<string, readonly FlagName[]>> = {
   'generic-secret': ['encrypt', 'decrypt', 'wrap', 'unwrap'],
 };
 
-function getDefaultFlags(kind: ObjectClass, type: KeyObject['type']): Set<FlagName> {
+/** The flags of a new object in the `pkcs11` profile. */
+export function getDefaultFlags(kind: ObjectClass, type: string): Set<FlagName> {
   const isSecret = kind === 'secret-key' || kind === 'private-key';
   const never = UNSUPPORTED_USES[type] ?? [];
   return new Set<FlagName>([

@@ -35,6 +35,7 @@ import { blameLostLogin, P11Failure } from '../server/failure.js';
 import { explainReturnValue } from '../trace/general-reasons.js';
 import type { Tracer } from '../trace/tracer.js';
 import { AssignedHsm } from './assigned-hsm.js';
+import type { WatchedLife } from './lives.js';
 import { Question } from './question.js';
 
 export interface ProgramOptions {
@@ -52,12 +53,13 @@ const FILE_ERRORS: ReadonlySet<number> = new Set([
   CKR.DEVICE_ERROR,
 ]);
 
-/** A program that calls its own SoftHSM2, from C_Initialize to C_Finalize. */
+/** One connection of a program that calls its own SoftHSM2. */
 export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposable {
   readonly id = newApplicationId();
   readonly options = { profile: 'softhsm' } as const;
   readonly softHsm = this;
   readonly program: Program | undefined;
+  readonly life: WatchedLife;
   pytestVariable: string | undefined;
   readonly #parts: ProgramOptions;
   readonly #send: (answer: Buffer) => void;
@@ -71,8 +73,13 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
   /** the call that is being observed */
   #record: CallRecord | undefined;
 
-  constructor(program: Program | undefined, parts: ProgramOptions, send: (answer: Buffer) => void) {
+  constructor(
+    { program, life }: Pick<WatchedProgram, 'program' | 'life'>,
+    parts: ProgramOptions,
+    send: (answer: Buffer) => void,
+  ) {
     this.program = program;
+    this.life = life;
     this.#parts = parts;
     this.#send = send;
     this.#hsm = new AssignedHsm(parts.members);
@@ -112,7 +119,15 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
 
   findSession(): SessionState | undefined {
     const token = this.#token;
-    return token && { label: token.label, user: token.user, hsm: this.#hsm.id };
+    if (!token) return undefined;
+    const { fork, ownLogins } = this.life;
+    const lacksOwnLogin = fork !== undefined && !ownLogins.has(this.#record?.slot ?? -1);
+    const { label, serial, user } = token;
+    return { label, serial, user, lacksOwnLogin, hsm: this.#hsm.id };
+  }
+
+  get sessionCount(): number {
+    return [...this.#tokens.values()].reduce((sum, { sessions }) => sum + sessions, 0);
   }
 
   findInit(): P11Request | undefined {
@@ -175,6 +190,11 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     const question = record.question ? this.#questions.get(String(record.question)) : undefined;
     if (question) this.#questions.delete(String(record.question));
     this.#record = record;
+    this.life.records += 1;
+    // SoftHSM2 tells a child that it is logged in already
+    const isLogin = request.call === 'C_Login' && request.args[1] !== CKU.CONTEXT_SPECIFIC;
+    if (isLogin && (values || rv === CKR.USER_ALREADY_LOGGED_IN))
+      this.life.ownLogins.add(record.slot);
     const result = values ? { values } : { error: question?.error ?? this.#explain(record) };
     const { call, id, args, refusal } = request;
     const observed = { call, id, args, refusal, rv, fault: question?.fault, hsmCall: undefined };

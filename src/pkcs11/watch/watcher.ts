@@ -9,9 +9,11 @@ import type { Logger } from '../../core/logs/log.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
 import { P11FrameReader, readProgram, type P11Frame } from '../../protocol/p11/frames.js';
 import { MESSAGE, WATCH, WATCH_SECRET_FILE, WATCH_VERSION } from '../../protocol/p11/watch.js';
-import { P11WireError } from '../../protocol/p11/wire.js';
+import { readLifePoint } from '../../protocol/p11/watch-records.js';
+import { P11Reader, P11WireError } from '../../protocol/p11/wire.js';
 import type { RecordSource } from '../trace/tracer.js';
 import { ControlFile } from './control-file.js';
+import { Lives } from './lives.js';
 import { WatchedProgram, type ProgramOptions } from './watched-program.js';
 
 export interface WatcherOptions extends ProgramOptions {
@@ -22,12 +24,19 @@ export interface WatcherOptions extends ProgramOptions {
   readonly log: Logger;
 }
 
+async function passTurns(count: number): Promise<void> {
+  for (let turn = 0; turn < count; turn += 1) await nextTurn();
+}
+
 /** The endpoint of the programs under `--softhsm`. It takes only records and questions. */
 export class Watcher implements RecordSource, Disposable {
   readonly #options: WatcherOptions;
   readonly #control: ControlFile;
   readonly #hello: Buffer;
-  readonly #server = createServer((socket) => this.#accept(socket));
+  readonly #server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(socket));
+  /** resolves once the newest connection is being read */
+  #admitted = Promise.resolve();
+  readonly #lives = new Lives(() => this.#options.tracer.noteUnseen(1));
   /** the connections that have not shown the secret yet, oldest first */
   readonly #strangers = new Set<Socket>();
   readonly #programs = new Map<Socket, WatchedProgram>();
@@ -81,7 +90,7 @@ export class Watcher implements RecordSource, Disposable {
   async settle(): Promise<void> {
     const last = createConnection(this.#options.socket).on('error', () => undefined);
     await new Promise((resolve) => last.end().resume().once('close', resolve));
-    for (let turn = 0; turn < LIMITS.watch_settle_turns; turn += 1) await nextTurn();
+    await passTurns(LIMITS.watch_settle_turns);
     if (!this.#isClosed) this.#options.tracer.noteUnseen(this.#control.takeLost());
   }
 
@@ -100,6 +109,11 @@ export class Watcher implements RecordSource, Disposable {
       this.#strangers.delete(oldest as Socket);
       oldest?.destroy();
     }
+    // what its parent, its last connection or an earlier program has written must be read first
+    this.#admitted = this.#admitted.then(async () => {
+      await passTurns(LIMITS.watch_order_turns);
+      socket.resume();
+    });
     socket.on('error', () => socket.destroy());
     socket.on('data', (chunk: Buffer) => {
       try {
@@ -119,6 +133,7 @@ export class Watcher implements RecordSource, Disposable {
       const program = this.#programs.get(socket);
       if (program && reader.partial) this.#options.tracer.noteUnseen(1);
       program?.[Symbol.dispose]();
+      this.#lives.disconnect(socket);
       this.#programs.delete(socket);
       this.#strangers.delete(socket);
     });
@@ -129,14 +144,18 @@ export class Watcher implements RecordSource, Disposable {
     const known = this.#programs.get(socket);
     if (known) return known.take(frame);
     const { code, body } = frame;
-    const isHello = code === MESSAGE.HELLO && body.length === this.#hello.length;
-    if (!isHello || !timingSafeEqual(body, this.#hello)) throw new P11WireError('a wrong secret');
+    const hello = body.subarray(0, this.#hello.length);
+    const isHello = code === MESSAGE.HELLO && hello.length === this.#hello.length;
+    if (!isHello || !timingSafeEqual(hello, this.#hello)) throw new P11WireError('a wrong secret');
     if (this.#programs.size >= LIMITS.watch_programs_max) {
       this.#options.tracer.noteUnseen(1);
       throw new P11WireError('too many programs');
     }
     this.#strangers.delete(socket);
     const send = (answer: Buffer): void => void socket.write(answer);
-    this.#programs.set(socket, new WatchedProgram(readProgram(frame), this.#options, send));
+    const reader = new P11Reader(body.subarray(hello.length));
+    const life = this.#lives.connect(socket, readLifePoint(reader), readLifePoint(reader));
+    const program = new WatchedProgram({ program: readProgram(frame), life }, this.#options, send);
+    this.#programs.set(socket, program);
   }
 }

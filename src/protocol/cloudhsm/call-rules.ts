@@ -113,6 +113,12 @@ const LOGIN = {
   source: 'guide, by which every key is private',
 } as const;
 
+const FORK = {
+  kind: 'call',
+  clients: LIBRARY,
+  source: 'inferred from PKCS #11, by which a child is a new application',
+} as const;
+
 export const CALL_RULES = {
   function: {
     ...CALL,
@@ -144,6 +150,33 @@ export const CALL_RULES = {
     reason: 'CloudHSM needs a read-write session even for session objects',
     advice: 'Open the session with CKF_RW_SESSION.',
     source: 'probe. The guide says that such a session cannot be opened',
+  },
+  'session-count': {
+    ...CALL,
+    title: 'more than 1,024 open sessions',
+    rv: 'SESSION_COUNT',
+    reason: 'CloudHSM allows an application at most 1,024',
+    advice: 'Close sessions after use, or keep them in a pool.',
+    source: "the guide's quotas; the code is inferred",
+  },
+  'fork-login': {
+    ...FORK,
+    title: "relying on the parent's login after a fork",
+    rv: 'USER_NOT_LOGGED_IN',
+    reason: "a login belongs to its process's connection to the cluster",
+    advice: 'In the child, call C_Initialize, C_OpenSession and C_Login.',
+  },
+  'fork-session-key': {
+    ...FORK,
+    title: "using the parent's session key after a fork",
+    reason: 'a session key exists only for the process that has created it',
+    advice: 'Create the key in the child, or make it a token key.',
+  },
+  'fork-operation': {
+    ...FORK,
+    title: "continuing the parent's operation after a fork",
+    reason: 'an operation exists only for the process that has begun it',
+    advice: 'Begin the operation in the child.',
   },
   'login-required': { ...LOGIN, title: 'changing objects or using a key without a login' },
   'hidden-before-login': {
@@ -248,6 +281,13 @@ export const UNCERTAIN_RULES = {
     reason: 'users report that programs which search first then find no key on CloudHSM',
     advice: 'Call C_Login before the first search. With libp11, set FORCE_LOGIN.',
     source: 'issues 389 and 421 of `mtrojnar/osslsigncode` on GitHub',
+  },
+  'fork-session': {
+    ...FORK,
+    outcome: 'uncertain',
+    title: "using the parent's session after a fork",
+    reason: "Keyspan opens the session again, but AWS's library may not",
+    advice: 'In the child, call C_Initialize and open a new session.',
   },
   'derive-on-public-key': {
     kind: 'attribute',

@@ -139,6 +139,14 @@ export const TEMPLATE_RULES = {
     advice: 'Set CKA_SIGN, CKA_DECRYPT, CKA_UNWRAP or CKA_DERIVE in the template.',
     source: 'guide',
   },
+  'default-search': {
+    ...ATTRIBUTE,
+    title: "a search by a flag that a key's template left out",
+    outcome: 'different',
+    reason: 'CloudHSM has another default for the flag or lacks it, so the search finds other keys',
+    advice: "Set the flag in the key's template, or search by label or id.",
+    source: 'guide',
+  },
   'read-value': {
     ...ATTRIBUTE,
     clients: COMPONENTS,

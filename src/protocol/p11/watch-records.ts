@@ -40,6 +40,18 @@ export interface CallRecord {
   readonly failure: FailureContext | undefined;
 }
 
+/** A moment in a program's life. */
+export interface LifePoint {
+  readonly id: string;
+  /** how many records it had sent by then; 0 for the parent of a program that was not forked */
+  readonly records: number;
+}
+
+export const readLifePoint = (reader: P11Reader): LifePoint => ({
+  id: [reader.u32(), reader.u32(), reader.u32()].join('-'),
+  records: reader.u64(),
+});
+
 let shared = Buffer.alloc(0);
 
 /** All records share these bytes, so nothing may write to them. */

@@ -1,9 +1,9 @@
 // Runs random programs on SoftHSM2 under the check and on AWS's client layout, step by step.
-import { fork, type ChildProcess } from 'node:child_process';
+import { execFile, fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { inspect } from 'node:util';
+import { inspect, promisify } from 'node:util';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readVariables } from '../../../src/installation/client-variables.js';
@@ -16,7 +16,8 @@ import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import type { CheckTarget, Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { KeyStoreScene, KMS_PASSWORD } from '../../support/kms/key-store-scene.js';
-import { installClient } from '../../support/pkcs11/client-layout.js';
+import { installClient, type InstalledClient } from '../../support/pkcs11/client-layout.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import {
   RANDOM_PROGRAMS,
   type RandomProgram,
@@ -28,6 +29,12 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 const SEED = Number(process.env['FUZZ_SEED'] ?? 59);
 const PROGRAMS = Number(process.env['FUZZ_PROGRAMS'] ?? 100);
 const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
+
+interface Outcome {
+  readonly error?: string;
+  /** the labels of the objects that a search has found */
+  readonly found?: string;
+}
 
 class Runner implements Disposable {
   readonly #child: ChildProcess;
@@ -43,18 +50,17 @@ class Runner implements Disposable {
     this.#child.once('exit', (code, signal) => this.#exit.abort(signal ?? code));
   }
 
-  /** @returns the error, if the step has failed */
-  async perform(step: Step): Promise<string | undefined> {
+  async perform(step: Step): Promise<Outcome> {
     this.#child.send(step);
     const { signal } = this.#exit;
-    const [{ error }] = (await once(this.#child, 'message', { signal }).catch(() => {
+    const [outcome] = (await once(this.#child, 'message', { signal }).catch(() => {
       throw new Error(`the program ended with ${String(signal.reason)} at ${inspect(step)}`);
-    })) as [{ error?: string }];
-    return error;
+    })) as [Outcome];
+    return outcome;
   }
 
   async prepare(steps: readonly Step[]): Promise<void> {
-    for (const name of ['start', 'clear']) expect(await this.perform({ do: name })).toBeUndefined();
+    for (const name of ['start', 'clear']) expect(await this.perform({ do: name })).toEqual({});
     for (const step of steps) await this.perform(step);
   }
 
@@ -65,20 +71,19 @@ class Runner implements Disposable {
 
 let watching: DaemonFixture;
 let plain: DaemonFixture;
+let client: InstalledClient;
 let scene: KeyStoreScene;
 beforeAll(async () => {
   watching = await DaemonFixture.start({ hsms: 1, softhsm: true });
   plain = await DaemonFixture.start({ hsms: 1 });
+  client = await installClient(plain);
+  await client.configure('pkcs11', '--disable-key-availability-check');
   scene = await KeyStoreScene.open();
 });
 afterAll(() => Promise.all([watching, plain, scene].map((one) => one[Symbol.asyncDispose]())));
 
 async function openCloudHsm(target: CheckTarget): Promise<Runner> {
-  if (target === 'cloudhsm') {
-    const { layout, pin, configure } = await installClient(plain);
-    await configure('pkcs11', '--disable-key-availability-check');
-    return new Runner(layout.path(LIBRARY), pin);
-  }
+  if (target === 'cloudhsm') return new Runner(client.layout.path(LIBRARY), client.pin);
   // the scene's cluster is in FIPS mode
   const { daemon } = scene.account;
   const layout = new Layout(join(daemon.home.root, 'fips'));
@@ -113,13 +118,20 @@ async function compare(
   let before: Finding[] = [];
   for (const step of [{ do: 'start' }, ...steps]) {
     // a program that SoftHSM2 refuses proves nothing from there on
-    if (await softHsm.perform(step)) break;
-    const [refusal, all] = await Promise.all([cloudHsm.perform(step), listFindings()]);
+    const own = await softHsm.perform(step);
+    if (own.error) break;
+    const [{ error: refusal, found }, all] = await Promise.all([
+      cloudHsm.perform(step),
+      listFindings(),
+    ]);
     const added = all.filter(
       (one) => one.count !== before.find(({ subject }) => subject === one.subject)?.count,
     );
     before = all;
-    const place = inspect({ seed: SEED, refusal, step, preparation, steps }, { depth: 4 });
+    const place = inspect(
+      { seed: SEED, refusal, own, found, step, preparation, steps },
+      { depth: 4 },
+    );
     if (refusal !== undefined) {
       // a default that differs never explains a refusal by itself
       const reasons = added.filter(
@@ -127,6 +139,10 @@ async function compare(
       );
       expect.soft(reasons, `no finding at ${place}`).not.toEqual([]);
       return reasons.map(({ rule }) => rule);
+    }
+    if (step.do === 'search') {
+      const isReported = added.some(({ rule }) => rule === 'default-search');
+      expect.soft(isReported, `a search at ${place}`).toBe(found !== own.found);
     }
     const refused = added.filter(({ outcome }) => outcome !== 'different');
     expect
@@ -159,3 +175,55 @@ test.for(['cloudhsm', 'cloudhsm-fips'] as const)(
     expect(outcomes.filter(({ length }) => length === 0).length).toBeGreaterThan(PROGRAMS / 10);
   },
 );
+
+async function runLife(steps: string, side: 'softhsm' | 'layout'): Promise<string> {
+  using programs = new ModulePrograms();
+  const program = await programs.program('life', { isSanitized: false });
+  const { variables } = await readVariables(watching.home);
+  const [words, env] =
+    side === 'layout'
+      ? [[client.layout.path(LIBRARY), client.pin], {}]
+      : [[findModuleLibrary(), '1234'], { ...variables, ...prepareToken(temporaryDirectory()) }];
+  const options = { env: { ...process.env, ...env } };
+  return (await promisify(execFile)(program, [...words, ...steps.split(' ')], options)).stdout;
+}
+
+test.for([
+  ['fork key', 'fork-login'],
+  ['fork open key', 'fork-login'],
+  ['token-key fork init', 'fork-login'],
+  ['fork login fork key', 'fork-login'],
+  ['key fork login init', 'fork-session-key'],
+  ['key fork fork start init', 'fork-session-key'],
+  ['key detach start init', 'fork-session-key'],
+  ['unusable-key fork login init', 'default-use,fork-session-key'],
+  ['digest-init fork digest', 'fork-operation'],
+  ['token-key init fork login encrypt', 'fork-operation'],
+  ['fork digest-init digest', ''],
+  ['token-key fork login init encrypt', ''],
+  ['token-key detach start init encrypt key init encrypt', ''],
+  ['key fork restart key init encrypt', ''],
+] as const)('the check and the client layout agree on "%s"', async ([steps, rules]) => {
+  await callOperator(watching.home, 'Pkcs11CheckStart');
+  expect(await runLife(steps, 'softhsm')).toBe('');
+  expect(
+    (await listFindings())
+      .map(({ rule }) => rule)
+      .toSorted()
+      .join(),
+  ).toBe(rules);
+  expect(await runLife(steps, 'layout')).toBe(rules && `${steps.split(' ').at(-1)}\n`);
+});
+
+test.for([
+  ['unusable-key close init', 'default-use'],
+  ['key init close encrypt-much', 'data-size'],
+  ['fork close key', 'fork-login'],
+  ['fork login close key init close encrypt', ''],
+] as const)('the check keeps its state in "%s"', async ([steps, rules]) => {
+  await callOperator(watching.home, 'Pkcs11CheckStart');
+  expect(await runLife(steps, 'softhsm')).toBe('');
+  expect((await listFindings()).map(({ rule }) => rule).join()).toBe(rules);
+  const { unseen, unchecked } = await callOperator(watching.home, 'Pkcs11CheckReport');
+  expect({ unseen, ...unchecked }).toMatchObject({ unseen: 0, earlierKeys: 0 });
+});

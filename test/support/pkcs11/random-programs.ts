@@ -288,6 +288,20 @@ const FAMILIES: readonly Family[] = [
 
 const READABLE = [CKA.LABEL, CKA.VALUE, CKA.PRIME_1, CKA.MODULUS, CKA.EC_POINT, CKA.VALUE_LEN];
 const key = any('key', 'key', 'public');
+const SEARCHED = [
+  ...(['ENCRYPT', 'DECRYPT', 'SIGN', 'VERIFY', 'WRAP', 'UNWRAP', 'DERIVE'] as const),
+  ...(['PRIVATE', 'SENSITIVE', 'EXTRACTABLE', 'MODIFIABLE', 'COPYABLE', 'LOCAL'] as const),
+  ...(['ALWAYS_SENSITIVE', 'NEVER_EXTRACTABLE', 'SIGN_RECOVER', 'ALWAYS_AUTHENTICATE'] as const),
+];
+const SEARCH = step('search', {
+  template: fc
+    .tuple(
+      any<Attributes>({}, { [CKA.LABEL]: 'key' }, { [CKA.CLASS]: CKO.PUBLIC_KEY }, flags('TOKEN')),
+      any(...SEARCHED),
+      any(true, true, false),
+    )
+    .map(([selection, name, value]) => ({ ...selection, [CKA[name]]: value })),
+});
 const GENERAL_STEPS = [
   step('read', {
     key,
@@ -300,6 +314,7 @@ const GENERAL_STEPS = [
   }),
   step('start'),
   step('logout'),
+  step('openMany', { count: any(2, 1_024) }),
   fc.oneof(
     step('change', { key, template: any({ [CKA.ID]: hex('01') }, flags('SENSITIVE')) }),
     ...['copy', 'measure', 'destroy'].map((name) => step(name, { key })),
@@ -315,17 +330,17 @@ const PAYLOAD: Step = {
 export const RANDOM_PROGRAMS: fc.Arbitrary<RandomProgram> = fc
   .tuple(any(...FAMILIES), any(false, false, true), mostly(any<Step[]>([]), [{ do: 'readOnly' }]))
   .chain(([{ create, uses }, isPrepared, opening]) => {
-    const next = fc.oneof(fc.oneof(...uses), fc.oneof(...uses), fc.oneof(...GENERAL_STEPS));
+    const next = fc.oneof(fc.oneof(...uses), fc.oneof(...uses), fc.oneof(...GENERAL_STEPS), SEARCH);
     return fc
       .tuple(
         create(isPrepared ? careful : careless),
-        fc.array(next, { minLength: 3, maxLength: 6 }),
+        fc.array(next, { minLength: 4, maxLength: 8 }),
       )
       .map(([creation, later]) => ({
         preparation: isPrepared ? creation : [],
-        // the check cannot judge an earlier key that is only destroyed
+        // the check cannot judge an earlier key that is only destroyed or found
         steps: isPrepared
-          ? [PAYLOAD, ...opening, ...later.filter((one) => one.do !== 'destroy')]
+          ? [PAYLOAD, ...opening, ...later.filter((one) => !/destroy|search/.test(one.do))]
           : [PAYLOAD, ...opening, ...creation, ...later],
       }));
   });

@@ -1,5 +1,5 @@
 // Performs the steps of test/support/pkcs11/random-programs.ts with the module in its argument. It
-// answers each step with a message that has the error, if there is one.
+// answers each step with a message that has the error, or what a search has found.
 const p11 = require('pkcs11js');
 
 const [module_, pin] = process.argv.slice(2);
@@ -62,6 +62,14 @@ const STEPS = {
   clear: () => search({}).forEach((object) => library.C_DestroyObject(session, object)),
   logout: () => library.C_Logout(session),
   readOnly: () => (session = library.C_OpenSession(slot, p11.CKF_SERIAL_SESSION)),
+  openMany({ count }) {
+    for (let i = 0; i < count; i += 1) library.C_OpenSession(slot, p11.CKF_SERIAL_SESSION);
+  },
+  search({ template }) {
+    const readLabel = (object) =>
+      String(library.C_GetAttributeValue(session, object, [{ type: p11.CKA_LABEL }])[0].value);
+    return search(template).map(readLabel).sort().join();
+  },
   create: ({ template }) => keep(template, library.C_CreateObject(session, toTemplate(template))),
   generate: ({ mechanism, template }) =>
     keep(template, library.C_GenerateKey(session, toMechanism(mechanism), toTemplate(template))),
@@ -104,8 +112,8 @@ const STEPS = {
 
 process.on('message', (step) => {
   try {
-    STEPS[step.do](step);
-    process.send({});
+    const found = STEPS[step.do](step);
+    process.send(step.do === 'search' ? { found } : {});
   } catch (error) {
     process.send({ error: `${error.method ?? step.do}: ${error.message}` });
   }

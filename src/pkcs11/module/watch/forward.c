@@ -59,6 +59,7 @@ static CK_RV forward(struct watched_call *call) {
   int error = errno;
   unsigned wishes = link_wishes();
   if (wishes != 0) record_prepare(call);
+  if ((wishes & WATCH_CHECK) && call->id == CALL_C_DestroyObject) record_before_destruction(call);
   errno = error;
   if ((wishes & WATCH_ASK) && may_fail(call->id)) perform_if_allowed(call);
   else perform(call);

@@ -16,6 +16,7 @@
 
 #define HEAD_BYTES 12
 #define ANSWER_BYTES 12
+#define LIFE_BYTES 20
 #define RETRY_MS 100
 #define POLL_MS 100
 
@@ -28,12 +29,20 @@ enum state {
   CONNECTED
 };
 
+/* Lets the daemon recognize a program that connects again, and the parent of a forked one. */
+struct life {
+  /* the process, and the time of its first connection; zeros until then */
+  uint32_t id[3];
+  uint64_t records;
+};
+
 /* guards the socket; never held across a call of SoftHSM2 */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic enum state state;
 static _Atomic int64_t retry_at;
 static int descriptor = -1;
 static ino_t identity;
+static struct life own, parent;
 static uint32_t connections, questions;
 /* the daemon's count of changes to its HSMs when it last answered */
 static atomic_uint epoch;
@@ -65,6 +74,9 @@ static void disconnect(enum state next) {
 
 static void in_child(void) {
   pthread_mutex_init(&mutex, NULL);
+  /* a process that has made no call passes on what it has inherited */
+  if (own.records > 0) parent = own;
+  own = (struct life){0};
   disconnect(CLOSED);
 }
 
@@ -79,6 +91,7 @@ __attribute__((destructor)) static void unload(void) {
 
 void link_close(void) {
   pthread_mutex_lock(&mutex);
+  own = parent = (struct life){0};
   disconnect(CLOSED);
   pthread_mutex_unlock(&mutex);
 }
@@ -88,17 +101,28 @@ static int64_t find_deadline(bool waits) {
   return waits && !is_stalled ? now_ms() + timeout_scale(WATCH_WAIT_MS) : 0;
 }
 
+static void put_life(struct buffer *to, const struct life *life) {
+  for (int i = 0; i < 3; i++) put_u32(to, life->id[i]);
+  put_u64(to, life->records);
+}
+
 static bool greet(const struct daemon *daemon) {
+  struct timespec now;
+  if (own.id[0] == 0 && clock_gettime(CLOCK_MONOTONIC, &now) == 0) {
+    own = (struct life){{(uint32_t)getpid(), (uint32_t)now.tv_sec, (uint32_t)now.tv_nsec}, 0};
+  }
   char program[PROGRAM_MAX];
   size_t length = describe_program(program);
   struct buffer hello;
   buffer_begin(&hello);
   put_u32(&hello, MESSAGE_HELLO);
   put_u32(&hello, (uint32_t)length);
-  put_u32(&hello, 4 + WATCH_SECRET_CHARS);
+  put_u32(&hello, 4 + WATCH_SECRET_CHARS + 2 * LIFE_BYTES);
   put_bytes(&hello, program, length);
   put_u32(&hello, WATCH_VERSION);
   put_bytes(&hello, daemon->secret, WATCH_SECRET_CHARS);
+  put_life(&hello, &own);
+  put_life(&hello, &parent);
   bool is_sent = socket_send(descriptor, "", 0, hello.bytes, hello.length, 0) == hello.length;
   buffer_end(&hello);
   return is_sent;
@@ -218,10 +242,11 @@ static bool send_messages(const struct buffer *all, bool waits) {
   return try_to_send(all, waits);
 }
 
-bool link_send(const struct buffer *all) {
+bool link_send(const struct buffer *all, bool has_record) {
   int before = lock();
   bool is_sent = !all->is_full && send_messages(all, control->flags & WATCH_CHECK);
-  if (!is_sent && state != ABSENT) control->lost++;
+  if (has_record && is_sent) own.records++;
+  if (has_record && !is_sent && state != ABSENT) control->lost++;
   unlock(before);
   return is_sent;
 }

@@ -11,8 +11,8 @@ unsigned link_wishes(void);
 size_t link_begin_message(struct buffer *to, unsigned kind);
 void link_end_message(struct buffer *to, size_t begin);
 
-/* Sends messages that end with a record. Counts it as lost if that fails, or if `all` is full. */
-bool link_send(const struct buffer *all);
+/* Sends messages. A record at their end counts as lost if that fails, or if `all` is full. */
+bool link_send(const struct buffer *all, bool has_record);
 
 /* Changes whenever the daemon may have missed what it was told about objects. */
 unsigned link_generation(void);

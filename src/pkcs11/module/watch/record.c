@@ -269,10 +269,20 @@ static void send_record(const struct watched_call *call, bool is_checked) {
   /* SoftHSM2 has followed the pointers of an Init that it accepts, and Inits are frequent */
   to.doubts_pointers = call->rv != CKR_OK || strcmp(CALL_FORMATS[call->id].request, "uMu") != 0;
   put_record(&to, call, &session);
-  bool is_sent = link_send(&to);
+  bool is_sent = link_send(&to, true);
   for (size_t i = 0; i < count; i++) {
     described[objects[i] % DESCRIBED_MAX] = is_sent && !explains ? mark(objects[i]) : 0;
   }
+  buffer_end(&to);
+}
+
+void record_before_destruction(const struct watched_call *call) {
+  CK_OBJECT_HANDLE object = call->words[1];
+  if (described[object % DESCRIBED_MAX] == mark(object)) return;
+  struct buffer to;
+  buffer_begin(&to);
+  put_object(&to, call->words[0], object);
+  link_send(&to, false);
   buffer_end(&to);
 }
 

@@ -9,6 +9,9 @@ void record_prepare(struct watched_call *call);
 /* Whether the call only asks for the length of its output. */
 bool record_is_length_query(const struct watched_call *call);
 
+/* Describes the object of a C_DestroyObject, so that the check knows which key is gone. */
+void record_before_destruction(const struct watched_call *call);
+
 /* Sends the call's record if the daemon wants it, and frees what `record_prepare` has saved. */
 void record_finish(struct watched_call *call, unsigned wishes);
 
