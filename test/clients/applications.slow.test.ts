@@ -95,7 +95,7 @@ test('osslsigncode signs a Windows program', () => {
 
 test('jarsigner signs with a key that keytool generated', () => {
   folder.run(block('Java'));
-  expect(folder.run(block('Java', 2))).toContain('jar verified.');
+  expect(folder.run(block('Java', 1))).toContain('jar verified.');
 });
 
 test('ssh-keygen issues user certificates', () => {
@@ -106,15 +106,67 @@ test('ssh-keygen issues user certificates', () => {
   expect(output).toMatch(/Signing CA: RSA .+ \(using rsa-sha2-\d+\)/);
 });
 
+const WEBCRYPTO = `
+import { Crypto } from 'node-webcrypto-p11';
+
+const { KEYSPAN_PKCS11_MODULE: library, KEYSPAN_P11_PIN: pin } = process.env;
+const crypto = new Crypto({ library, pin, slot: 0, readWrite: true });
+const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+const usages = ['sign', 'verify'];
+const { privateKey, publicKey } = await crypto.subtle.generateKey(algorithm, false, usages);
+const order = Buffer.from('an order of ten\\n');
+const signature = await crypto.subtle.sign(algorithm, privateKey, order);
+console.log(await crypto.subtle.verify(algorithm, publicKey, signature, order));
+crypto.close();`;
+
 test('node-webcrypto-p11 signs, although it does not request locking', () => {
-  const [, program = ''] = blocksByHeading(PAGE, 'js').get('Node') ?? [];
-  folder.write('webcrypto.mjs', program);
+  folder.write('webcrypto.mjs', WEBCRYPTO);
   expect(folder.run('node webcrypto.mjs')).toBe('true\n');
 });
 
+const [GCM_MECHANISM = ''] = blocksByHeading(PAGE, 'c').get('C and Node.js') ?? [];
+const ENCRYPT = `
+#include <dlfcn.h>
+#include <p11-kit/pkcs11.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CHECK(call) if ((rv = (call)) != CKR_OK) return printf("%s: 0x%lx\\n", #call, rv), 1
+
+int main(void) {
+  CK_RV rv;
+  CK_FUNCTION_LIST *p11;
+  void *module = dlopen(getenv("KEYSPAN_PKCS11_MODULE"), RTLD_NOW);
+  CHECK(((CK_C_GetFunctionList)dlsym(module, "C_GetFunctionList"))(&p11));
+  CHECK(p11->C_Initialize(NULL));
+  CK_SLOT_ID slot;
+  CK_ULONG slots = 1;
+  CHECK(p11->C_GetSlotList(CK_TRUE, &slot, &slots));
+  CK_SESSION_HANDLE session;
+  CHECK(p11->C_OpenSession(slot, CKF_SERIAL_SESSION | CKF_RW_SESSION, NULL, NULL, &session));
+  char *pin = getenv("KEYSPAN_P11_PIN");
+  CHECK(p11->C_Login(session, CKU_USER, (CK_UTF8CHAR *)pin, strlen(pin)));
+
+  CK_ULONG length = 32;
+  CK_ATTRIBUTE template[] = {{CKA_VALUE_LEN, &length, sizeof length}};
+  CK_MECHANISM generate = {CKM_AES_KEY_GEN, NULL, 0};
+  CK_OBJECT_HANDLE key;
+  CHECK(p11->C_GenerateKey(session, &generate, template, 1, &key));
+
+  ${GCM_MECHANISM}
+  CK_BYTE order[] = "an order of ten", sealed[64], opened[64];
+  CK_ULONG sealed_length = sizeof sealed, opened_length = sizeof opened;
+  CHECK(p11->C_EncryptInit(session, &mechanism, key));
+  CHECK(p11->C_Encrypt(session, order, sizeof order, sealed, &sealed_length));
+  CHECK(p11->C_DecryptInit(session, &mechanism, key));
+  CHECK(p11->C_Decrypt(session, sealed, sealed_length, opened, &opened_length));
+  printf("%s, under the vector %02x%02x…\\n", opened, iv[0], iv[1]);
+  return p11->C_Finalize(NULL) != CKR_OK;
+}`;
+
 test('a C program receives the initialization vector that an HSM generated', () => {
-  const [program = ''] = blocksByHeading(PAGE, 'c').get('C') ?? [];
-  folder.write('order.c', program);
+  folder.write('order.c', ENCRYPT);
   const output = folder.run('cc -Wall -I/usr/include/p11-kit-1 order.c -o order -ldl && ./order');
   expect(output).toMatch(/^an order of ten, under the vector [0-9a-f]{4}…$/m);
   expect(output).not.toContain('vector 0000');

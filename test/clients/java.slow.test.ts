@@ -138,11 +138,11 @@ function isPromised(row: string, module: 'ours' | 'stock'): boolean {
   // take the row with the shortest name, because longer names may start with the same words
   const [line = ''] = found.sort((a, b) => a.indexOf(' |') - b.indexOf(' |'));
   const cells = line.split('|').map((cell) => cell.trim());
-  const [, , ours = '', old = '', wide = '', , java = ''] = cells;
+  const [, , old = '', wide = '', , java = ''] = cells;
   if (java === '' || java.startsWith('no')) return false;
   if (module === 'stock' && java === "with Keyspan's module") return false;
   const stock = clientVersion()?.isWide ? wide : old;
-  const carried = module === 'ours' ? ours : stock;
+  const carried = module === 'ours' ? 'yes' : stock;
   return java.includes('hashes itself') || carried.startsWith('yes');
 }
 

@@ -14,8 +14,72 @@ import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/re
  * for.
  */
 const PAGE = 'docs/pkcs11.md';
-const [program = ''] = blocksByHeading(PAGE, 'java').get('Java') ?? [];
+const [LOAD_STORE = ''] = blocksByHeading(PAGE, 'java').get('Java') ?? [];
 const block = loadRecipes(PAGE);
+
+/** Signs with a key of the manual's key store. Its arguments are an alias and a count. */
+const SIGN_JAVA = `
+import java.security.*;
+
+public class Sign {
+  public static void main(String[] args) throws Exception {
+    ${LOAD_STORE}
+    PrivateKey key = (PrivateKey) store.getKey(args[0], null);
+    String algorithm = "SHA256with" + (key.getAlgorithm().equals("EC") ? "ECDSA" : "RSA");
+    int wrong = 0;
+    for (int i = 0; i < Integer.parseInt(args[1]); i += 1) {
+      byte[] order = ("order " + i).getBytes();
+      Signature signature = Signature.getInstance(algorithm, provider);
+      signature.initSign(key);
+      signature.update(order);
+      byte[] made = signature.sign();
+      Signature check = Signature.getInstance(algorithm);
+      check.initVerify(store.getCertificate(args[0]));
+      check.update(order);
+      if (!check.verify(made)) wrong += 1;
+    }
+    System.out.println(wrong == 0 ? "Verified OK" : "Verification failure");
+  }
+}`;
+
+const SIGN_NODE = `
+import pkcs11 from 'pkcs11js';
+
+const module = new pkcs11.PKCS11();
+module.load(process.env.KEYSPAN_PKCS11_MODULE);
+module.C_Initialize({ flags: pkcs11.CKF_OS_LOCKING_OK });
+const [slot] = module.C_GetSlotList(true);
+const session = module.C_OpenSession(slot, pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION);
+module.C_Login(session, pkcs11.CKU_USER, process.env.KEYSPAN_P11_PIN);
+module.C_FindObjectsInit(session, [
+  { type: pkcs11.CKA_CLASS, value: pkcs11.CKO_PRIVATE_KEY },
+  { type: pkcs11.CKA_LABEL, value: 'signer' },
+]);
+const key = module.C_FindObjects(session);
+module.C_FindObjectsFinal(session);
+module.C_SignInit(session, { mechanism: pkcs11.CKM_SHA256_RSA_PKCS }, key);
+const signature = module.C_Sign(session, Buffer.from('an order of ten\\n'), Buffer.alloc(512));
+process.stdout.write(signature);
+module.C_Finalize();`;
+
+/** Goes on from the manual's recipe for pkcs11-tool, with RSA-OAEP, ECDSA and AES. */
+const MORE_MECHANISMS = `
+openssl pkeyutl -encrypt -pubin -keyform DER -inkey signer.der -in order.txt -out order.enc \\
+  -pkeyopt rsa_padding_mode:oaep -pkeyopt rsa_oaep_md:sha256 -pkeyopt rsa_mgf1_md:sha256
+p11 --decrypt --mechanism RSA-PKCS-OAEP --hash-algorithm SHA256 --mgf MGF1-SHA256 --id 0a \\
+  --input-file order.enc --output-file order.dec
+cmp order.txt order.dec
+openssl dgst -sha256 -binary -out order.hash order.txt
+p11 --sign --mechanism ECDSA --signature-format openssl --id 0b \\
+  --input-file order.hash --output-file order.ec
+p11 --read-object --type pubkey --id 0b --output-file curve.der
+openssl pkeyutl -verify -pubin -keyform DER -inkey curve.der -in order.hash -sigfile order.ec
+p11 --keygen --key-type AES:32 --label sealer --id 0c
+p11 --encrypt --mechanism AES-ECB --id 0c --input-file order.txt --output-file order.aes
+p11 --decrypt --mechanism AES-ECB --id 0c --input-file order.aes --output-file order.dec
+cmp order.txt order.dec
+p11 --delete-object --type secrkey --id 0c
+p11 --list-objects --type secrkey`;
 
 /** Loads a private key the way nginx does: with an engine that is loaded but not initialized. */
 const LOAD_KEY = `
@@ -79,7 +143,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
 
   test('for pkcs11-tool decrypt what OpenSSL encrypted, and destroy a key', () => {
     const [shorthand = ''] = block('pkcs11-tool').split('\n');
-    const output = folder.run(`${shorthand}\n${block('pkcs11-tool', 1)}`);
+    const output = folder.run(`${shorthand}\n${MORE_MECHANISMS}`);
     expect(output).toContain('Signature Verified Successfully');
     // the key is listed when it is created, but not after it is destroyed
     expect(output.match(/Secret Key Object/g)?.length).toBe(1);
@@ -137,8 +201,9 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect(folder.run(block('Java'))).toMatch(/orders, PrivateKeyEntry/);
     const keys = folder.run(`${LIST} --type privkey --id ${Buffer.from('orders').toString('hex')}`);
     expect(keys).toMatch(/never extractable, local$/m);
-    folder.write('Sign.java', program);
-    expect(folder.run(block('Java', 1)).match(/Verified OK/g)?.length).toBe(2);
+    folder.write('Sign.java', SIGN_JAVA);
+    const output = folder.run('java Sign.java orders 3\njava Sign.java invoices 3');
+    expect(output.match(/Verified OK/g)?.length).toBe(2);
   });
 
   test('for GnuTLS create a key and test it', () => {
@@ -161,9 +226,10 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for Node sign with pkcs11js', () => {
-    const [signing = ''] = blocksByHeading(PAGE, 'js').get('Node') ?? [];
-    folder.write('sign.mjs', signing);
-    expect(folder.run(block('Node'))).toContain('Verified OK');
+    folder.write('sign.mjs', SIGN_NODE);
+    const output = folder.run(`node sign.mjs > node.sig
+      openssl dgst -sha256 -verify signer.der -keyform DER -signature node.sig order.txt`);
+    expect(output).toContain('Verified OK');
   });
 
   test('for NSS create a certificate in the token', () => {
@@ -205,11 +271,11 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('let Java keep signing while each HSM is killed in turn', async () => {
-    const count = 'for (int i = 0; i < Integer.parseInt(args[3]); i += 1)';
+    const count = 'for (int i = 0; i < Integer.parseInt(args[1]); i += 1)';
     const untilInput = 'for (int i = 0; System.in.available() == 0; i += 1)';
     const begun = 'if (i == 1) System.out.println("signing");';
-    folder.write('Sign.java', program.replace(`${count} {`, `${untilInput} {\n      ${begun}`));
-    const signing = folder.start('exec java Sign.java java.cfg "$KEYSPAN_P11_PIN" orders');
+    folder.write('Sign.java', SIGN_JAVA.replace(`${count} {`, `${untilInput} {\n      ${begun}`));
+    const signing = folder.start('exec java Sign.java orders');
     await signing.says('signing');
     await killEach(async () => {
       await new Promise((resolve) => setTimeout(resolve, 300));
