@@ -117,6 +117,16 @@ test.each([
   expect(await keyspan.faults()).toEqual([]);
 });
 
+test('SERVICE:* hits every action of that service alone, and a delay may have a unit', async () => {
+  await fault('add --action s3:* --delay 2s');
+  await fault('add --action kms:* --error ThrottlingException --times 2');
+  await expect(once.send(random())).rejects.toMatchObject({ name: 'ThrottlingException' });
+  await expect(countKeys()).rejects.toMatchObject({ name: 'ThrottlingException' });
+  expect((await fault('list')).stdout.toString()).toContain(
+    'delay 2000 ms before s3:* number 1, once, 0 seen',
+  );
+});
+
 test('status and doctor show a fault until it is used up', async () => {
   const show = async (command: string): Promise<string> =>
     (await run([command], { home: keyspan.home })).stdout.toString();

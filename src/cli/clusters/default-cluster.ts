@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
@@ -6,12 +6,18 @@ import { suggestOtherClusters } from '../../installation/other-clusters.js';
 
 /** Names the other clusters in the daemon's refusal, if the command fell back to the default. */
 export async function explainDefaultCluster(error: unknown, command: Command): Promise<unknown> {
-  const { home, cluster } = command.optsWithGlobals<ClusterOptions>();
-  const hasDefault = command.options.some(
-    ({ long, description }) => long === '--cluster' && description.endsWith('the default cluster'),
-  );
-  if (!(error instanceof ServiceError) || !hasDefault || cluster !== undefined) return error;
+  if (!(error instanceof ServiceError) || !usesDefaultCluster(command)) return error;
+  const { home } = command.optsWithGlobals<ClusterOptions>();
   const hint = await suggestOtherClusters(findHome(home), '--cluster');
-  if (hint) error.message = `${error.message.replace(/\.?$/, '.')} ${hint}`;
+  if (hint) error.message = `${error.message.replace(/(?<![.?])$/, '.')} ${hint}`;
   return error;
+}
+
+/** An option that rules out `--cluster` means that the command is not about a cluster. */
+function usesDefaultCluster(command: Command): boolean {
+  const option = command.options.find(({ long }) => long === '--cluster');
+  if (!option?.description.endsWith('the default cluster')) return false;
+  const { conflictsWith } = option as Option & { readonly conflictsWith: readonly string[] };
+  const given = command.optsWithGlobals();
+  return ['cluster', ...conflictsWith].every((name) => given[name] === undefined);
 }

@@ -52,6 +52,7 @@ export function define(program: Command): void {
       integer(7, LIMITS.kms_deletion_window_max_days),
     )
     .addOption(new Option('--cancel', 'cancel the deletion instead').conflicts('days'))
+    .addHelpText('after', '\nTo skip the waiting period: keyspan clock advance 30d')
     .addOption(caller());
   addSettings(group);
   addPublicKey(group);

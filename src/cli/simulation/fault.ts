@@ -12,18 +12,31 @@ import type { ClusterOptions, SharedOptions } from '../../terminal/global-option
 import { clusterOption } from '../shared-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
-import { type FaultSettings, refuse, buildFault } from '../../faults/fault-settings.js';
+import { type FaultSettings, buildFault } from '../../faults/fault-settings.js';
 
 export interface FaultOptions extends ClusterOptions, FaultSettings {}
 
+const EXAMPLE = `
+A fault fires once, unless you give --times:
+  keyspan fault add --action 'kms:*' --delay 2s --times 1000
+  keyspan fault add --action kms:Decrypt --error ThrottlingException --times 5
+  keyspan fault add --call C_Sign --error CKR_DEVICE_ERROR --nth 3
+  keyspan fault clear`;
+
+function parseDelay(text: string): number {
+  const seconds = /^(\d+(?:\.\d+)?)s$/.exec(text)?.[1];
+  const ms = seconds ? `${Math.round(Number(seconds) * 1_000)}` : text.replace(/ms$/, '');
+  return integer(1, LIMITS.fault_delay_max_ms)(ms);
+}
+
 export function define(program: Command): void {
-  const fault = program.add('fault', 'make a call slow or fail');
+  const fault = program.add('fault', 'make a call slow or fail').addHelpText('after', EXAMPLE);
   fault
     .add('add', 'make a call or an operation slow, fail or hang, or crash its process')
     .option('--call <function>', "an application's PKCS #11 call, such as C_Sign")
-    .option('--action <action>', "an application's AWS request, such as kms:Decrypt")
+    .option('--action <action>', "an application's AWS request, such as kms:Decrypt or kms:*")
     .option('--hsm <id>', 'hsm-…, a zone, next (the next HSM that starts) or daemon')
-    .addOption(clusterOption())
+    .addOption(clusterOption().conflicts(['call', 'action']))
     .option(
       '--operation <name>',
       'an operation of the HSM, or a step of the daemon; by default any',
@@ -35,10 +48,11 @@ export function define(program: Command): void {
     )
     .option('--nth <n>', 'start firing at the n-th match', integer(1, 999_999_999), 1)
     .option('--times <n>', 'fire this many times', integer(1, 999_999_999), 1)
-    .option('--delay <ms>', 'delay the operation', integer(1, LIMITS.fault_delay_max_ms))
+    .option('--delay <ms>', 'delay the operation; 2s works too', parseDelay)
     .option('--error <code>', 'fail with an error such as CKR_DEVICE_ERROR or ThrottlingException')
     .option('--drop', 'never reply; with --action, close the connection')
     .option('--crash', 'kill -9 the process')
+    .addHelpText('after', EXAMPLE)
     .handle(addFault);
   fault.add('list', 'list the faults, and how often they have fired').handle(listFaults);
   fault.add('clear', 'remove all faults').handle(clearFaults);
@@ -47,7 +61,6 @@ export function define(program: Command): void {
 async function addFault(options: FaultOptions): Promise<number> {
   const { cluster } = options;
   const { hsm, rule } = await buildFault(options, (name) => resolveHsm(options, name));
-  if (hsm === APPLICATION && cluster !== undefined) refuse('--cluster needs --hsm.');
   const { id } = await callOperator(findHome(options.home), 'FaultAdd', { cluster, hsm, rule });
   const place = hsm === APPLICATION ? '' : ` to ${hsm}`;
   const added = line`Added fault ${id}${place} for ${rule.operation}.`;
@@ -60,8 +73,9 @@ function formatFault(fault: PlacedFault | ApplicationFault): string {
   const error = 'ckr' in action ? action.ckr : 'code' in action ? action.code : undefined;
   const what = 'ms' in action ? `delay ${action.ms} ms` : (error ?? action.do);
   const at = `${when} ${operation} number ${nth}`;
+  const count = times === 1 ? 'once' : `${times} times`;
   const fired = 'fired' in fault ? `, ${fault.fired} fired` : '';
-  return line`${hsm} ${id}: ${what} ${at}, ${times} times, ${seen} seen${fired}`;
+  return line`${hsm} ${id}: ${what} ${at}, ${count}, ${seen} seen${fired}`;
 }
 
 async function listFaults(options: SharedOptions): Promise<number> {

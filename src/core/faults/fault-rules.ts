@@ -11,7 +11,7 @@ export type FaultAction =
   | { readonly do: 'crash' };
 
 export interface FaultRule<Action = FaultAction> {
-  /** the operation that it matches, or `*` for any */
+  /** the operation that it matches, `kms:*` for those of a service, or `*` for any */
   readonly operation: string;
   /** before the work, or between the token's work and the reply */
   readonly when: 'before' | 'after';
@@ -36,6 +36,9 @@ export interface Listed<Action> extends FaultRule<Action> {
 }
 
 export type ListedFault = Listed<FaultAction>;
+
+const matches = (pattern: string, operation: string): boolean =>
+  pattern.endsWith('*') ? operation.startsWith(pattern.slice(0, -1)) : pattern === operation;
 
 /** The faults of one process. This class only matches and counts; the caller carries them out. */
 export class FaultRules<Action = FaultAction> {
@@ -90,7 +93,7 @@ export class FaultRules<Action = FaultAction> {
     for (const armed of this.#armed) {
       const { rule } = armed;
       if (when !== undefined && rule.when !== when) continue;
-      if (rule.operation !== '*' && rule.operation !== operation) continue;
+      if (!matches(rule.operation, operation)) continue;
       armed.seen += 1;
       if (armed.seen >= rule.nth) match ??= armed;
     }

@@ -99,7 +99,7 @@ export async function checkRule(
     refuse(`With etcd, the leader answers ${service}. Only PKCS #11 and kms can get faults.`);
   }
   const { operations, errors } = await load();
-  requireKnown(name, operations, `an action of ${service}`);
+  if (name !== '*') requireKnown(name, operations, `an action of ${service}`);
   requireKnown(error, errors, `an error code of ${service}`);
 }
 

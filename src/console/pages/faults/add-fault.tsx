@@ -2,6 +2,7 @@ import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import { defineAction, type Action } from '../state/actions.js';
+import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { options } from '../state/shell-words.js';
 
@@ -69,11 +70,15 @@ function addFault({
 
 export function AddFault() {
   const target = useField('action');
-  const hsms = clusters.value.flatMap((one) => one.hsms).filter(({ state }) => state === 'ACTIVE');
+  const hsms = clusters.value.flatMap((cluster) => {
+    const place = clusters.value.length > 1 ? `, ${nameCluster(cluster.id)}` : '';
+    const active = cluster.hsms.filter(({ state }) => state === 'ACTIVE');
+    return active.map(({ id, az }) => [id, `Inside ${id} (${az})${place}`] as const);
+  });
   const choices: (readonly [string, string])[] = [
     ['action', "An application's AWS request"],
     ['call', "An application's PKCS #11 call"],
-    ...hsms.map(({ id, az }) => [id, `Inside ${id} (${az})`] as const),
+    ...hsms,
   ];
   const value = choices.some(([one]) => one === target.value) ? target.value : 'action';
   return (
