@@ -10,6 +10,14 @@ import { DaemonFile } from './daemon-file.js';
 import { note } from '../terminal/output.js';
 
 const PROJECT_FILE = 'keyspan.config.yaml';
+const STRAY_FILES = [
+  'keyspan.yaml',
+  'keyspan.yml',
+  '.keyspan.yaml',
+  '.keyspan.yml',
+  'keyspan.config.yml',
+  'keyspan.config.json',
+];
 
 export interface ProjectOptions {
   /**
@@ -34,9 +42,15 @@ function findProjectFile(): string | undefined {
   return files.find((file) => existsSync(file));
 }
 
-/** @param home the folder of `--home` */
-const hasStrayHomeFile = (home: string | undefined): boolean =>
-  existsSync('keyspan.yaml') && (home === undefined || newHome(home).root !== resolve());
+/**
+ * Lists the files in the current folder that are named almost like the project's.
+ * @param home the folder of `--home`, which has a keyspan.yaml of its own
+ */
+function listStrayFiles(home: string | undefined): string[] {
+  const found = STRAY_FILES.filter((name) => existsSync(name));
+  const isHome = found.length > 0 && home !== undefined && newHome(home).root === resolve();
+  return found.filter((name) => !isHome || name !== 'keyspan.yaml');
+}
 
 /**
  * Adds the project's settings to the options, which override them.
@@ -46,8 +60,8 @@ export async function addProjectSettings<T extends DaemonOptions>(
   options: T,
   home?: string,
 ): Promise<T & ProjectOptions> {
-  if (hasStrayHomeFile(home)) {
-    note(`Warning: ./keyspan.yaml is not read. A project's settings go in ${PROJECT_FILE}.`);
+  for (const name of listStrayFiles(home)) {
+    note(`Warning: ./${name} is not read. A project's settings go in ${PROJECT_FILE}.`);
   }
   const path = findProjectFile();
   if (path === undefined) return options;
@@ -90,10 +104,7 @@ export async function writeSettings(home: Home, project: object): Promise<Daemon
 
 /** `up` serves more than one project, so its settings do not depend on the current folder. */
 export function warnOfProjectFiles({ root, config }: Home): void {
-  const names = [
-    existsSync(PROJECT_FILE) && PROJECT_FILE,
-    hasStrayHomeFile(root) && 'keyspan.yaml',
-  ];
+  const names = [existsSync(PROJECT_FILE) && PROJECT_FILE, ...listStrayFiles(root)];
   for (const name of names) {
     if (name) note(line`Warning: ./${name} is not read. The settings of up are in ${config}.`);
   }

@@ -73,6 +73,9 @@ function describeUnknown(key: string): string {
   const meant = bySpelling.get(similar ?? '');
   const unknown = `Unknown setting ${key}.`;
   if (/^tokens?$/.test(key)) return `${unknown} Use --token, or list tokens in a seed.`;
+  if (/^(?:keys|accounts|buckets)$/.test(key)) {
+    return `${unknown} It belongs in a seed, which is a file of its own: add "seed: FILE".`;
+  }
   if (!meant) return `${unknown} ${packageFile('docs/configuration.md')} lists the settings.`;
   if (!meant.flagOnly) return `${unknown} Did you mean ${meant.name}?`;
   return `${unknown} ${meant.flag} applies to one start, so give it on the command line.`;

@@ -55,3 +55,18 @@ test('an error names the file and the setting', async () => {
   );
   expect(stderr).toContain('keyspan.config.yaml: Unknown setting regoin. Did you mean region?');
 });
+
+test.each(['keys', 'accounts', 'buckets'])('the section %s is sent to a seed', async (name) => {
+  const { stderr } = await inProject({ 'keyspan.config.yaml': `${name}: []` }, 'keyspan run true');
+  expect(stderr).toContain(`Unknown setting ${name}. It belongs in a seed`);
+});
+
+test.each(['keyspan.config.yml', 'keyspan.yml', '.keyspan.yaml'])(
+  '%s is not ignored in silence',
+  async (name) => {
+    // the error saves a start
+    const files = { [name]: 'hsms: 1', 'keyspan.config.yaml': 'regoin: x' };
+    const { stderr } = await inProject(files, 'keyspan run true');
+    expect(stderr).toContain(`Warning: ./${name} is not read.`);
+  },
+);

@@ -12,13 +12,17 @@ const EMPTY = `There are no clusters yet. Create one with:
 export async function printClusters(options: SharedOptions): Promise<number> {
   const status = await callOperator(findHome(options.home), 'Status');
   const clusters = listClusters(status).map((one) => ({ ...one, own: one === status.cluster }));
+  const describeUse = (id: string): string => {
+    const store = status.keyStores?.find(({ cluster }) => cluster === id);
+    return store ? `For the key store ${store.name}.` : '';
+  };
   const rows = clusters.map(({ id, state, region, account, hsms, own, nextStep }) => [
     id,
     state,
     `${hsms.filter((hsm) => hsm.state === 'ACTIVE').length}/${hsms.length}`,
     region,
     account,
-    own ? 'The default cluster, for KMS.' : (nextStep?.text ?? ''),
+    own ? 'The default cluster, for KMS.' : (nextStep?.text ?? describeUse(id)),
   ]);
   if (options.json) printJson(clusters);
   else if (rows.length === 0) note(EMPTY);

@@ -241,14 +241,19 @@ function announce(
     print(`\nNext:\n  ${keyspan}${named} aws cloudhsmv2 describe-clusters`);
     return;
   }
-  const isForLibrary = ['softhsm', 'cloudhsm'].some((name) => status.settings?.[name] === true);
-  const first = isForLibrary
-    ? `eval "$(${keyspan} env${named})"`
-    : `${keyspan} key create --alias app${named}
-  ${keyspan} encrypt FILE -o FILE.enc --key app${named}`;
   print(`
 Next:
-  ${first}
+  ${suggestFirstSteps(status, named).join('\n  ')}
   ${keyspan} console${named}
 Stop it with ${end}.`);
+}
+
+/** @param named the option `--home` with a space before it, or nothing */
+function suggestFirstSteps({ settings, tokens }: InstallationStatus, named: string): string[] {
+  const keyspan = ownCommand();
+  const env = `eval "$(${keyspan} env${named})"`;
+  if (['softhsm', 'cloudhsm'].some((name) => settings?.[name] === true)) return [env];
+  if (tokens?.length) return [env, 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots'];
+  const steps = ['key create --alias app', 'encrypt FILE -o FILE.enc --key app'];
+  return steps.map((step) => `${keyspan} ${step}${named}`);
 }

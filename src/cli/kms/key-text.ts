@@ -10,6 +10,8 @@ type Column = readonly [head: string, cell: (key: KeySummary) => string];
 const ALIASES_MAX = 2;
 const DESCRIPTION_MIN_CHARS = 20;
 
+const KEY_STORE: Column = ['KEY STORE', (key) => key.keyStoreName ?? key.keyStore ?? '-'];
+
 /** A date to the minute. */
 export const formatDate = (iso: string): string => `${iso.slice(0, 16).replace('T', ' ')} UTC`;
 
@@ -29,6 +31,7 @@ export function formatKeyTable(keys: readonly KeySummary[], width?: number): str
     ['STATE', ({ state }) => state],
     ['SPEC', ({ spec }) => spec],
     ['USAGE', ({ usage }) => formatUsage(usage)],
+    ...(keys.some(({ keyStore }) => keyStore !== undefined) ? [KEY_STORE] : []),
     ...varying('REGION', ({ region }) => region),
     ...varying('ACCOUNT', ({ account }) => account),
   ];

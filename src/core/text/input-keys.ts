@@ -34,7 +34,9 @@ const OTHER_LABELS: Readonly<Record<string, string>> = {
   'CERTIFICATE REQUEST': REQUEST,
   'NEW CERTIFICATE REQUEST': REQUEST,
   'EC PARAMETERS': 'curve parameters',
-  'OPENSSH PRIVATE KEY': 'an OpenSSH private key (convert it with `ssh-keygen -p -m PKCS8`)',
+  'OPENSSH PRIVATE KEY':
+    'an OpenSSH private key (if it is RSA or ECDSA, convert a copy with ' +
+    '`ssh-keygen -p -m PKCS8 -f COPY`)',
   PKCS7,
 };
 const PARSED_LABELS = /^(?:(?:RSA |EC |DSA |ENCRYPTED )?P\w+ KEY|(?:TRUSTED |X509 )?CERTIFICATE)$/;

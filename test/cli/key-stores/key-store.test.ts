@@ -152,6 +152,16 @@ test('commands take a cluster and its key store through life', MANY_STEPS, async
     expect(await text(['key-store', 'show', 'our letters'])).toMatch(/CONNECTED[^]*alias\/letters/);
   });
 
+  await step('are named in the lists of keys and clusters', async () => {
+    expect(await text('key list')).toMatch(/KEY STORE[^]*alias\/letters .* our letters/);
+    expect(await text('cluster list')).toContain('For the key store our letters.');
+  });
+
+  await step('are suggested only where --cluster is allowed', async () => {
+    expect(await failure('fault add --call C_Sing --drop')).toMatch(/Did you mean C_Sign\?$/);
+    expect(await failure('hsm remove hsm-absent --yes')).toContain(`--cluster ${cluster}`);
+  });
+
   await step('can complete their ids', async () => {
     expect(await text('complete key-store show c')).toBe(`${store}\tCONNECTED`);
     expect(await text('complete cluster delete c')).toContain(cluster);

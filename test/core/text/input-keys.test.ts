@@ -126,6 +126,8 @@ test('other mistakes are named too', () => {
   expect(() => readCertificates(content('ED'))).toThrow('no certificate, but a private key');
   expect(() => readPublicKey(content('ED'))).toThrow('no public key, but a private key');
   expect(() => readPublicKey('ssh-rsa AAAAB3Nz me@host')).toThrow('an OpenSSH public key');
+  const ssh = ['BEGIN', 'END'].map((edge) => `-----${edge} OPENSSH PRIVATE KEY-----`);
+  expect(() => readPrivateKey(ssh.join('\nAAAA\n'))).toThrow(/RSA or ECDSA.* -f COPY/);
 });
 
 test('damaged DER is read, or refused with an InputError', () => {

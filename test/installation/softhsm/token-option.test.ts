@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { formatVariables } from '../../../src/installation/client-variables.js';
 import { parseTokens } from '../../../src/installation/softhsm/token-option.js';
 import { parseSeed } from '../../../src/seeds/seed-file.js';
@@ -127,6 +127,14 @@ describe('up', () => {
     installation = await Installation.up(...options);
   });
   afterAll(() => installation[Symbol.asyncDispose]());
+
+  test('suggests PKCS #11 as the next step, and not KMS', async () => {
+    const home = temporaryDirectory();
+    onTestFinished(async () => void (await keyspan(['down'], { home })));
+    const words = ['up', '--detach', '--port', '0', '--hsms', '1', '--token', `a:${PIN}`];
+    const { stdout } = await keyspan(words, { home });
+    expect(stdout.toString()).toMatch(/Next:\n {2}eval .* env\)"\n {2}pkcs11-tool /);
+  });
 
   test('gives the token to env and pkcs11 env', async () => {
     expect(await logIn(await variables('env'))).toBe('first\n');
