@@ -27,13 +27,14 @@ function listSites({ calls }: RunObservation, kinds: readonly Kind[]): Site[] {
   return [...matching].map(([call, count]) => ({ call, nth: Math.ceil(count / 4) }));
 }
 
-const PKCS11_CHANGES = [
-  /^C_(?:GenerateKey|GenerateKeyPair|CreateObject|UnwrapKey|DeriveKey|CopyObject)$/,
-  /^C_(?:DestroyObject|SetAttributeValue)$/,
-];
-const PKCS11_WORK = [
-  /^C_(?:(?:Sign|Decrypt|Encrypt|Verify)(?:Final)?|WrapKey|UnwrapKey|Derive\w+|ExtractKey)$/,
-  /^C_(?:(?:En|De)capsulateKey|VerifySignature(?:Final)?)$/,
+/** The calls that create another object each time. */
+export const PKCS11_CREATIONS =
+  /^C_(?:(?:Generate|Unwrap|Derive|(?:En|De)capsulate)Key|GenerateKeyPair|(?:Create|Copy)Object)$/;
+const PKCS11_OPERATIONS = /^C_(?:Sign|Decrypt|Encrypt|Verify|VerifySignature)(?:Final)?$/;
+const PKCS11_KEY_USES = /^C_(?:(?:Wrap|Unwrap|Extract|(?:En|De)capsulate)Key|Derive\w+)$/;
+const PKCS11_CHANGES = [PKCS11_CREATIONS, /^C_(?:DestroyObject|SetAttributeValue)$/];
+const PKCS11_WORK: readonly Kind[] = [
+  { test: (name) => PKCS11_OPERATIONS.test(name) || PKCS11_KEY_USES.test(name) },
   ...PKCS11_CHANGES,
   /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
   /^C_FindObjectsInit$/,

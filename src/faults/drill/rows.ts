@@ -6,7 +6,7 @@ import type {
   PlannedFailure,
 } from '../../protocol/keyspan/drill.js';
 import { nameForJava } from '../../reports/java-names.js';
-import { FAILURES } from './failures.js';
+import { FAILURES, PKCS11_CREATIONS } from './failures.js';
 import type { ObservedRun } from './stage.js';
 
 export interface DrillRow {
@@ -52,8 +52,8 @@ export interface DrillReport {
   readonly notHit: readonly string[];
 }
 
-/** The calls that create another object each time. */
-const CREATES = /^(?:kms:CreateKey|C_(?:GenerateKey|CreateObject|UnwrapKey|DeriveKey|CopyObject))/;
+const createsObject = (call: string): boolean =>
+  call === 'kms:CreateKey' || PKCS11_CREATIONS.test(call);
 
 /** The row of a failure that has had no run. */
 export function describeFailure(failure: FailureName, repeat: string): DrillRow {
@@ -94,7 +94,7 @@ export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
   const isGood = code === 0 && !(unfinished && isStrict);
   const outcome = isHung ? 'hung' : isGood ? 'passed' : 'failed';
   const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
-  const hasTwin = name === 'response-lost' && CREATES.test(call) && isRepeated;
+  const hasTwin = name === 'response-lost' && createsObject(call) && isRepeated;
   const repeated = (isJava && nameForJava(call)) || call;
   const twin = hasTwin
     ? `The command repeated ${repeated}, which may have left a second key.`

@@ -3,6 +3,7 @@
  * Usage: version-3-2 MODULE PIN SCENARIO, where the scenario is one of
  *   version                     prints the default interface's version
  *   calls                       checks each new function
+ *   drill                       encapsulates four times, and logs in again after an error
  *   encapsulate SET PUBLIC      prints a ciphertext and its secret for a public key
  *   decapsulate SET             generates a key pair, and prints its SubjectPublicKeyInfo. Then
  *                               prints the secret of the ciphertext in the file `ciphertext`, as
@@ -80,6 +81,33 @@ static void run_decapsulate(CK_ULONG set) {
   CHECK(CKR_OK, p11->C_DecapsulateKey(session, &ML_KEM, pair[1], READABLE, 2, ciphertext, length,
                                       &secret));
   print_attribute(secret, CKA_VALUE);
+}
+
+static void run_drill(CK_FUNCTION_LIST *old, CK_SLOT_ID slot, char *pin) {
+  CK_BYTE ciphertext[768], first[BYTES_MAX], second[BYTES_MAX];
+  CK_OBJECT_HANDLE pair[2], secret, same;
+  generate(1, NULL, pair);
+  for (int done = 0, errors = 0; done < 4;) {
+    CK_ULONG length = 0;
+    CK_RV rv = CKR_OK;
+    for (int i = 0; i < 2 && rv == CKR_OK; i++) {
+      rv = p11->C_EncapsulateKey(session, &ML_KEM, pair[0], READABLE, 2, i ? ciphertext : NULL,
+                                 &length, &secret);
+    }
+    if (rv == CKR_OK) {
+      CHECK(CKR_OK, p11->C_DecapsulateKey(session, &ML_KEM, pair[1], READABLE, 2, ciphertext,
+                                          length, &same));
+      CHECK(read_attribute(secret, CKA_VALUE, first), read_attribute(same, CKA_VALUE, second));
+      CHECK(0, (CK_ULONG)memcmp(first, second, 32));
+      done++;
+      continue;
+    }
+    CHECK(1, ++errors);
+    CHECK(CKR_OK, p11->C_CloseAllSessions(slot));
+    session = open_session(old, slot);
+    CHECK(CKR_OK, login(old, session, pin));
+    generate(1, NULL, pair);
+  }
 }
 
 static void check_buffers(void) {
@@ -189,7 +217,8 @@ int main(int words, char **word) {
   CHECK(CKR_OK, login(old, session, word[2]));
   if (words == 6) run_encapsulate(strtoul(word[4], NULL, 10), word[5]);
   if (words == 5) run_decapsulate(strtoul(word[4], NULL, 10));
-  if (words == 4) {
+  if (strcmp(word[3], "drill") == 0) run_drill(old, slot, word[2]);
+  if (strcmp(word[3], "calls") == 0) {
     check_buffers();
     check_nested();
     check_verification(old);
