@@ -106,6 +106,8 @@ test.each([
   [{ call: 'C_Sing', drop: true }, 'is not a PKCS #11 function. Did you mean C_Sign?'],
   [{ call: 'C_HasLogin', drop: true }, 'is not a PKCS #11 function'],
   [{ call: 'C_Initialize', drop: true }, 'answers C_Initialize itself'],
+  [{ call: 'C_GetInterface', drop: true }, 'answers C_GetInterface itself'],
+  [{ call: 'C_SignMessage', drop: true }, 'answers C_SignMessage itself'],
   [{ call: 'C_Sign', error: 'CKR_OK' }, 'is not a PKCS #11 error'],
   [{ call: 'C_Sign', error: 'CKR_BUFFER_TOO_SMALL', when: 'after' as const }, 'only before'],
   [{ action: 'Decrypt', drop: true }, 'SERVICE:ACTION for kms'],

@@ -19,9 +19,12 @@ const LOCAL_CALLS: ReadonlySet<string> = new Set([
   'C_Finalize',
   'C_GetInfo',
   'C_GetFunctionList',
+  'C_GetInterface',
+  'C_GetInterfaceList',
   'C_WaitForSlotEvent',
   'C_GetFunctionStatus',
   'C_CancelFunction',
+  ...Object.keys(P11_CALLS).filter((name) => name.includes('Message')),
 ]);
 const ERRORS_WITHOUT_EFFECT: ReadonlySet<string | undefined> = new Set([
   'CKR_BUFFER_TOO_SMALL',
