@@ -75,7 +75,10 @@ export class ApplicationCheck {
     const { call, refusal } = finished.request;
     if (call === undefined) return [];
     const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
-    if (unsupported) return [[unsupported]];
+    if (unsupported) {
+      this.#objects.addUnjudged(finished);
+      return [[unsupported]];
+    }
     if (refusal !== undefined) return [];
     return [this.#sessions.check(call, finished), ...this.#checkInSession(call, finished)];
   }
@@ -164,6 +167,7 @@ export class ApplicationCheck {
         info && i === 0 ? checkUse(key, use) : [],
       ),
     );
+    if (!info) this.#objects.addUnjudged(finished);
     const creation = info && effect === 'create' ? this.#checkCreation(call, info, finished) : [];
     return [breaches, ...keys, creation];
   }

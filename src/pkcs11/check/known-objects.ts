@@ -3,7 +3,9 @@ import { BoundedMap } from '../../core/memo.js';
 import { CKA } from '../../core/pkcs11.js';
 import type { Breach } from '../../protocol/cloudhsm/rules.js';
 import { isKeyClass } from '../../protocol/hsm/objects.js';
+import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { P11Failure } from '../failure.js';
+import { listNewObjects } from '../server/cloudhsm/creation.js';
 import { readObjectClass, Template } from '../server/template.js';
 import type { FinishedCall } from '../trace/tracer.js';
 import { attempt } from './attempt.js';
@@ -91,6 +93,20 @@ export class KnownObjects {
       const name = key && nameTokenKey(key);
       this.#objects.set(String(handles[i]), { class: of, kind, flags, isUnwrapped, name, origin });
     }
+  }
+
+  /** Notes the keys of a call that is a finding as a whole, so none counts as an earlier key. */
+  addUnjudged(finished: FinishedCall): void {
+    const { call, args, refusal } = finished.request;
+    if (!call || refusal !== undefined || !finished.result.values) return;
+    const objects = attempt(() =>
+      call === 'C_EncapsulateKey' || call === 'C_DecapsulateKey'
+        ? [{ class: 'secret-key', template: new Template(args[3] as P11Attribute[]) } as const]
+        : listNewObjects(call, args),
+    );
+    if (objects instanceof P11Failure) return;
+    const token = findToken(finished);
+    for (const object of objects) this.#history.tokenKeys.addUnjudged({ token, ...object });
   }
 
   /** Judges a call's use of an object, and the object itself when the application first uses it. */

@@ -35,6 +35,7 @@ export const nameTokenKey = (key: TokenKey): string =>
 /** The token keys of a whole check. Handles differ between programs, so it goes by label and id. */
 export class TokenKeys {
   readonly #created = new BoundedMap<Namesakes>(LIMITS.p11_check_keys_max);
+  readonly #unjudged = new BoundedMap<true>(LIMITS.p11_check_keys_max);
   readonly #earlier = new BoundedMap<true>(LIMITS.p11_check_keys_max);
 
   /** how many keys were found whose creation was not seen */
@@ -63,10 +64,15 @@ export class TokenKeys {
     if (all.count === 0) this.#created.delete(name);
   }
 
-  /** @returns undefined for a key that existed before the check */
+  /** Notes a new key, also of a session, whose function or mechanism CloudHSM lacks. */
+  addUnjudged(key: TokenKey): void {
+    this.#unjudged.set(nameTokenKey(key), true);
+  }
+
+  /** @returns undefined for a key whose template was not judged */
   find(name: string): Pick<Namesakes, 'flags'> | undefined {
     const all = this.#created.get(name);
-    if (!all) this.#earlier.set(name, true);
+    if (!all && !this.#unjudged.has(name)) this.#earlier.set(name, true);
     return all;
   }
 
