@@ -363,7 +363,13 @@ const COMPUTED: ReadonlySet<string> = new Set([
 ]);
 const FLAGS_SETTABLE_ON_COPY = FLAG_NAMES.filter((name) => !COMPUTED.has(name));
 /** Attributes that a copy cannot change. */
-const FIXED_ON_COPY: ReadonlySet<number> = new Set([CKA.CLASS, CKA.KEY_TYPE, CKA.VALUE]);
+const FIXED_ON_COPY: ReadonlySet<number> = new Set([
+  CKA.CLASS,
+  CKA.KEY_TYPE,
+  CKA.VALUE,
+  CKA.ENCAPSULATE_TEMPLATE,
+  CKA.DECAPSULATE_TEMPLATE,
+]);
 
 /**
  * Converts the template of C_SetAttributeValue to record changes.
@@ -390,7 +396,7 @@ function toRecordChanges(view: TokenView, object: KnownObject, template: Templat
       changes.push({ wrapTemplate: flagTemplate(template.value(type)) });
     } else if (type === CKA.UNWRAP_TEMPLATE) {
       changes.push({ unwrapTemplate: flagTemplate(template.value(type)) });
-    } else if (KEM_ATTRIBUTES.has(type)) {
+    } else if (type === CKA.ENCAPSULATE || type === CKA.DECAPSULATE) {
       Object.assign(extra, readKemAttribute(template, type, object.info.object.class));
     } else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
     else throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} cannot be changed`);
