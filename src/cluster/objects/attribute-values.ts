@@ -9,7 +9,7 @@ import {
   extractRsaParts,
 } from '../../core/cryptography/spki.js';
 import { CURVES } from '../../core/cryptography/curves.js';
-import { getCkp } from '../../core/cryptography/post-quantum.js';
+import { getCkp, isSeedless } from '../../core/cryptography/post-quantum.js';
 import { attributeKind, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
 import { KEM_USES, type KemUse } from '../../protocol/hsm/kem-uses.js';
 import type { KeyObject } from '../../protocol/hsm/key-frames.js';
@@ -256,7 +256,7 @@ const POST_QUANTUM_PUBLIC: readonly [number, Read][] = [
 const POST_QUANTUM_PRIVATE: readonly [number, Read][] = [
   ...PRIVATE,
   PARAMETER_SET,
-  [CKA.SEED, secretValue],
+  [CKA.SEED, (object) => (isSeedless(object.info.object) ? 'absent' : secretValue(object))],
   [CKA.VALUE, secretValue],
 ];
 

@@ -31,6 +31,8 @@ interface ParameterSetInfo {
   readonly beforeSeed: Buffer;
   /** the bytes that precede the expanded key in that format */
   readonly beforeExpanded: Buffer;
+  /** the bytes that precede the expanded key in PKCS #8 without the seed */
+  readonly beforeSeedless: Buffer;
 }
 
 /** All object identifiers begin with 2.16.840.1.101.3.4. */
@@ -52,11 +54,12 @@ function buildSetInfo(
   const beforeKey = { spki: spki.subarray(0, -key), pkcs8: pkcs8.subarray(0, -seed) };
   const last = octetString(Buffer.alloc(expanded));
   const keys = sequence(octetString(Buffer.alloc(seed)), last);
-  const both = {
+  const before = {
     beforeSeed: sequence(VERSION, algorithm, octetString(keys)).subarray(0, -last.length - seed),
     beforeExpanded: last.subarray(0, -expanded),
+    beforeSeedless: sequence(VERSION, algorithm, octetString(last)).subarray(0, -expanded),
   };
-  return { type, ckp, seed, expanded, algorithm, spkiBytes: spki.length, ...beforeKey, ...both };
+  return { type, ckp, seed, expanded, algorithm, spkiBytes: spki.length, ...beforeKey, ...before };
 }
 
 const SETS: Readonly<Record<ParameterSet, ParameterSetInfo>> = {
@@ -77,6 +80,14 @@ export const isMlDsa = (set: ParameterSet | undefined): set is MlDsaSet =>
 export const isMlKem = (set: ParameterSet | undefined): set is MlKemSet =>
   set !== undefined && SETS[set].type === 'ml-kem';
 export const expandedKeyBytes = (set: ParameterSet): number => SETS[set].expanded;
+/**
+ * Whether an HSM stores a private key expanded, because it was imported without its seed.
+ * @param key `length` is that of the stored secret
+ */
+export const isSeedless = (key: {
+  readonly parameterSet?: ParameterSet | undefined;
+  readonly length: number;
+}): boolean => key.parameterSet !== undefined && key.length === expandedKeyBytes(key.parameterSet);
 /** The standard's name of a parameter set, which CloudHSM uses: `ML-DSA-44`. */
 export const nameSet = (set: ParameterSet): string => set.replaceAll('_', '-');
 /** The parameter set with this CKP_ number. */
@@ -135,44 +146,47 @@ export interface SignatureContext {
   readonly hash?: HashName | undefined;
 }
 
-/**
- * Starts the hash that computes the message representative μ (FIPS 204, algorithms 2, 4 and 7).
- * @param publicKey the encoded public key
- */
-export function muHash(
-  publicKey: Uint8Array,
+/** The hash of an encoded ML-DSA public key, which FIPS 204 calls tr. */
+export const hashPublicKey = (publicKey: Uint8Array): Buffer =>
+  shake256().update(publicKey).digest();
+
+/** Starts the hash that computes the message representative μ (FIPS 204, algorithms 2, 4 and 7). */
+export function muHashFromTr(
+  tr: Uint8Array,
   { context = new Uint8Array(0), hash }: SignatureContext = {},
 ): Hash {
   const mu = shake256()
-    .update(shake256().update(publicKey).digest())
+    .update(tr)
     .update(Buffer.of(hash ? 1 : 0, context.length))
     .update(context);
   return hash ? mu.update(getHashOid(hash)) : mu;
 }
 
-/** A private key as both seed and expanded key. */
+/** The same, for an encoded public key. */
+export const muHash = (publicKey: Uint8Array, context?: SignatureContext): Hash =>
+  muHashFromTr(hashPublicKey(publicKey), context);
+
+/** An expanded private key, with its seed if that is known. */
 export interface ExpandedKey {
   readonly set: ParameterSet;
-  readonly seed: Uint8Array;
+  readonly seed?: Uint8Array | undefined;
   readonly expanded: Uint8Array;
 }
 
-/**
- * Encodes the seed and the expanded key in DER PKCS #8, as OpenSSL does. The caller wipes the
- * result.
- */
+/** Encodes the key in DER PKCS #8, as OpenSSL does. The caller wipes the result. */
 export function pkcs8OfKeys({ set, seed, expanded }: ExpandedKey): Buffer {
-  const { beforeSeed, beforeExpanded } = SETS[set];
-  return Buffer.concat([beforeSeed, seed, beforeExpanded, expanded]);
+  const { beforeSeed, beforeExpanded, beforeSeedless } = SETS[set];
+  const before = seed ? [beforeSeed, seed, beforeExpanded] : [beforeSeedless];
+  return Buffer.concat([...before, expanded]);
 }
 
 /** The inverse of `pkcs8OfKeys`. Returns undefined for any other key or format. */
 export function keysOfPkcs8(pkcs8: Uint8Array): ExpandedKey | undefined {
   for (const set of PARAMETER_SETS) {
     const { beforeSeed, expanded: length } = SETS[set];
+    const hasSeed = begins(pkcs8, beforeSeed);
     const seed = pkcs8.subarray(beforeSeed.length, beforeSeed.length + seedBytes(set));
-    const expanded = pkcs8.subarray(-length);
-    const keys = { set, seed, expanded };
+    const keys = { set, ...(hasSeed && { seed }), expanded: pkcs8.subarray(-length) };
     const whole = pkcs8OfKeys(keys);
     const isSame = whole.equals(pkcs8);
     whole.fill(0);

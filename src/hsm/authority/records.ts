@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { equalConstantTime } from '../../core/bytes.js';
+import { isSeedless } from '../../core/cryptography/post-quantum.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId, type ClusterId, type HsmKeyId, type MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -31,7 +32,8 @@ import { publicKey } from '../../protocol/hsm/user-schemas.js';
 /**
  * The records on an HSM's token. Each begins with a version: 1 for basic records, 2 for keys with
  * an object and users with a public key, 3 for objects that only PKCS #11 supports completely and
- * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys, 5 for files of partitions.
+ * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys, 5 for files of partitions,
+ * 6 for ML-DSA and ML-KEM keys without a seed.
  */
 const version = oneOf(RECORD_VERSION);
 /** The record version for keys with attributes. */
@@ -45,6 +47,8 @@ const PKCS11_RECORD_VERSION = 3;
 const LATE_TYPE_RECORD_VERSION = 4;
 /** The record version for the files of partitions. */
 export const PARTITION_RECORD_VERSION = 5;
+/** The record version for keys whose secret an older HSM would mistake for a seed. */
+const SEEDLESS_RECORD_VERSION = 6;
 const revision = int({ min: 1 });
 const clusterId = id<ClusterId>(isClusterId);
 const name = text({ max: 64 });
@@ -57,6 +61,7 @@ const keyRecord = object({
     PKCS11_RECORD_VERSION,
     LATE_TYPE_RECORD_VERSION,
     PARTITION_RECORD_VERSION,
+    SEEDLESS_RECORD_VERSION,
   ),
   id: keyId,
   /** 1 at creation, incremented by each change of the record */
@@ -80,6 +85,7 @@ export type { KeyObject } from '../../protocol/hsm/key-frames.js';
 /** Returns the lowest record version that supports all fields of this object. */
 export const getRecordVersion = (of: KeyObject | undefined): KeyRecord['version'] => {
   if (!of) return RECORD_VERSION;
+  if (isSeedless(of)) return SEEDLESS_RECORD_VERSION;
   if (of.parameterSet || of.type === 'des3') return LATE_TYPE_RECORD_VERSION;
   return of.extra || !isKeyClass(of.class) ? PKCS11_RECORD_VERSION : OBJECT_RECORD_VERSION;
 };

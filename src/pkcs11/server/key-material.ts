@@ -289,13 +289,8 @@ export function splitSecretAttributes(
 ): ReadonlyMap<number, Uint8Array> {
   if (isPostQuantum(type)) {
     const { seed, expanded } = keysOfPkcs8(value) ?? {};
-    return new Map(
-      seed &&
-        expanded && [
-          [CKA.SEED, seed],
-          [CKA.VALUE, expanded],
-        ],
-    );
+    const parts = new Map<number, Uint8Array>(expanded && [[CKA.VALUE, expanded]]);
+    return seed ? parts.set(CKA.SEED, seed) : parts;
   }
   if (type !== 'rsa' && type !== 'ec') return new Map([[CKA.VALUE, value]]);
   const key = createPrivateKey({ key: asBuffer(value), ...PKCS8 });

@@ -1,6 +1,7 @@
 // Reads ML-DSA and ML-KEM keys from templates.
 import { CKA } from '../../core/pkcs11.js';
 import {
+  expandedKeyBytes,
   findSet,
   pkcs8OfKeys,
   seedBytes,
@@ -49,16 +50,23 @@ export function readPostQuantumPublic(template: Template, type: PostQuantumType)
   return spki;
 }
 
+/** An empty value counts as absent, as it does in the other keys' templates. */
+function readPart(template: Template, type: number, length: number): Uint8Array | undefined {
+  const bytes = template.bytes(type);
+  if (!bytes?.length) return undefined;
+  if (bytes.length === length) return bytes;
+  throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} must have ${length} bytes`);
+}
+
 /**
- * Requires the seed, because HSMs store it and it cannot be recovered from an expanded key. If both
- * are given, the HSM checks that they match.
+ * Takes the seed, the expanded key or both. The HSM checks that they are consistent.
  * @returns PKCS #8
  */
 export function readPostQuantumPrivate(template: Template, type: PostQuantumType): Buffer {
   const set = readParameterSet(template, type);
-  const seed = template.requireBytes(CKA.SEED);
-  const expanded = template.bytes(CKA.VALUE);
-  if (seed.length !== seedBytes(set))
-    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_SEED must have ${seedBytes(set)} bytes`);
-  return expanded ? pkcs8OfKeys({ set, seed, expanded }) : seedPkcs8(set, seed);
+  const seed = readPart(template, CKA.SEED, seedBytes(set));
+  const expanded = readPart(template, CKA.VALUE, expandedKeyBytes(set));
+  if (expanded) return pkcs8OfKeys({ set, seed, expanded });
+  if (seed) return seedPkcs8(set, seed);
+  throw fail('TEMPLATE_INCOMPLETE', 'the template lacks CKA_SEED or CKA_VALUE');
 }

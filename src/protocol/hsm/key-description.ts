@@ -36,8 +36,8 @@ export function describeAttributes(
 }
 
 /**
- * For ML-DSA and ML-KEM keys, reports the length of the standard encoding, although HSMs store only
- * a private key's seed.
+ * For ML-DSA and ML-KEM keys, reports the length of the standard encoding, although HSMs usually
+ * store only a private key's seed.
  */
 function getReportedLength({
   class: of,

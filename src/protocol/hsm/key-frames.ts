@@ -42,7 +42,8 @@ export const keyObject = object({
   id: bytes({ max: 128 }),
   /**
    * the length in bytes of a secret, a private key's DER (rounded up to a multiple of 8), a
-   * modulus, or the content of a certificate or data object
+   * modulus, the content of a certificate or data object, or an ML-DSA or ML-KEM private key's
+   * seed or expanded key
    */
   length: int({ min: 0, max: LIMITS.p11_object_max_bytes }),
   curve: optional(oneOf(...CURVE_NAMES)),

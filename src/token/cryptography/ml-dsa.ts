@@ -1,6 +1,11 @@
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { muHash, type MlDsaSet } from '../../core/cryptography/post-quantum.js';
+import {
+  hashPublicKey,
+  muHashFromTr,
+  type MlDsaSet,
+} from '../../core/cryptography/post-quantum.js';
+import { extractTr } from './ml-dsa-public-key.js';
 import { mlDsaModule } from './noble-post-quantum.js';
 
 const MU_BYTES = 64;
@@ -27,8 +32,8 @@ const SIGNERS = { ML_DSA_44: 'ml_dsa44', ML_DSA_65: 'ml_dsa65', ML_DSA_87: 'ml_d
 const getSigner = (set: MlDsaSet): MuSigner => mlDsaModule()[SIGNERS[set]].internal;
 
 /** @throws KeyspanError HsmDataInvalid */
-function computeMu(publicKey: Uint8Array, { data, digested }: MlDsaInput): Buffer {
-  if (!digested) return muHash(publicKey).update(data).digest();
+function computeMu(tr: Uint8Array, { data, digested }: MlDsaInput): Buffer {
+  if (!digested) return muHashFromTr(tr).update(data).digest();
   if (data.length === MU_BYTES) return Buffer.from(data);
   throw new KeyspanError('HsmDataInvalid', `the data is not a μ of ${MU_BYTES} bytes`);
 }
@@ -45,24 +50,19 @@ export const mlDsaExpandedKey = (set: MlDsaSet, seed: Uint8Array): Buffer =>
   asBuffer(getSigner(set).keygen(seed).secretKey);
 
 /**
- * Signs in JavaScript. The code does not run in constant time, and numbers derived from the seed
+ * Signs in JavaScript. The code does not run in constant time, and numbers derived from the key
  * stay in memory until they are garbage collected.
- * @param key `seed` is 32 bytes; the caller wipes it
+ * @param key the caller wipes `expanded`
  * @param random 32 bytes, for a hedged signature
  * @throws KeyspanError HsmDataInvalid for a μ that is not 64 bytes long
  */
 export function signMlDsa(
-  { set, seed }: { readonly set: MlDsaSet; readonly seed: Uint8Array },
+  { set, expanded }: { readonly set: MlDsaSet; readonly expanded: Uint8Array },
   input: MlDsaInput,
   random: Uint8Array,
 ): Buffer {
-  const signer = getSigner(set);
-  const { publicKey, secretKey } = signer.keygen(seed);
-  try {
-    return asBuffer(signer.sign(secretKey, computeMu(publicKey, input), random, true));
-  } finally {
-    wipe(secretKey);
-  }
+  const mu = computeMu(extractTr(expanded), input);
+  return asBuffer(getSigner(set).sign(expanded, mu, random, true));
 }
 
 /** @throws KeyspanError HsmDataInvalid for a μ that is not 64 bytes long */
@@ -70,5 +70,6 @@ export function verifyMlDsa(
   { set, publicKey }: { readonly set: MlDsaSet; readonly publicKey: Uint8Array },
   input: MlDsaInput & { readonly signature: Uint8Array },
 ): boolean {
-  return getSigner(set).verify(publicKey, computeMu(publicKey, input), input.signature, true);
+  const mu = computeMu(hashPublicKey(publicKey), input);
+  return getSigner(set).verify(publicKey, mu, input.signature, true);
 }

@@ -1,6 +1,7 @@
 // ML-KEM (FIPS 203) in JavaScript. The code does not run in constant time, and numbers derived from
-// the seed stay in memory until they are garbage collected.
-import { asBuffer, wipe } from '../../core/bytes.js';
+// the key stay in memory until they are garbage collected.
+import { createHash } from 'node:crypto';
+import { asBuffer, equalConstantTime, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { ciphertextBytes, type MlKemSet } from '../../core/cryptography/post-quantum.js';
 import { mlKemModule } from './noble-post-quantum.js';
@@ -63,4 +64,23 @@ export function decapsulate(
   const length = ciphertextBytes(set);
   if (ciphertext.length === length) return getKem(set).decapsulate(ciphertext, expanded);
   throw new KeyspanError('HsmDataInvalid', `the ciphertext is not ${length} bytes long`);
+}
+
+/** the length of each of H(ek) and z, which end an expanded key */
+const PART_BYTES = 32;
+
+/**
+ * Extracts the public key from an expanded key, which is dk_PKE, ek, H(ek) and z.
+ * @returns undefined if it fails the checks of FIPS 203, sections 7.1 to 7.3
+ */
+export function recoverMlKemPublicKey(set: MlKemSet, expanded: Uint8Array): Buffer | undefined {
+  const end = expanded.length - 2 * PART_BYTES;
+  // dk_PKE is as long as ek without ρ
+  const publicKey = Buffer.from(expanded.subarray((end - RHO_BYTES) / 2, end));
+  const hash = createHash('sha3-256').update(publicKey).digest();
+  if (!hash.equals(expanded.subarray(end, -PART_BYTES)) || !isValidMlKemKey(publicKey))
+    return undefined;
+  const { secret, ciphertext } = encapsulate(set, publicKey, Buffer.from(hash));
+  const isPair = equalConstantTime(secret, decapsulate({ set, expanded }, ciphertext));
+  return isPair ? publicKey : undefined;
 }

@@ -4,15 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { CURVES, ecCurveNamed } from '../../core/cryptography/curves.js';
 import { splitElements, valueStart } from '../../core/cryptography/der.js';
-import {
-  isMlDsa,
-  pkcs8OfKeys,
-  setSpki,
-  type ParameterSet,
-} from '../../core/cryptography/post-quantum.js';
 import { deriveSpki } from '../../core/cryptography/spki.js';
-import { mlDsaExpandedKey, mlDsaPublicKey } from '../cryptography/ml-dsa.js';
-import { mlKemExpandedKey, mlKemPublicKey } from '../cryptography/ml-kem.js';
 import type { KeyKind } from '../key-kind.js';
 import type { Handle, Token } from '../token.js';
 
@@ -81,27 +73,6 @@ export function ed25519FromSeed(seed: Uint8Array): { readonly spki: Buffer } {
     return { spki: deriveSpki(pkcs8) };
   } finally {
     pkcs8.fill(0);
-  }
-}
-
-/** The public key of an ML-DSA or ML-KEM seed: SubjectPublicKeyInfo in DER. */
-export const spkiFromSeed = (set: ParameterSet, seed: Uint8Array): Buffer =>
-  setSpki(set, isMlDsa(set) ? mlDsaPublicKey(set, seed) : mlKemPublicKey(set, seed));
-
-/** The expanded private key of an ML-DSA or ML-KEM seed. The caller wipes it. */
-export const expandSeed = (set: ParameterSet, seed: Uint8Array): Buffer =>
-  isMlDsa(set) ? mlDsaExpandedKey(set, seed) : mlKemExpandedKey(set, seed);
-
-/**
- * PKCS #8 of an ML-DSA or ML-KEM seed. It also has the expanded key, which other tokens may need.
- * The caller wipes it.
- */
-export function pkcs8FromSeed(set: ParameterSet, seed: Uint8Array): Buffer {
-  const expanded = expandSeed(set, seed);
-  try {
-    return pkcs8OfKeys({ set, seed, expanded });
-  } finally {
-    wipe(expanded);
   }
 }
 

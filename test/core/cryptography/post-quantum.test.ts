@@ -21,7 +21,7 @@ import {
   mlDsaPublicKey,
   signMlDsa,
 } from '../../../src/token/cryptography/ml-dsa.js';
-import { pkcs8FromSeed, spkiFromSeed } from '../../../src/token/keys/key-import.js';
+import { pkcs8FromSecret, spkiFromSecret } from '../../../src/token/keys/post-quantum-secret.js';
 
 interface MlDsaVector {
   readonly pkcs8: string;
@@ -51,7 +51,7 @@ test('there is a vector for each parameter set', () => {
 test.each(known)('%s is encoded as OpenSSL encodes it', (set, { pkcs8, spki }) => {
   const seed = Buffer.from(Array.from({ length: seedBytes(set) }, (_, at) => at));
   expect(seedPkcs8(set, seed).toString('hex')).toBe(pkcs8);
-  const encoded = spkiFromSeed(set, seed);
+  const encoded = spkiFromSecret(set, seed);
   expect(createHash('sha256').update(encoded).digest('hex')).toBe(spki);
   expect(setOfSpki(encoded)).toBe(set);
   expect(seedOfPkcs8(Buffer.from(pkcs8, 'hex'))).toEqual({ set, seed });
@@ -60,7 +60,7 @@ test.each(known)('%s is encoded as OpenSSL encodes it', (set, { pkcs8, spki }) =
 
 test('other keys and truncated keys have no parameter set', () => {
   const seed = Buffer.alloc(32);
-  const [spki, pkcs8] = [spkiFromSeed('ML_DSA_44', seed), seedPkcs8('ML_DSA_44', seed)];
+  const [spki, pkcs8] = [spkiFromSecret('ML_DSA_44', seed), seedPkcs8('ML_DSA_44', seed)];
   for (const bytes of [spki.subarray(1), spki.subarray(0, -1), pkcs8, Buffer.alloc(0)]) {
     expect(setOfSpki(bytes)).toBeUndefined();
   }
@@ -77,12 +77,13 @@ test.each(ML_DSA_SETS)(
   '%s computes the same μ as OpenSSL, with a context and with a hash',
   (set) => {
     const publicKey = mlDsaPublicKey(set, seed);
+    const expanded = mlDsaExpandedKey(set, seed);
     const context = Buffer.from('orders');
     const pure = muHash(publicKey, { context }).update(message).digest();
     const digest = createHash('sha384').update(message).digest();
     const hashed = muHash(publicKey, { context, hash: 'sha384' }).update(digest).digest();
     const signed = [pure, hashed].map((data) =>
-      signMlDsa({ set, seed }, { data, digested: true }, Buffer.alloc(32)),
+      signMlDsa({ set, expanded }, { data, digested: true }, Buffer.alloc(32)),
     );
     expect(signed.map(sha256)).toEqual([mlDsa[set].withContext, mlDsa[set].hashed]);
     expect(signed.map(({ length }) => length)).toEqual([signatureBytes(set), signatureBytes(set)]);
@@ -90,7 +91,7 @@ test.each(ML_DSA_SETS)(
 );
 
 test.each(ML_DSA_SETS)('%s is written with its expanded key as OpenSSL writes it', (set) => {
-  const pkcs8 = pkcs8FromSeed(set, seed);
+  const pkcs8 = pkcs8FromSecret(set, seed);
   expect(sha256(pkcs8)).toBe(mlDsa[set].expanded);
   const expanded = mlDsaExpandedKey(set, seed);
   expect(keysOfPkcs8(pkcs8)).toEqual({ set, seed, expanded });

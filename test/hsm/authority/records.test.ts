@@ -121,6 +121,17 @@ describe('records', () => {
     }
   });
 
+  test('of keys without a seed have a later one', () => {
+    const set = { type: 'ml-kem', parameterSet: 'ML_KEM_512', id: Buffer.of(1) } as const;
+    const read = (length: number, version: 4 | 6) => () =>
+      decodeKeyRecord(
+        encodeKeyRecord({ ...objectRecord('private-key', {}, { ...set, length }), version }),
+      );
+    expect(read(64, 4)).not.toThrow();
+    expect(read(1_632, 6)).not.toThrow();
+    expect(read(1_632, 4)).toThrow(refused);
+  });
+
   test('have digests that do not depend on the order of fields', () => {
     const record = newKeyRecord();
     const at = (extra: Record<string, Uint8Array>): string => {

@@ -2,7 +2,15 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expandedKeyBytes } from '../../../src/core/cryptography/post-quantum.js';
 import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
+import {
+  extractSecret,
+  pkcs8FromSecret,
+  spkiFromSecret,
+  type PostQuantumSecret,
+} from '../../../src/token/keys/post-quantum-secret.js';
+import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { P11Fixture } from '../../support/pkcs11/p11-fixture.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 import { ProfileFixture } from '../../support/pkcs11/p11-profile.js';
@@ -69,6 +77,36 @@ test.each(SETS)('%s: Keyspan decapsulates what OpenSSL 3.5 encapsulated', async 
   application.signal('SIGUSR1');
   expect(await application.ended).toEqual({ code: 0, output: `${spki}\n${readHex('secret')}\n` });
 });
+
+test.each([...SETS.map(([name]) => name), 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87'])(
+  "%s: OpenSSL 3.5's key without a seed has the same public key and PKCS #8 in Keyspan",
+  (name) => {
+    const format = `-provparam ${name.slice(0, 6).toLowerCase()}.output_formats=priv-only`;
+    openssl(`genpkey -algorithm ${name} -out key.pem`);
+    const pkcs8 = openssl(`pkey -in key.pem ${format} -outform DER`);
+    const { set, secret } = extractSecret(pkcs8) as PostQuantumSecret;
+    expect(secret).toHaveLength(expandedKeyBytes(set));
+    expect(spkiFromSecret(set, secret)).toEqual(openssl('pkey -in key.pem -pubout -outform DER'));
+    expect(pkcs8FromSecret(set, secret)).toEqual(pkcs8);
+  },
+);
+
+test('a drill fails an encapsulation, and not the query for its length', async () => {
+  using directory = new RunDirectory('drill');
+  const file = join(programs.folder, 'report.json');
+  const options = '--hsms 1 --strict --call C_EncapsulateKey --only session-lost,response-lost';
+  const script = '"$0" "$KEYSPAN_PKCS11_MODULE" "$KEYSPAN_P11_PIN" drill';
+  const program = ['sh', '-c', script, ...command.slice(0, 1)];
+  await directory.run([...options.split(' '), '--report', file, '--', ...program]);
+  const injected = { call: 'C_EncapsulateKey', nth: 1, of: 4 };
+  expect(JSON.parse(readFileSync(file, 'utf8'))).toMatchObject({
+    passed: true,
+    rows: [
+      { failure: 'session-lost', result: 'passed', injected },
+      { result: 'passed', injected, warning: expect.stringContaining('a second key') as unknown },
+    ],
+  });
+}, 120_000);
 
 test('the default interface is 3.2, also without a daemon', async () => {
   expect((await start(['version']).ended).output).toBe('3.2\n');

@@ -68,8 +68,13 @@ const keyTemplate = (kind: number, values: Values): P11Attribute[] =>
 
 test.each(SETS)('%s signs as OpenSSL does', async (set, ckp, _, length) => {
   const { client, session } = opened;
-  const values = { [CKA.PARAMETER_SET]: ckp, [CKA.SEED]: SEED };
-  const key = await client.create(session, keyTemplate(CKO.PRIVATE_KEY, values));
+  const create = (values: Values): Promise<number> =>
+    client.create(session, keyTemplate(CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: ckp, ...values }));
+  const key = await create({ [CKA.SEED]: SEED, ...OPEN });
+  const seedless = await create({
+    [CKA.VALUE]: await client.readValue(session, key),
+    [CKA.TOKEN]: true,
+  });
   const known = mlDsa[set];
   const digest = createHash('sha384').update(MESSAGE).digest();
   const given: [P11Mechanism, Uint8Array, string | undefined][] = [
@@ -83,6 +88,8 @@ test.each(SETS)('%s signs as OpenSSL does', async (set, ckp, _, length) => {
     expect(signature).toHaveLength(length);
     expect(sha256(signature)).toBe(expected);
   }
+  const signature = await client.sign(session, withContext('orders'), seedless, MESSAGE);
+  expect(sha256(signature)).toBe(known?.withContext);
 });
 
 test.each(SETS)(
@@ -211,7 +218,7 @@ test('invalid input gets a specific return value', async () => {
     [CKO.PUBLIC_KEY, { [CKA.VALUE]: value }, CKR.TEMPLATE_INCOMPLETE],
     [CKO.PUBLIC_KEY, { [CKA.PARAMETER_SET]: 1 }, CKR.TEMPLATE_INCOMPLETE],
     [CKO.PUBLIC_KEY, { [CKA.PARAMETER_SET]: 2, [CKA.VALUE]: value }, CKR.ATTRIBUTE_VALUE_INVALID],
-    [CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.VALUE]: value }, CKR.TEMPLATE_INCOMPLETE],
+    [CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.VALUE]: value }, CKR.ATTRIBUTE_VALUE_INVALID],
     [CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.SEED]: value }, CKR.ATTRIBUTE_VALUE_INVALID],
   ];
   for (const [kind, values, code] of created) {

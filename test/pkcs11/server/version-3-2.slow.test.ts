@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { CKA } from '../../../src/core/pkcs11.js';
+import { CKA, CKK, CKO } from '../../../src/core/pkcs11.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { decapsulate, mlKemExpandedKey } from '../../../src/token/cryptography/ml-kem.js';
 import { needsOneMachine } from '../../support/machines/follower.js';
 import { kemClient, READABLE } from '../../support/pkcs11/kem-client.js';
 import { P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';
@@ -55,6 +56,10 @@ test('a key and its CKA_UNIQUE_ID survive a snapshot, and the replacement of eve
   const { ciphertext, secret } = await kem.encapsulate(publicKey);
   const expected = await kem.read(secret);
   const id = await first.client.attribute(first.session, privateKey, CKA.UNIQUE_ID);
+  const expanded = mlKemExpandedKey('ML_KEM_512', Buffer.alloc(64));
+  const kind = { [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.KEY_TYPE]: CKK.ML_KEM, [CKA.PARAMETER_SET]: 1 };
+  const seedless = template({ ...kind, ...onToken('seedless') });
+  await first.client.create(first.session, [...seedless, { type: CKA.VALUE, value: expanded }]);
   const snapshot = await callOperator(home, 'SnapshotTake');
   await first.client.destroy(first.session, privateKey);
   await callOperator(home, 'SnapshotRestore', { id: snapshot.id });
@@ -66,4 +71,8 @@ test('a key and its CKA_UNIQUE_ID survive a snapshot, and the replacement of eve
   const [key = 0] = await second.client.find(second.session, template({ [CKA.UNIQUE_ID]: id }));
   const restored = kemClient(second);
   expect(await restored.read(await restored.decapsulate(key, ciphertext))).toEqual(expected);
+  const [other = 0] = await second.client.find(second.session, seedless);
+  expect(await restored.read(await restored.decapsulate(other, ciphertext))).toEqual(
+    Buffer.from(decapsulate({ set: 'ML_KEM_512', expanded }, ciphertext)),
+  );
 });

@@ -3,11 +3,16 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { APPLICATION } from '../../../src/core/faults/application-faults.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
+import { setSpki } from '../../../src/core/cryptography/post-quantum.js';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { callNamed } from '../../../src/protocol/p11/calls.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { encapsulate, mlKemPublicKey } from '../../../src/token/cryptography/ml-kem.js';
+import {
+  encapsulate,
+  mlKemExpandedKey,
+  mlKemPublicKey,
+} from '../../../src/token/cryptography/ml-kem.js';
 import { kemClient, ML_KEM, READABLE, type Values } from '../../support/pkcs11/kem-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {
@@ -99,6 +104,28 @@ describe('ML-KEM', () => {
     },
   );
 
+  test.each(SETS)('%s: a private key works without its seed', async (set, ckp) => {
+    const value = mlKemExpandedKey(set, SEED);
+    const values = { [CKA.PARAMETER_SET]: ckp, [CKA.VALUE]: value };
+    const key = await importKey(CKO.PRIVATE_KEY, { ...values, ...OPEN, ...ON_TOKEN });
+    const wrapping = await client.create(session, aesKey(randomBytes(32)));
+    const kwp = { type: CKM.AES_KEY_WRAP_KWP };
+    const wrapped = await client.wrap(session, kwp, { wrapping, key });
+    const kind = template({ [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.KEY_TYPE]: CKK.ML_KEM, ...OPEN });
+    const publicKey = mlKemPublicKey(set, SEED);
+    const { ciphertext, secret } = encapsulate(set, publicKey, randomBytes(32));
+    for (const one of [
+      key,
+      await client.copy(session, key, template({ [CKA.TOKEN]: false })),
+      await client.unwrap(session, kwp, { unwrapping: wrapping, wrapped }, kind),
+      await importKey(CKO.PRIVATE_KEY, { ...values, ...OPEN, [CKA.SEED]: Buffer.alloc(0) }),
+    ]) {
+      expect(await kem.read(await kem.decapsulate(one, ciphertext))).toEqual(Buffer.from(secret));
+      const found = await read(one, CKA.VALUE, CKA.SEED, CKA.PUBLIC_KEY_INFO);
+      expect(found).toEqual([value, undefined, setSpki(set, publicKey)]);
+    }
+  });
+
   test('the secret can be a shorter key, or one on the token', async () => {
     const { publicKey, privateKey } = await kem.generate();
     const aes = { ...READABLE, ...ON_TOKEN, [CKA.KEY_TYPE]: CKK.AES, [CKA.VALUE_LEN]: 16 };
@@ -161,6 +188,23 @@ describe('ML-KEM', () => {
     );
   });
 
+  test('a nested template cannot be changed, not even on a copy', async () => {
+    const nested = template({ [CKA.SENSITIVE]: true });
+    const { publicKey, privateKey } = await kem.generate(
+      { [CKA.ENCAPSULATE_TEMPLATE]: nested },
+      { [CKA.DECAPSULATE_TEMPLATE]: nested },
+    );
+    for (const call of ['C_SetAttributeValue', 'C_CopyObject'] as const) {
+      for (const [key, type] of [
+        [publicKey, CKA.ENCAPSULATE_TEMPLATE],
+        [privateKey, CKA.DECAPSULATE_TEMPLATE],
+      ] as const) {
+        const code = await client.code(call, [session, key, template({ [type]: [] })]);
+        expect(code, call).toBe(CKR.ATTRIBUTE_READ_ONLY);
+      }
+    }
+  });
+
   test('invalid keys are refused', async () => {
     const value = mlKemPublicKey('ML_KEM_512', SEED);
     const open = (values: Values) => () =>
@@ -177,7 +221,9 @@ describe('ML-KEM', () => {
       [open({ [CKA.PARAMETER_SET]: 0 }), CKR.PARAMETER_SET_NOT_SUPPORTED],
       [open({ [CKA.PARAMETER_SET]: 2 }), CKR.ATTRIBUTE_VALUE_INVALID],
       [open({ [CKA.VALUE]: Buffer.from(value).fill(0xff, 765, 768) }), CKR.ATTRIBUTE_VALUE_INVALID],
-      [secret({ [CKA.VALUE]: Buffer.alloc(1_632) }), CKR.TEMPLATE_INCOMPLETE],
+      [secret({}), CKR.TEMPLATE_INCOMPLETE],
+      [secret({ [CKA.VALUE]: Buffer.alloc(1_632) }), CKR.ATTRIBUTE_VALUE_INVALID],
+      [secret({ [CKA.VALUE]: SEED }), CKR.ATTRIBUTE_VALUE_INVALID],
       [secret({ [CKA.SEED]: SEED.subarray(32) }), CKR.ATTRIBUTE_VALUE_INVALID],
       [secret({ [CKA.SEED]: SEED, [CKA.VALUE]: Buffer.alloc(1_632) }), CKR.ATTRIBUTE_VALUE_INVALID],
       [secret({ [CKA.SEED]: SEED, [CKA.VALUE]: Buffer.alloc(5) }), CKR.ATTRIBUTE_VALUE_INVALID],
@@ -319,6 +365,8 @@ test('the trace explains the new calls, and the check reports each', async () =>
   await client.call('C_EncapsulateKey', [session, ML_KEM, publicKey, [], 5]);
   const { ciphertext, secret } = await kem.encapsulate(publicKey);
   await refusal(kem.decapsulate(privateKey, ciphertext.subarray(1)));
+  await read(secret, CKA.LABEL);
+  await read(privateKey, CKA.LABEL);
   await importKey(CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.SEED]: SEED });
   await client.find(session, template({ [CKA.UNIQUE_ID]: 'none' }));
   await client.call('C_GetSessionValidationFlags', [session, 1]);
@@ -327,11 +375,13 @@ test('the trace explains the new calls, and the check reports each', async () =>
   // the module has refused this one itself
   await client.call('C_LocalAnswer', [callNamed('C_VerifySignature').id, CKR.ARGUMENTS_BAD, 0]);
 
-  const { findings } = await callOperator(home, 'Pkcs11CheckReport');
+  const { findings, unchecked } = await callOperator(home, 'Pkcs11CheckReport');
+  expect(unchecked.earlierKeys).toBe(0);
   expect(findings.map(({ subject }) => subject)).toEqual([
     'CKM_ML_KEM_KEY_PAIR_GEN',
     'C_EncapsulateKey',
     'C_DecapsulateKey',
+    'a private key of the type CKK_ML_KEM',
     'a private key of the type CKK_ML_KEM in C_CreateObject',
     'CKA_UNIQUE_ID in a search',
     'C_GetSessionValidationFlags',

@@ -5,7 +5,8 @@ import { KeyspanError } from '../../../core/errors.js';
 import { isMlKem, type MlKemSet } from '../../../core/cryptography/post-quantum.js';
 import { extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
-import { decapsulate, encapsulate, mlKemExpandedKey } from '../../../token/cryptography/ml-kem.js';
+import { decapsulate, encapsulate } from '../../../token/cryptography/ml-kem.js';
+import { expandSecret } from '../../../token/keys/post-quantum-secret.js';
 import type { Session } from '../../authority/authority.js';
 import { openSealed } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
@@ -37,11 +38,11 @@ export function encapsulateWith(hsm: Hsm, key: AuthorizedKey): ReturnType<typeof
 export function decapsulateWith(hsm: Hsm, key: AuthorizedKey, ciphertext: Uint8Array): Uint8Array {
   const set = requireMlKemSet(key);
   const expanded = hsm.hotSecrets.getExpanded(key.held.record.id, () => {
-    const seed = openSealed(hsm, key.held);
+    const secret = openSealed(hsm, key.held);
     try {
-      return mlKemExpandedKey(set, seed);
+      return expandSecret(set, secret);
     } finally {
-      wipe(seed);
+      wipe(secret);
     }
   });
   return decapsulate({ set, expanded }, ciphertext);

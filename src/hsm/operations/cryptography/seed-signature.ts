@@ -1,5 +1,5 @@
 // Signature algorithms that the token does not support. This process computes them from the key's
-// seed.
+// seed, or from an ML-DSA key that was imported without one.
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { isMlDsa } from '../../../core/cryptography/post-quantum.js';
@@ -10,6 +10,7 @@ import {
   type Ed25519Variant,
 } from '../../../token/cryptography/ed25519-variants.js';
 import { signMlDsa, verifyMlDsa } from '../../../token/cryptography/ml-dsa.js';
+import { expandSecret } from '../../../token/keys/post-quantum-secret.js';
 import type { KeyObject } from '../../authority/records.js';
 import { openSealed, type HeldKey } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
@@ -33,16 +34,19 @@ const noMechanism = (): KeyspanError => new KeyspanError('HsmMechanismInvalid');
 export function signWithSeed(hsm: Hsm, held: HeldKey, input: SeedSignatureInput): Buffer {
   const { data, deterministic, variant } = input;
   const { parameterSet: set } = held.record.object ?? {};
-  const seed = openSealed(hsm, held);
+  const secret = openSealed(hsm, held);
+  let expanded: Buffer | undefined;
   try {
     if (isMlDsa(set)) {
+      expanded = expandSecret(set, secret);
       const random = deterministic ? Buffer.alloc(RANDOM_BYTES) : hsm.token.random(RANDOM_BYTES);
-      return signMlDsa({ set, seed }, input, random);
+      return signMlDsa({ set, expanded }, input, random);
     }
     if (!variant) throw noMechanism();
-    return signEd25519Variant(seed, data, variant);
+    return signEd25519Variant(secret, data, variant);
   } finally {
-    wipe(seed);
+    wipe(secret);
+    expanded?.fill(0);
   }
 }
 

@@ -9,7 +9,8 @@ import { RSA_BITS } from '../../../protocol/hsm/objects.js';
 import { gcmDecrypt } from '../../../token/cryptography/cipher.js';
 import { deriveEcdh } from '../../../token/keys/derivation.js';
 import { generateEc } from '../../../token/keys/key-generation.js';
-import { ed25519FromSeed, ed25519Pkcs8, spkiFromSeed } from '../../../token/keys/key-import.js';
+import { ed25519FromSeed, ed25519Pkcs8 } from '../../../token/keys/key-import.js';
+import { spkiFromSecret } from '../../../token/keys/post-quantum-secret.js';
 import { exportKeyBytes, openWrappedBytes } from '../../../token/keys/key-transport.js';
 import { destroyObject } from '../../../token/objects.js';
 import type { Session } from '../../authority/authority.js';
@@ -125,7 +126,7 @@ async function newPair(
   if (set || curve === 'ed25519') {
     const seed = token.random(set ? seedBytes(set) : SEED_BYTES);
     try {
-      if (set) return { pkcs8: seedPkcs8(set, seed), spki: spkiFromSeed(set, seed) };
+      if (set) return { pkcs8: seedPkcs8(set, seed), spki: spkiFromSecret(set, seed) };
       return { pkcs8: ed25519Pkcs8(seed), spki: ed25519FromSeed(seed).spki };
     } finally {
       wipe(seed);

@@ -1,14 +1,11 @@
 import { type KeyObject as CryptoKey } from 'node:crypto';
-import { asBuffer, equalConstantTime, wipe } from '../../../core/bytes.js';
+import { asBuffer, wipe } from '../../../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { ecCurveNamed, type Curve } from '../../../core/cryptography/curves.js';
 import {
   isMlKem,
-  keysOfPkcs8,
-  seedOfPkcs8,
   setOfSpki,
   typeOfSet,
-  type ExpandedKey,
   type ParameterSet,
 } from '../../../core/cryptography/post-quantum.js';
 import {
@@ -26,13 +23,9 @@ import {
   type KeyType,
 } from '../../../protocol/hsm/objects.js';
 import { isValidMlKemKey } from '../../../token/cryptography/ml-kem.js';
-import {
-  ed25519Pkcs8,
-  expandSeed,
-  pkcs8FromSeed,
-  privateKeyKind,
-} from '../../../token/keys/key-import.js';
+import { ed25519Pkcs8, privateKeyKind } from '../../../token/keys/key-import.js';
 import { exportKeyBytes, importKey } from '../../../token/keys/key-transport.js';
+import { extractSecret, pkcs8FromSecret } from '../../../token/keys/post-quantum-secret.js';
 import type { Handle } from '../../../token/token.js';
 import { wrapKey } from '../../../token/keys/wrapping.js';
 import { openSealed, workingHandle, type HeldKey } from '../../state/held-keys.js';
@@ -43,9 +36,9 @@ import { enforce } from '../../authority/refusal.js';
 import {
   computePublicCheckValue,
   des3Key,
+  postQuantumKey,
   publicKey,
   sealedKey,
-  seedKey,
   wrapNewKey,
   type NewObject,
 } from './object-creation.js';
@@ -76,7 +69,7 @@ function sealedBytes(hsm: Hsm, held: HeldKey): Buffer {
   const { curve, parameterSet } = held.record.object ?? {};
   if (curve !== 'ed25519' && !parameterSet) return bytes;
   try {
-    return parameterSet ? pkcs8FromSeed(parameterSet, bytes) : ed25519Pkcs8(bytes);
+    return parameterSet ? pkcs8FromSecret(parameterSet, bytes) : ed25519Pkcs8(bytes);
   } finally {
     wipe(bytes);
   }
@@ -168,9 +161,10 @@ export function keyFromBytes(
   if (kind === 'ec-private') return privateKeyFromBytes(hsm, bytes, keyId, 'ec');
   if (kind === 'ml-dsa-private' || kind === 'ml-kem-private') {
     const type = kind === 'ml-dsa-private' ? 'ml-dsa' : 'ml-kem';
-    const seeded = extractSeed(bytes);
-    if (seeded && typeOfSet(seeded.set) === type) return seedKey(hsm, seeded, keyId);
-    throw new KeyspanError('HsmDataInvalid', `the data is not an ${type.toUpperCase()} seed`);
+    const postQuantum = extractSecret(bytes);
+    if (postQuantum && typeOfSet(postQuantum.set) === type)
+      return postQuantumKey(hsm, postQuantum, keyId);
+    throw new KeyspanError('HsmDataInvalid', `the data is not an ${type.toUpperCase()} key`);
   }
   if (kind === 'aes') {
     const lengthBytes = AES_LENGTHS.find((length) => length === bytes.length);
@@ -191,27 +185,6 @@ export function keyFromBytes(
   return sealedKey(hsm, bytes, { keyId, seed: false });
 }
 
-/**
- * Extracts the seed of an ML-DSA or ML-KEM key. Returns undefined for other keys, and for an
- * expanded key without its seed.
- * @throws KeyspanError HsmDataInvalid if the expanded key does not match the seed
- */
-function extractSeed(pkcs8: Uint8Array): ReturnType<typeof seedOfPkcs8> {
-  const keys = keysOfPkcs8(pkcs8);
-  if (!keys) return seedOfPkcs8(pkcs8);
-  if (expandedKeyMatchesSeed(keys)) return keys;
-  throw new KeyspanError('HsmDataInvalid', 'the private key does not match its seed');
-}
-
-function expandedKeyMatchesSeed({ set, seed, expanded }: ExpandedKey): boolean {
-  const own = expandSeed(set, seed);
-  try {
-    return equalConstantTime(own, expanded);
-  } finally {
-    wipe(own);
-  }
-}
-
 /** @param type the required type; default: any */
 function privateKeyFromBytes(
   hsm: Hsm,
@@ -219,8 +192,8 @@ function privateKeyFromBytes(
   keyId: string,
   type?: 'rsa' | 'ec',
 ): NewObject {
-  const seeded = type ? undefined : extractSeed(bytes);
-  if (seeded) return seedKey(hsm, seeded, keyId);
+  const postQuantum = type ? undefined : extractSecret(bytes);
+  if (postQuantum) return postQuantumKey(hsm, postQuantum, keyId);
   const found = privateKeyKind(bytes);
   if (type && found.type !== type) {
     throw new KeyspanError('HsmDataInvalid', `the data is not a private key of type ${type}`);

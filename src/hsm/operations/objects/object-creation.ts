@@ -15,7 +15,8 @@ import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import type { NewKeyAttributes, CreatedKey } from '../../../protocol/hsm/key-frames.js';
 import type { ObjectClass, ObjectType } from '../../../protocol/hsm/objects.js';
 import { AES_LENGTHS, DES3_BYTES, RSA_BITS } from '../../../protocol/hsm/objects.js';
-import { ed25519FromSeed, importDes3, spkiFromSeed } from '../../../token/keys/key-import.js';
+import { ed25519FromSeed, importDes3 } from '../../../token/keys/key-import.js';
+import { spkiFromSecret, type PostQuantumSecret } from '../../../token/keys/post-quantum-secret.js';
 import { generateAes, generateEc } from '../../../token/keys/key-generation.js';
 import { destroyObject } from '../../../token/objects.js';
 import { checkValue, proveHandle } from '../../../token/keys/key-proof.js';
@@ -239,16 +240,19 @@ export function des3Key(hsm: Hsm, secret: Uint8Array, keyId: string): NewObject 
   }
 }
 
-/** Creates a key that is stored as its seed. The caller wipes the seed. */
-export function seedKey(
+/**
+ * Creates an ML-DSA or ML-KEM private key. The caller wipes the secret.
+ * @throws KeyspanError HsmDataInvalid
+ */
+export function postQuantumKey(
   hsm: Hsm,
-  { set, seed }: { readonly set: ParameterSet; readonly seed: Uint8Array },
+  { set, secret }: PostQuantumSecret,
   keyId: string,
 ): NewObject {
-  const spki = spkiFromSeed(set, seed);
+  const spki = spkiFromSecret(set, secret);
   const names = { class: 'private-key', type: typeOfSet(set), parameterSet: set } as const;
   return {
-    ...sealedKey(hsm, seed, { keyId, seed: false }),
+    ...sealedKey(hsm, secret, { keyId, seed: false }),
     ...names,
     spki,
     check: computePublicCheckValue(spki),
@@ -356,7 +360,7 @@ export async function generatePrivate(
   if (type !== 'ec') {
     if (!set || typeOfSet(set) !== type)
       throw invalidSpec(`A key of type ${type} requires a matching parameter set`);
-    return fromRandom(hsm, seedBytes(set), (seed) => seedKey(hsm, { set, seed }, keyId));
+    return fromRandom(hsm, seedBytes(set), (secret) => postQuantumKey(hsm, { set, secret }, keyId));
   }
   if (!curve) throw invalidSpec('An EC key requires a curve');
   if (curve !== 'ed25519') {
