@@ -176,6 +176,8 @@ export async function stopDaemon(
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   child.kill('SIGTERM');
+  // a paused process would not take the signal
+  child.kill('SIGCONT');
   try {
     await within(ended, deadlineIn(timeoutMs), "the daemon's exit");
   } catch {

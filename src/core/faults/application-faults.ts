@@ -67,6 +67,8 @@ export interface ApplicationFaults {
   readonly isForTests: boolean;
   /** whether Keyspan's module must send every call, even those that it could answer itself */
   readonly needsEveryCall: boolean;
+  /** Whether `perform` must see the calls with this name. */
+  concerns(name: string): boolean;
   /** called when `needsEveryCall` may have become true */
   readonly onArmed: (() => void)[];
   /** present during a drill */

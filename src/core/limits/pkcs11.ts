@@ -112,7 +112,7 @@ export const PKCS11_LIMITS = {
   watch_programs_max: 4_096,
   /** calls of one program that wait for an answer or are under way */
   watch_questions_max: 16_384,
-  /** how long a program waits for a daemon that does not read, during a check */
+  /** how long a program waits for a daemon that has stopped, during a check or a question */
   watch_wait_ms: 10_000,
   /** how soon programs learn that a trace or a fault has ended */
   watch_refresh_ms: 250,

@@ -32,7 +32,8 @@ export function createTracing(
       Pkcs11Trace: (params) => tracer.read(params),
       Pkcs11Refusals: async () => {
         const calls = await tracer.lastRefusals();
-        return { calls, total: tracer.total, directories: tracer.directoryProblems };
+        const { total, directoryProblems: directories, source } = tracer;
+        return { calls, total, directories, unanswered: source?.unanswered ?? 0 };
       },
       Pkcs11CheckStart: async ({ target }) => {
         const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
@@ -46,7 +47,8 @@ export function createTracing(
         if (!check) throw new KeyspanError('KeyspanRefused', 'No check has been started.');
         await tracer.settle();
         await check.settle();
-        return { ...check.report, unseen: tracer.unseen - unseenBefore };
+        const running = (tracer.source?.listPrograms() ?? []).map(({ program }) => program);
+        return { ...check.report, unseen: tracer.unseen - unseenBefore, running };
       },
     },
   };

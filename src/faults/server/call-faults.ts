@@ -54,6 +54,10 @@ export class CallFaults implements ApplicationFaults {
     return this.drill !== undefined || this.#rules.some(({ operation }) => isPkcs11Call(operation));
   }
 
+  concerns(name: string): boolean {
+    return this.drill !== undefined || this.#rules.some(({ operation }) => operation === name);
+  }
+
   get keys(): KeyConditions | undefined {
     return this.drill?.keys;
   }

@@ -10,6 +10,7 @@ export const WATCH_CONSTANTS: Readonly<Record<string, string | number>> = {
   WATCH_VERSION: watch.WATCH_VERSION,
   WATCH_SECRET_CHARS: watch.WATCH_SECRET_CHARS,
   WATCH_SECRET_FILE: JSON.stringify(watch.WATCH_SECRET_FILE),
+  WATCH_ASKED_WORDS: watch.WATCH_ASKED_WORDS,
   WATCH_WAIT_MS: LIMITS.watch_wait_ms,
   WATCH_HIDDEN_MAX: LIMITS.watch_hidden_objects_max,
   WATCHED_ATTRIBUTES: watch.WATCHED_ATTRIBUTES.join(', '),

@@ -5,6 +5,7 @@ import { BoundedMap } from '../../core/memo.js';
 import { CKR, ckrName, CKU } from '../../core/pkcs11.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { Program } from '../../protocol/p11/frames.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import { explainDirectory, type TokenDirectory } from '../../protocol/p11/watch.js';
 import type { ObservedApplication as Application } from '../observed-application.js';
@@ -30,6 +31,10 @@ export interface FinishedCall {
 
 /** Programs that report their calls afterwards, and only those that are wanted. */
 export interface RecordSource {
+  /** how often they have gone on without the answer to a question */
+  readonly unanswered: number;
+  /** Lists those that are connected. */
+  listPrograms(): Program[];
   /** Tells them what is wanted now. */
   refresh(): void;
   /** Waits until all that they have written has been observed. */

@@ -1,22 +1,40 @@
 import { closeSync, fchmodSync, openSync, readSync, writeSync } from 'node:fs';
-import { CONTROL } from '../../protocol/p11/watch.js';
+import { CONTROL, WATCH_ASKED_WORDS } from '../../protocol/p11/watch.js';
+
+const NUMBER_BYTES = Uint32Array.BYTES_PER_ELEMENT;
 
 /** The file that programs map. It is never truncated, because that would crash them. */
 export class ControlFile implements Disposable {
   readonly #file: number;
-  #flags = 0;
   #epoch = 0;
+  #beat = 0;
   #lost = 0;
 
   /** @param path a name that only the holders of the secret know */
   constructor(path: string) {
     this.#file = openSync(path, 'wx+');
-    writeSync(this.#file, new Uint32Array(Object.keys(CONTROL).length));
+    writeSync(this.#file, new Uint32Array(CONTROL.asked + WATCH_ASKED_WORDS));
     fchmodSync(this.#file, 0o666);
   }
 
-  setFlags(flags: number): void {
-    if (flags !== this.#flags) this.#write('flags', (this.#flags = flags));
+  /** how many questions programs have given up on */
+  get unanswered(): number {
+    return this.#read('unanswered');
+  }
+
+  /**
+   * Also shows the programs that the daemon is alive.
+   * @param asked the ids of the calls that must ask even without `WATCH.ASK`
+   */
+  update(flags: number, asked: readonly number[]): void {
+    const words = new Uint32Array(WATCH_ASKED_WORDS);
+    for (const id of asked) {
+      const at = Math.floor(id / 32) % WATCH_ASKED_WORDS;
+      words[at] = (words[at] ?? 0) | (1 << (id % 32));
+    }
+    this.#write('asked', ...words);
+    this.#write('flags', flags);
+    this.#write('beat', ++this.#beat);
   }
 
   /** Makes every program ask before its next call. */
@@ -26,21 +44,25 @@ export class ControlFile implements Disposable {
 
   /** Returns how many records programs have failed to send since the last call. */
   takeLost(): number {
-    const number = new Uint32Array(1);
-    readSync(this.#file, number, 0, number.byteLength, CONTROL.lost * number.byteLength);
     const before = this.#lost;
-    this.#lost = number[0] ?? 0;
+    this.#lost = this.#read('lost');
     return (this.#lost - before) >>> 0;
   }
 
-  #write(field: keyof typeof CONTROL, value: number): void {
-    const number = Uint32Array.of(value);
-    writeSync(this.#file, number, 0, number.byteLength, CONTROL[field] * number.byteLength);
+  #read(field: keyof typeof CONTROL): number {
+    const number = new Uint32Array(1);
+    readSync(this.#file, number, 0, NUMBER_BYTES, CONTROL[field] * NUMBER_BYTES);
+    return number[0] ?? 0;
+  }
+
+  #write(field: keyof typeof CONTROL, ...values: number[]): void {
+    const numbers = Uint32Array.from(values);
+    writeSync(this.#file, numbers, 0, numbers.byteLength, CONTROL[field] * NUMBER_BYTES);
   }
 
   /** Programs then look for the next daemon. */
   [Symbol.dispose](): void {
-    this.setFlags(0);
+    this.update(0, []);
     closeSync(this.#file);
   }
 }

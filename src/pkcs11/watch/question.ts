@@ -30,6 +30,9 @@ export interface Asker {
   readonly answer: (rv: number, losses: number) => void;
 }
 
+/** Keyspan's dialect has a second form of some calls. */
+export const nameForFaults = (name: string): string => name.replace(/2$/, '');
+
 /** SoftHSM2's own refusal, which a drill must see and the program keeps. */
 class OwnRefusal extends P11Failure {}
 
@@ -52,7 +55,7 @@ export class Question {
     this.#asked = asked;
     this.#asker = asker;
     this.#call = {
-      name: known.name.replace(/2$/, ''),
+      name: nameForFaults(known.name),
       session: session === 0 ? undefined : `${asker.application.id}/${session}`,
       program: asker.application.program?.pid ?? `#${asker.application.id}`,
       isLengthQuery,

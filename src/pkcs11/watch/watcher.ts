@@ -7,13 +7,20 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
-import { P11FrameReader, readProgram, type P11Frame } from '../../protocol/p11/frames.js';
+import { callNamed, P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
+import {
+  P11FrameReader,
+  readProgram,
+  type P11Frame,
+  type Program,
+} from '../../protocol/p11/frames.js';
 import { MESSAGE, WATCH, WATCH_SECRET_FILE, WATCH_VERSION } from '../../protocol/p11/watch.js';
 import { readLifePoint } from '../../protocol/p11/watch-records.js';
 import { P11Reader, P11WireError } from '../../protocol/p11/wire.js';
 import type { RecordSource } from '../trace/tracer.js';
 import { ControlFile } from './control-file.js';
 import { Lives } from './lives.js';
+import { nameForFaults } from './question.js';
 import { WatchedProgram, type ProgramOptions } from './watched-program.js';
 
 export interface WatcherOptions extends ProgramOptions {
@@ -40,7 +47,7 @@ export class Watcher implements RecordSource, Disposable {
   /** the connections that have not shown the secret yet, oldest first */
   readonly #strangers = new Set<Socket>();
   readonly #programs = new Map<Socket, WatchedProgram>();
-  /** nothing announces that a trace or a fault has ended */
+  /** nothing announces that a trace or a fault has ended, and programs need a sign of life */
   readonly #timer = setInterval(() => this.refresh(), LIMITS.watch_refresh_ms).unref();
   #isClosed = false;
 
@@ -64,17 +71,28 @@ export class Watcher implements RecordSource, Disposable {
     return [...this.#programs.values()].map((program) => program.describe());
   }
 
+  get unanswered(): number {
+    return this.#isClosed ? 0 : this.#control.unanswered;
+  }
+
+  listPrograms(): Program[] {
+    return [...this.#programs.values()].flatMap(({ program }) => program ?? []);
+  }
+
   refresh(): void {
     if (this.#isClosed) return;
     const { tracer, faults, members, hasHsmFaults } = this.#options;
     const hsms = members();
     const isAway = hsms.length > 0 && hsms.every(({ channel }) => !channel);
-    const mustAsk = hasHsmFaults() || faults?.needsEveryCall === true || isAway;
-    this.#control.setFlags(
+    const mustAsk = hasHsmFaults() || isAway;
+    const names = faults?.needsEveryCall ? (Object.keys(P11_CALLS) as P11CallName[]) : [];
+    const asked = names.filter((name) => faults?.concerns(nameForFaults(name)));
+    this.#control.update(
       WATCH.RUNNING |
         (tracer.needsEveryRecord ? WATCH.EVERY_CALL : 0) |
         (tracer.hasListener ? WATCH.CHECK : 0) |
         (mustAsk ? WATCH.ASK : 0),
+      asked.map((name) => callNamed(name).id),
     );
   }
 

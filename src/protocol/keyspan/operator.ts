@@ -385,6 +385,8 @@ export interface OperatorResults
     readonly total: number;
     /** what programs under `--softhsm` found wrong with their token directories */
     readonly directories?: readonly string[];
+    /** how often they have gone on because the daemon did not say whether a call should fail */
+    readonly unanswered?: number;
   };
   Pkcs11CheckStart: Record<string, never>;
   Pkcs11CheckReport: CheckReport;

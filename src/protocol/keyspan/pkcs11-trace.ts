@@ -100,6 +100,8 @@ export interface CheckReport {
   readonly omitted: number;
   /** how many calls could not be recorded */
   readonly unseen?: number;
+  /** the names of the programs that were still running, whose later calls are missing */
+  readonly running?: readonly string[];
   /** how many calls each program made, by its name */
   readonly programs: Readonly<Record<string, number>>;
   /** how often each mechanism was asked for */

@@ -7,8 +7,18 @@ export const WATCH_SECRET_CHARS = 32;
 /** beside the socket; the control file's name is the secret itself */
 export const WATCH_SECRET_FILE = 'secret';
 
-/** The control file has three numbers of 32 bits, in the machine's byte order. */
-export const CONTROL = { flags: 0, epoch: 1, lost: 2 } as const;
+/** The positions of the control file's numbers, which have 32 bits in the machine's byte order. */
+export const CONTROL = {
+  flags: 0,
+  epoch: 1,
+  lost: 2,
+  unanswered: 3,
+  beat: 4,
+  stalled: 5,
+  asked: 6,
+} as const;
+/** `asked` has this many, with a bit for each call that must ask. Calls may share a bit. */
+export const WATCH_ASKED_WORDS = 8;
 
 /** The flags of the control file. */
 export const WATCH = {

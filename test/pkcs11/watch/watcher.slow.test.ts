@@ -121,6 +121,17 @@ describe("a program gets SoftHSM2's results", () => {
     expect(calls + unseen).toBe(40_006);
   });
 
+  test('while the daemon is stopped, and a fault waits for another call', async () => {
+    await keyspan.fault({ call: 'C_Sign', error: 'CKR_HOST_MEMORY' });
+    const { pid } = await operate('Status');
+    process.kill(pid, 'SIGSTOP');
+    const patient = { ...watched, KEYSPAN_TIMEOUT_FACTOR: '100' };
+    const output = await run(patient, habits, 'descriptors', LIBRARY).finally(() =>
+      process.kill(pid, 'SIGCONT'),
+    );
+    expect(output).toMatch(/^0\n/);
+  });
+
   test('after the daemon has been killed, and is watched by the next one', async () => {
     const options = { home: join(temporaryDirectory(), 'home') };
     const up = () =>
@@ -202,7 +213,7 @@ test('no record has a PIN, a secret key or plaintext', async () => {
   const [folder, secret] = [temporaryDirectory(), 'a'.repeat(32)];
   writeFileSync(
     join(folder, secret),
-    Uint32Array.of(WATCH.RUNNING | WATCH.EVERY_CALL | WATCH.CHECK, 0, 0),
+    new Uint32Array(64).fill(WATCH.RUNNING | WATCH.EVERY_CALL | WATCH.CHECK, 0, 1),
   );
   const server = createServer().listen(join(folder, 'sock'));
   onTestFinished(() => void server.close());

@@ -11,8 +11,11 @@
 /* See src/protocol/p11/watch.ts. */
 struct control {
   atomic_uint flags, epoch;
-  /* the number of records that programs could not send */
-  atomic_uint lost;
+  /* the numbers of records that programs could not send, and of questions without an answer */
+  atomic_uint lost, unanswered;
+  /* the daemon counts while it runs; a program notes here, plus 1, where it has got stuck */
+  atomic_uint beat, stalled;
+  atomic_uint asked[WATCH_ASKED_WORDS];
 };
 
 /* All zeros until a file is mapped. */

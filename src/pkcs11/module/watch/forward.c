@@ -57,7 +57,7 @@ static CK_RV forward(struct watched_call *call) {
   if (call->function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
   if (call->id == 0) return losses_call(call);
   int error = errno;
-  unsigned wishes = link_wishes();
+  unsigned wishes = link_wishes(call->id);
   if (wishes != 0) record_prepare(call);
   if ((wishes & WATCH_CHECK) && call->id == CALL_C_DestroyObject) record_before_destruction(call);
   errno = error;

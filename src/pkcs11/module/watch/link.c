@@ -96,9 +96,12 @@ void link_close(void) {
   pthread_mutex_unlock(&mutex);
 }
 
+/* Whether a program has waited in vain, and the daemon has shown no sign of life since. */
+static bool is_frozen(void) { return control->stalled == control->beat + 1; }
+
 /* Only a check and a question are worth waiting for, and only until the daemon has failed once. */
 static int64_t find_deadline(bool waits) {
-  return waits && !is_stalled ? now_ms() + timeout_scale(WATCH_WAIT_MS) : 0;
+  return waits && !is_stalled && !is_frozen() ? now_ms() + timeout_scale(WATCH_WAIT_MS) : 0;
 }
 
 static void put_life(struct buffer *to, const struct life *life) {
@@ -189,14 +192,16 @@ static void unlock(int before) {
   pthread_setcancelstate(before, NULL);
 }
 
-unsigned link_wishes(void) {
+unsigned link_wishes(enum call_id id) {
   if (is_due()) {
     int before = lock();
     if (is_due()) reconnect();
     unlock(before);
   }
   if (state == ABSENT) return 0;
-  return control->flags | (control->epoch == epoch ? 0 : WATCH_ASK);
+  unsigned flags = control->flags;
+  bool is_asked = control->asked[id / 32 % WATCH_ASKED_WORDS] >> id % 32 & 1;
+  return flags | (is_asked || control->epoch != epoch ? WATCH_ASK : 0);
 }
 
 unsigned link_generation(void) { return generation; }
@@ -259,6 +264,8 @@ static bool receive(uint32_t question, struct answer *answer) {
   uint32_t connection = connections;
   /* the daemon itself ends a call that takes CALL_TIMEOUT_MS */
   int64_t deadline = now_ms() + timeout_scale(CALL_TIMEOUT_MS + WATCH_WAIT_MS);
+  unsigned beat = control->beat;
+  int64_t beat_at = now_ms();
   while (connection == connections && is_ours()) {
     unsigned char bytes[ANSWER_BYTES];
     ssize_t got = recv(descriptor, bytes, sizeof bytes, MSG_PEEK | MSG_DONTWAIT);
@@ -269,9 +276,15 @@ static bool receive(uint32_t question, struct answer *answer) {
       return recv(descriptor, bytes, sizeof bytes, MSG_DONTWAIT) == got;
     }
     bool is_gone = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
-    if (is_gone || now_ms() >= deadline) {
-      disconnect(is_gone ? CLOSED : UNREACHABLE);
-      if (!is_gone) retry_at = now_ms() + timeout_scale(CALL_TIMEOUT_MS);
+    if (beat != control->beat) {
+      beat = control->beat;
+      beat_at = now_ms();
+    } else if (now_ms() - beat_at >= timeout_scale(WATCH_WAIT_MS)) {
+      control->stalled = beat + 1;
+    }
+    if (is_gone || is_frozen() || now_ms() >= deadline) {
+      /* a late answer must not be taken for that of the next question */
+      disconnect(CLOSED);
       break;
     }
     struct pollfd readable = {descriptor, POLLIN, 0};
@@ -287,7 +300,8 @@ static struct answer ask(struct buffer *message, uint32_t question) {
   struct answer answer = {CKR_OK, 0};
   unsigned current = control->epoch;
   link_end_message(message, HEAD_BYTES);
-  if (send_messages(message, true) && receive(question, &answer)) epoch = current;
+  if (!is_frozen() && send_messages(message, true) && receive(question, &answer)) epoch = current;
+  else if (state != ABSENT) control->unanswered++;
   buffer_end(message);
   return answer;
 }

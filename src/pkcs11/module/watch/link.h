@@ -4,8 +4,8 @@
 #include "bytes.h"
 #include "watched-call.h"
 
-/* What the daemon wants, as WATCH_ flags, or 0 if there is none. Connects if necessary. */
-unsigned link_wishes(void);
+/* What the daemon wants for a call, as WATCH_ flags, or 0 if there is none. It may connect. */
+unsigned link_wishes(enum call_id id);
 
 /* Starts a message, and returns the position that `link_end_message` needs. */
 size_t link_begin_message(struct buffer *to, unsigned kind);
