@@ -133,6 +133,11 @@ export class EphemeralInstallation implements AsyncDisposable {
     return this.#clientPrefix;
   }
 
+  /** Continues the daemon, which a command may have left paused. */
+  wake(): void {
+    this.#child?.kill('SIGCONT');
+  }
+
   /** Stops the daemon and deletes the home. It is safe to call more than once. */
   async stop(): Promise<void> {
     await (this.#stopping ??= this.#stop());

@@ -10,6 +10,7 @@ import type { ExitStatus } from '../installation/child.js';
 import { formatCall, formatCaller, formatOutcome } from './trace-text.js';
 import { examineTokenDirectory } from '../installation/softhsm/examine-directory.js';
 import { note } from '../terminal/output.js';
+import { UNANSWERED } from './lost-daemon.js';
 import { finishCheck, type PreparedCheck } from './check/check.js';
 
 interface Installation {
@@ -17,21 +18,26 @@ interface Installation {
   readonly isRedirecting: boolean;
 }
 
-export const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
+const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
-const NOT_REDIRECTED = `${NOT_REACHED}:
-${CACHED}
-  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
+const NOT_REDIRECTED = `  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
     For these, run: keyspan softhsm install
   - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.
   - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.`;
-const NOT_LOADED = `${NOT_REACHED}:
-${CACHED}
-  - it loads another module than $KEYSPAN_PKCS11_MODULE. If that is SoftHSM2, add --softhsm.
+const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
+    If that is SoftHSM2, add --softhsm.
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
+/** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
+const FAILED_EARLY = `The command failed before any PKCS #11 call reached Keyspan.
+If it sets SOFTHSM2_CONF itself, make sure that this file and its token directory exist.
+If SoftHSM2 did answer it, then:`;
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs used SoftHSM2 itself.';
+
+/** Lists why a command that succeeded may have made no call. */
+export const listCausesOfSilence = ({ isRedirecting }: Installation): string =>
+  `${CACHED}\n${isRedirecting ? NOT_REDIRECTED : NOT_LOADED}`;
 
 /**
  * Prints the last refusals if the command failed, the report of a check, and a warning if calls
@@ -39,10 +45,11 @@ const NOT_ANSWERING =
  * @returns how the run ends; the command's own failure takes precedence over the check's
  */
 export async function reportOnCalls(
-  { home, isRedirecting }: Installation,
+  installation: Installation,
   options: PreparedCheck,
-  ended: ExitStatus,
+  { ended, left }: { readonly ended: ExitStatus; readonly left: readonly string[] },
 ): Promise<ExitStatus> {
+  const { home, isRedirecting } = installation;
   const expectsCalls = isRedirecting || options.check !== undefined;
   if (ended.code === 0 && !expectsCalls) return ended;
   // the command may have stopped the daemon
@@ -50,9 +57,16 @@ export async function reportOnCalls(
   if (seen && ended.code !== 0) printRefusals(seen.calls);
   const problems = isRedirecting && ended.code !== 0 ? findDirectoryProblems(seen) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
-  if (expectsCalls && seen?.total === 0) note(isRedirecting ? NOT_REDIRECTED : NOT_LOADED);
+  if (expectsCalls && seen?.total === 0) {
+    const hasFailedEarly = isRedirecting && ended.code !== 0;
+    if (!hasFailedEarly) note(`${NOT_REACHED}:\n${listCausesOfSilence(installation)}`);
+    else if (problems.length === 0 || !readVariable('SOFTHSM2_CONF'))
+      note(`${FAILED_EARLY}\n${NOT_REDIRECTED}`);
+  }
+  if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);
+  if (options.check !== undefined) return await finishCheck(home, options, { ended, left });
   if (isRedirecting && !seen) note(NOT_ANSWERING);
-  return options.check === undefined ? ended : await finishCheck(home, options, ended);
+  return ended;
 }
 
 /** A script may name its own configuration, so the default one is suspected only without calls. */

@@ -90,5 +90,5 @@ test("a check without calls fails, names the caches, and changes the key of Go's
   expect(code).toBe(1);
   expect(stderr).toMatch(/Gradle[^]*Bazel[^]*Nx/);
   expect(junit).toContain('failures="1"');
-  expect(readFileSync(seen, 'utf8')).toMatch(/keyspanrun=[\da-f-]{36}\n/);
+  expect(readFileSync(seen, 'utf8')).toMatch(/keyspanrun=[\da-f-]{36}-1\n/);
 });

@@ -20,7 +20,7 @@ export function define(program: Command): void {
     .option('--only <failures>', 'only these failures, such as hsm-dies,login-lost', parseNames)
     .option('--each-call', 'hit each kind of call, and not only the most frequent one')
     .addOption(call.conflicts('eachCall'))
-    .option('--strict', 'fail a command that exits with 0 without completing the operation')
+    .option('--strict', 'also fail the rows that are unfinished or not reached')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the rows that failed in an earlier --report')

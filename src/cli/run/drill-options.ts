@@ -2,7 +2,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
 import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill.js';
 import type { Command } from '../command.js';
-import { requireWritableOutput } from '../../terminal/file-target.js';
+import { clearReports } from '../../reports/report-file.js';
 import { integer } from '../../terminal/option-values.js';
 import type { DrillOptions } from '../../faults/drill/drill-options.js';
 
@@ -38,9 +38,9 @@ export function takeDrillOptions<T extends DrillOptions>(
   const { drill, drillReport, drillJunit, drillTimeout, drillExtras, ...rest } = options;
   const given = { report: drillReport, junit: drillJunit, timeout: drillTimeout };
   for (const [name, value] of Object.entries(given)) {
-    if (value === undefined) continue;
-    if (!drill) throw new KeyspanError('KeyspanUsage', `--drill-${name} needs --drill.`);
-    if (typeof value === 'string') requireWritableOutput(value);
+    if (value === undefined || drill) continue;
+    throw new KeyspanError('KeyspanUsage', `--drill-${name} needs --drill.`);
   }
+  clearReports([drillReport, drillJunit], drillExtras?.baseline);
   return [{ drill, drillReport, drillJunit, drillTimeout, drillExtras }, rest];
 }

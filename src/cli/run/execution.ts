@@ -1,5 +1,5 @@
 // Runs a command with a temporary installation, for `keyspan run`, `check` and `drill`.
-import { spawn, type ChildProcess, type SpawnOptions } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import {
   accessSync,
@@ -14,6 +14,8 @@ import { delimiter, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
+import { listInheritedDescriptors } from '../../core/system/inherited-descriptors.js';
+import { findProcesses } from '../../core/system/marked-processes.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -30,11 +32,13 @@ import { redirectVariables } from '../../installation/native/redirect-variables.
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import {
   keepAwsVariables,
+  keepOwnToken,
   TOKEN_IS_ELSEWHERE,
   warnOfAwsVariables,
 } from '../../installation/softhsm/side-effects.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { startCheck, takeCheckOptions, type CheckOptions } from '../../reports/check/check.js';
+import type { Launch } from '../../faults/drill/command-run.js';
 import type { DrillOptions } from '../../faults/drill/drill-options.js';
 import { takeDrillOptions } from './drill-options.js';
 import type { Venue } from '../../faults/drill/stage.js';
@@ -62,6 +66,11 @@ const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
   'SIGHUP',
   'SIGKILL',
 ]);
+
+/** The command line loads this file before it uses any stream. */
+const INHERITED = listInheritedDescriptors();
+/** In the variable that defeats Go's cache, it also marks the command's processes. */
+const RUN_MARK = `keyspanrun=${randomUUID()}`;
 
 export interface RunOptions extends EphemeralOptions, CheckOptions, DrillOptions, RoutingOptions {
   readonly home?: string;
@@ -107,7 +116,7 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 }
 
 async function runToEnd(given: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
-  const [drilling, others] = takeDrillOptions(await addProjectSettings(given, given.home));
+  const [drilling, others] = takeDrillOptions(given);
   const [checking, options] = takeCheckOptions(others);
   const {
     command,
@@ -119,7 +128,7 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     except,
     with: extras,
     ...start
-  } = options;
+  } = await addProjectSettings(options, options.home);
   offerCachedUtil();
   const [name = ''] = command;
   // the client's tools will be on the PATH only once it is installed
@@ -144,7 +153,11 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     await installation.start(start, seed);
     await startCheck(installation.home, checking);
   })
-    .then((status) => reportOnCalls(installation, checking, status))
+    .then((status) => {
+      installation.wake();
+      const left = checking.check ? [...findProcesses(RUN_MARK).values()] : [];
+      return reportOnCalls(installation, checking, { ended: status, left });
+    })
     .catch(toExitStatus);
   if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
   return ended;
@@ -157,7 +170,7 @@ async function runOn(
 ): Promise<ExitStatus> {
   return await superviseChild(async () => {
     const launch = await prepareLaunch(installation, invocation, start);
-    return launch({ stdio: 'inherit' });
+    return launch({ stdio: ['inherit', 'inherit', 'inherit'] }, {});
   });
 }
 
@@ -169,14 +182,18 @@ async function prepareLaunch(
   installation: EphemeralInstallation,
   { path, command: [argv0, ...args], keepAws, isForSoftHsm, ...routing }: Invocation,
   start: () => Promise<unknown>,
-): Promise<(options: SpawnOptions, variables?: NodeJS.ProcessEnv) => ChildProcess> {
+): Promise<Launch> {
   const starting = start().then(async () => {
     const added = await installation.variables();
     const client = await installTemporaryClient(installation, { ...process.env, ...added });
     return { ...added, ...client };
   });
   const own = environmentWith(await unlessInterrupted(starting), routing);
-  const env = keepAws ? keepAwsVariables(own) : own;
+  const routed = keepAws ? keepAwsVariables(own) : own;
+  const { env, warnings: others } = installation.isRedirecting
+    ? keepOwnToken(routed, { hasClient: installation.clientPrefix !== undefined })
+    : { env: routed, warnings: [] };
+  for (const warning of others) warnOnce(warning);
   if (isForSoftHsm && installation.isRedirecting) {
     warnOnce(warnOfAwsVariables(env));
     if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
@@ -186,10 +203,17 @@ async function prepareLaunch(
   return (options, variables) =>
     spawn(program, args, {
       ...options,
+      stdio: [...options.stdio, ...passDescriptors()],
       argv0,
       env: { ...env, ...defeatGoCache(env), ...variables },
     });
 }
+
+/** The entries of `stdio` from 3 on, which give each inherited descriptor its own number. */
+const passDescriptors = (): (number | 'ignore')[] =>
+  Array.from({ length: Math.max(2, ...INHERITED) - 2 }, (_, i) =>
+    INHERITED.includes(i + 3) ? i + 3 : 'ignore',
+  );
 
 const warnings = new Set<string>();
 
@@ -200,12 +224,14 @@ function warnOnce(warning: string | undefined): void {
   note(warning);
 }
 
+let launches = 0;
+
 /**
  * `go test` reuses a result unless GODEBUG has changed, and Go ignores settings that it does not
  * know. `-count=1` in GOFLAGS would hide those of `go env -w`, and break `go build $(GOFLAGS)`.
  */
 const defeatGoCache = ({ GODEBUG }: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
-  GODEBUG: [GODEBUG, `keyspanrun=${randomUUID()}`].filter(Boolean).join(),
+  GODEBUG: [GODEBUG, `${RUN_MARK}-${++launches}`].filter(Boolean).join(),
 });
 
 async function canRedirect(): Promise<boolean> {
@@ -230,7 +256,9 @@ async function openVenue(
     const launch = await prepareLaunch(installation, invocation, () =>
       installation.start(settings),
     );
-    return { home: installation.home, launch, [Symbol.asyncDispose]: () => installation.stop() };
+    const { home: own, isRedirecting } = installation;
+    const [wake, stop] = [() => installation.wake(), () => installation.stop()];
+    return { home: own, launch, isRedirecting, wake, [Symbol.asyncDispose]: stop };
   } catch (error) {
     await installation.stop();
     throw error;

@@ -1,15 +1,18 @@
-import type { ChildProcess, SpawnOptions } from 'node:child_process';
+import type { ChildProcess, IOType } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
+import { findProcesses } from '../../core/system/marked-processes.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
 import { OutputLog } from './output-log.js';
 
 /** Starts the command with the installation's variables, and with these options and variables. */
-export type Launch = (options: SpawnOptions, variables: NodeJS.ProcessEnv) => ChildProcess;
+export type Launch = (
+  options: { readonly detached?: boolean; readonly stdio: readonly [IOType, IOType, IOType] },
+  variables: NodeJS.ProcessEnv,
+) => ChildProcess;
 
 export interface CommandRun extends ExitStatus {
   /** whether it was stopped at its time limit */
@@ -72,27 +75,7 @@ export async function runCommand(
 /** Kills the command's process group and, where there is a /proc, whatever has left it. */
 function killProcesses({ pid: leader }: ChildProcess, mark: string): void {
   if (leader === undefined) return;
-  for (const pid of [-leader, ...findProcesses(leader, mark)]) {
+  for (const pid of [-leader, ...findProcesses(mark, leader).keys()]) {
     tryOr(() => process.kill(pid, 'SIGKILL'), false);
   }
-}
-
-/** Finds the processes in the command's session or with its mark, and their descendants. */
-function findProcesses(leader: number, mark: string): Set<number> {
-  const read = (pid: string, name: string): string =>
-    tryOr(() => readFileSync(`/proc/${pid}/${name}`, 'latin1'), '');
-  const pids = tryOr(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
-  const all = pids.map((pid) => {
-    const stat = read(pid, 'stat');
-    // after the name: state, parent, group and session
-    const [, parent, , session] = stat.slice(stat.lastIndexOf(')') + 2).split(' ', 4);
-    const isOurs = Number(session) === leader || read(pid, 'environ').split('\0').includes(mark);
-    return { pid: Number(pid), parent: Number(parent), isOurs };
-  });
-  const found = new Set(all.filter(({ isOurs }) => isOurs).map(({ pid }) => pid));
-  // the loop also visits what it adds
-  for (const ancestor of found) {
-    for (const { pid, parent } of all) if (parent === ancestor) found.add(pid);
-  }
-  return found;
 }

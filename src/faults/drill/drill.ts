@@ -8,7 +8,8 @@ import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, print } from '../../terminal/output.js';
 import { nameForJava } from '../../reports/java-names.js';
 import { keepFile } from '../../reports/leftover-files.js';
-import { CACHED } from '../../reports/pkcs11-report.js';
+import { explainLostDaemon } from '../../reports/lost-daemon.js';
+import { listCausesOfSilence } from '../../reports/pkcs11-report.js';
 import { writeReport } from '../../reports/report-file.js';
 import { readDrillBaseline } from './baseline.js';
 import { formatRepetition, type DrillOptions } from './drill-options.js';
@@ -20,6 +21,7 @@ import {
   isNewFailure,
   judgeRun,
   nameCall,
+  summarizeRun,
   type DrillReport,
   type DrillRow,
 } from './rows.js';
@@ -39,9 +41,9 @@ interface Drill extends DrillOptions {
 }
 
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
-${CACHED}
-  - it does not load $KEYSPAN_PKCS11_MODULE or SoftHSM2, and sends nothing to $AWS_ENDPOINT_URL.
-    keyspan run sees SoftHSM2 only with --softhsm.`;
+  - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
+
+const explainLoss = (loss: string): string => `The drill stops, because ${loss}.`;
 
 export async function runDrill(drill: Drill): Promise<ExitStatus> {
   const report = await collectReport(drill).finally(() => showProgress(''));
@@ -64,47 +66,50 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const givenMs = drillTimeout && drillTimeout * 1_000;
   showProgress('the normal run');
   const normal = await stage.run(undefined, givenMs);
-  if (normal.code !== 0 && stage.home) drill.keepLogs(stage.home, 'normal');
-  const { code, signal, ms, output, calls } = normal;
-  const summary = { code, ...(signal && { signal }), ms, output, calls };
+  if ((normal.code !== 0 || normal.loss) && stage.venue) drill.keepLogs(stage.venue.home, 'normal');
+  const summary = { ...summarizeRun(normal), calls: normal.calls };
   const base = { version: 1, command, passed: false, normal: summary } as const;
   const chosen = drill.drill === true ? undefined : drill.drill;
   const names = chosen ?? FAILURE_NAMES;
   const plans = names.map((name) => ({ name, runs: planFailure(name, normal, extras) }));
   const planned = plans.flatMap(({ runs }) => runs);
-  const stopped = findObstacle(normal, planned, extras.call);
-  if (stopped !== undefined) return { ...base, stopped, rows: [], notApplicable: [], notHit: [] };
+  const obstacle = findObstacle(normal, planned, { wanted: extras.call, venue: stage.venue });
+  if (obstacle) return { ...base, stopped: obstacle, rows: [], notApplicable: [], notHit: [] };
 
-  const limitMs = givenMs ?? LIMITS.drill_slowdown_factor * ms + LIMITS.drill_grace_ms;
+  const limitMs = givenMs ?? LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
   const rows: DrillRow[] = [];
-  try {
+  const add = (given: DrillRow): void => {
+    const isMissed = extras.strict && given.result === 'not reached' && !hasFailed(given);
+    const row: DrillRow = isMissed ? { ...given, required: true } : given;
+    rows.push(hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row);
+  };
+  /** @returns why it has ended early */
+  const runRows = async (): Promise<string | undefined> => {
     for (const { name, runs } of plans) {
-      if (chosen && runs.length === 0)
-        rows.push(describeFailure(name, formatRepeat(drill, { name })));
+      if (chosen && runs.length === 0) add(describeFailure(name, formatRepeat(drill, { name })));
       for (const failure of runs) {
         const position = `${planned.indexOf(failure) + 1} of ${planned.length}`;
         showProgress(`${position}, ${FAILURES[name].description}`);
         const run = await stage.run(failure, limitMs);
-        const row = finishRow(drill, failure, {
-          run,
-          normal,
-          home: stage.home,
-          hasOthers: runs.length > 1,
-        });
-        rows.push(hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row);
+        const home = stage.venue?.home;
+        if (run.loss && home) drill.keepLogs(home, name);
+        if (run.loss) return explainLoss(run.loss);
+        add(finishRow(drill, failure, { run, normal, home, hasOthers: runs.length > 1 }));
       }
     }
-  } catch (error) {
-    if (!drill.signal.aborted) throw error;
-  }
+    return undefined;
+  };
+  const stopped = await runRows().catch((error: unknown) =>
+    drill.signal.aborted ? undefined : explainLoss(explainLostDaemon(error)),
+  );
   const interrupted = drill.signal.aborted || undefined;
   const hasStruck = rows.some(({ injected }) => injected);
-  const passed = hasStruck && !interrupted && !rows.some(isNewFailure);
+  const passed = hasStruck && !interrupted && !stopped && !rows.some(isNewFailure);
   const notApplicable = plans.flatMap(({ name, runs }) => (chosen || runs.length > 0 ? [] : name));
   const possible = names.flatMap((name) => planFailure(name, normal, { eachCall: true }));
   const missed = possible.filter(({ call }) => !planned.some((one) => one.call === call));
   const notHit = [...new Set(missed.map(({ call }) => nameOwnCall(call, normal)))];
-  return { ...base, passed, interrupted, rows, notApplicable, notHit };
+  return { ...base, passed, stopped, interrupted, rows, notApplicable, notHit };
 }
 
 const nameOwnCall = (call: string, { jceCalls }: ObservedRun): string =>
@@ -143,14 +148,15 @@ function finishRow(drill: Drill, failure: PlannedFailure, finished: FinishedRun)
 function findObstacle(
   normal: ObservedRun,
   planned: readonly PlannedFailure[],
-  wanted: string | undefined,
+  { wanted, venue }: { readonly wanted: string | undefined; readonly venue: Venue | undefined },
 ): string | undefined {
+  if (normal.loss) return explainLoss(normal.loss);
   if (normal.code !== 0) {
     const how = normal.isHung ? 'it reached the time limit' : formatExit(normal);
     return `The command fails without any injected failure (${how}), so the drill stops.`;
   }
   const calls = Object.keys(normal.calls);
-  if (calls.length === 0) return NO_CALLS;
+  if (calls.length === 0 && venue) return `${NO_CALLS}\n${listCausesOfSilence(venue)}`;
   if (planned.length > 0) return undefined;
   const known = calls.map((call) => (normal.jceCalls.includes(call) ? nameForJava(call) : call));
   const list = [...new Set(known)].filter(Boolean).join(', ');

@@ -14,8 +14,8 @@ const formatCall = ({ injected, java }: DrillRow): string =>
   nameCall(injected?.call ?? '', { isJava: java });
 const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`;
 
-export const formatExit = ({ code, signal }: NonNullable<DrillRow['run']>): string =>
-  signal === undefined ? `exit code ${code}` : `killed by ${signal}`;
+export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
+  signal ? `killed by ${signal}` : `exit code ${code}`;
 
 function formatPlace(row: DrillRow): string {
   if (!row.injected) return '-';
@@ -33,7 +33,9 @@ function formatOutcome({ result, run, unfinished }: DrillRow): string {
 }
 
 const formatResult = (row: DrillRow): string =>
-  `${formatOutcome(row)}${row.accepted ? ', as in the baseline' : ''}`;
+  [formatOutcome(row), row.required && 'which --strict fails', row.accepted && 'as in the baseline']
+    .filter(Boolean)
+    .join(', ');
 
 /** Merges the calls of each operation, and leaves out those that the provider makes by itself. */
 function translateForJava(later: readonly LaterCalls[]): LaterCalls[] {
@@ -73,6 +75,14 @@ function formatOutput({ output, excerpt, outputFile }: NonNullable<DrillRow['run
   ];
 }
 
+function explainMiss({ run, required }: DrillRow): string[] {
+  if (!run) return [];
+  const what = required
+    ? 'made fewer calls than in the normal run'
+    : 'failed before the failure struck';
+  return [`  The command ${what}. Can it run twice in a row?`];
+}
+
 function formatDetails(row: DrillRow): string {
   const { injected, run, advice, repeat, unfinished, warning } = row;
   const explanation = injected
@@ -82,7 +92,7 @@ function formatDetails(row: DrillRow): string {
         ...(unfinished ? [`  ${warning}`] : []),
         `  What to do: ${advice}`,
       ]
-    : ['  The command failed before the failure struck. Can it run twice in a row?'];
+    : explainMiss(row);
   return [
     `${row.description}: ${formatResult(row)}`,
     ...explanation.map(printable),
@@ -117,7 +127,8 @@ const needsDetails = (row: DrillRow): boolean =>
 
 export function formatReport(report: DrillReport): string {
   const { stopped, normal, rows, notApplicable, notHit } = report;
-  if (stopped !== undefined) return [stopped, ...formatOutput(normal)].join('\n');
+  if (stopped !== undefined && rows.length === 0)
+    return [stopped, ...formatOutput(normal)].join('\n');
   const cells = rows.map((row) => [row.description, formatPlace(row), formatResult(row)]);
   const closing = [
     notApplicable.length > 0 &&

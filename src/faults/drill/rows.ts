@@ -9,6 +9,18 @@ import { nameForJava } from '../../reports/java-names.js';
 import { FAILURES, PKCS11_CREATIONS } from './failures.js';
 import type { ObservedRun } from './stage.js';
 
+export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
+  /** the signal that killed the command */
+  readonly signal: NodeJS.Signals | null;
+}
+
+export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSummary => ({
+  code,
+  signal: signal ?? null,
+  ms,
+  output,
+});
+
 export interface DrillRow {
   readonly failure: FailureName;
   readonly description: string;
@@ -16,7 +28,7 @@ export interface DrillRow {
   /** where it struck; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
   /** absent if the failure does not apply to the command's calls, so that there was no run */
-  readonly run?: Pick<ObservedRun, 'code' | 'signal' | 'ms' | 'output'> & {
+  readonly run?: RunSummary & {
     /** the lines around the moment of the failure, if the row failed or is unfinished */
     readonly excerpt?: string | undefined;
     /** the file with the whole output, if the report shows only a part */
@@ -24,6 +36,8 @@ export interface DrillRow {
   };
   /** set if the command exited with 0, but never made up for the call that failed */
   readonly unfinished?: true | undefined;
+  /** set if it was not reached, and `--strict` fails it for that */
+  readonly required?: true | undefined;
   /** set if it failed, and did so in the baseline too */
   readonly accepted?: true | undefined;
   /** set if the JCE provider made the call */
@@ -40,11 +54,11 @@ export interface DrillReport {
   readonly version: 1;
   readonly command: readonly string[];
   readonly passed: boolean;
-  /** why the drill has no rows */
-  readonly stopped?: string;
+  /** why the drill has ended early, unless a signal did that */
+  readonly stopped?: string | undefined;
   /** set if a signal ended the drill, so that rows are missing */
   readonly interrupted?: true | undefined;
-  readonly normal: Pick<ObservedRun, 'code' | 'signal' | 'ms' | 'output' | 'calls'>;
+  readonly normal: RunSummary & Pick<ObservedRun, 'calls'>;
   readonly rows: readonly DrillRow[];
   /** the failures that were left out because they do not apply to the command's calls */
   readonly notApplicable: readonly FailureName[];
@@ -89,7 +103,7 @@ function findUnfinished(name: FailureName, { run, normal }: Runs): string | unde
 
 export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
   const { run, normal, repeat, isStrict } = runs;
-  const { code, signal, ms, output, fired, later, isHung, hasStruckJce: isJava } = run;
+  const { code, fired, later, isHung, hasStruckJce: isJava } = run;
   const unfinished = findUnfinished(name, runs);
   const isGood = code === 0 && !(unfinished && isStrict);
   const outcome = isHung ? 'hung' : isGood ? 'passed' : 'failed';
@@ -105,7 +119,7 @@ export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
     advice: isJava ? jceAdvice : advice,
     result: fired ? outcome : 'not reached',
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
-    run: { code, ...(signal && { signal }), ms, output },
+    run: summarizeRun(run),
     unfinished: unfinished === undefined ? undefined : true,
     java: isJava || undefined,
     later,
@@ -114,8 +128,8 @@ export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
 }
 
 /** A command that fails before the failure strikes has shown nothing, which must not look good. */
-export const hasFailed = ({ run, result }: Pick<DrillRow, 'run' | 'result'>): boolean =>
-  result === 'failed' || (run !== undefined && run.code !== 0);
+export const hasFailed = ({ run, result, required }: DrillRow): boolean =>
+  result === 'failed' || required === true || (run !== undefined && run.code !== 0);
 
 /** Whether a row fails the drill. */
 export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;

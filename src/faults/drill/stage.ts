@@ -1,15 +1,30 @@
 import type { Home } from '../../core/system/home.js';
 import type { PlannedFailure, RunObservation } from '../../protocol/keyspan/drill.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { explainLostDaemon, UNANSWERED } from '../../reports/lost-daemon.js';
 import { runCommand, type CommandRun, type Launch } from './command-run.js';
 
 /** A running installation, and the way to start the command against it. */
 export interface Venue extends AsyncDisposable {
   readonly home: Home;
   readonly launch: Launch;
+  readonly isRedirecting: boolean;
+  /** Continues a daemon that the command has left paused. */
+  readonly wake: () => void;
 }
 
-export type ObservedRun = CommandRun & RunObservation;
+export interface ObservedRun extends CommandRun, RunObservation {
+  /** why the run shows nothing, if the daemon has failed during it */
+  readonly loss?: string;
+}
+
+const NOTHING: RunObservation = {
+  calls: {},
+  completed: {},
+  jceCalls: [],
+  hasContinued: false,
+  later: [],
+};
 
 /** The actions that change what no snapshot restores. */
 const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
@@ -37,17 +52,23 @@ export class Stage implements AsyncDisposable {
     this.#signal = signal;
   }
 
-  /** the home of the latest run */
-  get home(): Home | undefined {
-    return this.#venue?.home;
+  /** that of the latest run */
+  get venue(): Venue | undefined {
+    return this.#venue;
   }
 
   async run(failure: PlannedFailure | undefined, limitMs?: number): Promise<ObservedRun> {
-    const { home, launch } = await this.#prepare();
+    const { home, launch, wake } = await this.#prepare();
     await callOperator(home, 'DrillStart', { failure });
     const run = await runCommand(launch, { limitMs, signal: this.#signal });
-    this.#previous = await callLongRunning(home, 'DrillFinish', {});
-    return { ...run, ...this.#previous };
+    wake();
+    try {
+      this.#previous = await callLongRunning(home, 'DrillFinish', {});
+      const { unanswered } = await callOperator(home, 'Pkcs11Refusals');
+      return { ...run, ...this.#previous, ...(unanswered && { loss: UNANSWERED }) };
+    } catch (error) {
+      return { ...run, ...NOTHING, loss: explainLostDaemon(error) };
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

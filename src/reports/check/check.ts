@@ -4,13 +4,14 @@ import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { CheckReport, CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { ExitStatus } from '../../installation/child.js';
-import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
+import { writeOutputFile } from '../../terminal/file-target.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { EXIT, note, printError } from '../../terminal/output.js';
 import { keepFile } from '../leftover-files.js';
-import { writeReport } from '../report-file.js';
+import { explainLostDaemon } from '../lost-daemon.js';
+import { clearReports, writeReport } from '../report-file.js';
 import { isClean, judgeReport, readBaseline, type Baseline, type Verdict } from './verdict.js';
 
 export interface CheckOptions {
@@ -41,7 +42,7 @@ export function takeCheckOptions<T extends CheckOptions>(
   const [name] = Object.entries(given).find(([, value]) => value !== undefined) ?? [];
   if (check === undefined && name !== undefined)
     throw new KeyspanError('KeyspanUsage', `--check-${name} needs --check cloudhsm.`);
-  for (const path of [checkReport, checkJunit]) if (path !== undefined) requireWritableOutput(path);
+  clearReports([checkReport, checkJunit], checkBaseline);
   const baseline = checkBaseline === undefined ? undefined : readBaseline(checkBaseline);
   return [{ check, checkReport, checkJunit, checkFail, checkAll, baseline }, rest];
 }
@@ -50,19 +51,28 @@ export async function startCheck(home: Home, { check }: CheckOptions): Promise<v
   if (check !== undefined) await callOperator(home, 'Pkcs11CheckStart', { target: check });
 }
 
-/** @returns how the run ends; the command's own failure takes precedence over the check's */
+/**
+ * @param left the names of the command's processes that are still running
+ * @returns how the run ends; the command's own failure takes precedence over the check's
+ */
 export async function finishCheck(
   home: Home,
   options: PreparedCheck,
-  ended: ExitStatus,
+  { ended, left }: { readonly ended: ExitStatus; readonly left: readonly string[] },
 ): Promise<ExitStatus> {
   const { checkReport, checkJunit, checkFail, baseline } = options;
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
-    const report = await callOperator(home, 'Pkcs11CheckReport');
+    const report = await fetchReport(home, left);
+    const { formatJobSummary, formatJunit, formatLostJunit } = await import('./report-markup.js');
+    if (typeof report === 'string') {
+      note(report);
+      addToJobSummary(() => `\n### ${report}\n`);
+      if (checkJunit !== undefined) writeOutputFile(checkJunit, formatLostJunit(report));
+      return failed;
+    }
     const verdict = judgeReport(report, baseline);
-    const { formatJobSummary, formatJunit } = await import('./report-markup.js');
-    if (report.calls > 0) await printReport(verdict, options);
+    if (report.calls > 0 || report.unseen || left.length > 0) await printReport(verdict, options);
     addToJobSummary(() => formatJobSummary(verdict));
     if (checkReport !== undefined) writeReport(checkReport, report);
     if (checkJunit !== undefined) writeOutputFile(checkJunit, formatJunit(verdict, ended));
@@ -70,6 +80,19 @@ export async function finishCheck(
   } catch (error) {
     printError(error);
     return failed;
+  }
+}
+
+/** @returns the report, or the reason why there is none */
+async function fetchReport(home: Home, left: readonly string[]): Promise<CheckReport | string> {
+  try {
+    const report = await callOperator(home, 'Pkcs11CheckReport');
+    // a process can have two names: the kernel's has at most 15 characters
+    const watched = report.running ?? [];
+    const others = left.filter((name) => !watched.some((one) => one.slice(0, 15) === name));
+    return { ...report, running: [...new Set([...watched, ...others])] };
+  } catch (error) {
+    return `The check has no result, because ${explainLostDaemon(error)}.`;
   }
 }
 

@@ -48,6 +48,9 @@ export function formatJobSummary(verdict: Verdict): string {
   return `\n${blocks.filter(Boolean).join('\n\n')}\n`;
 }
 
+export const formatLostJunit = (message: string): string =>
+  formatJunitSuite('check', [{ name: 'command', failure: { message, text: message } }]);
+
 /** Each broken rule is a test case. So is the command, so that a check of nothing does not pass. */
 export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
   const message = code === 0 ? findGap(verdict) : `The command exited with ${code}.`;

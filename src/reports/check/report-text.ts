@@ -11,6 +11,8 @@ import { count, countTimes, findGap, groupByRule, type Group, type Verdict } fro
 /** Lines that belong together. Blank lines separate blocks. */
 type Block = readonly string[];
 
+const RUNNING_SHOWN = 8;
+
 export const nameOutcome = ({ outcome }: Finding): string =>
   outcome.charAt(0).toUpperCase() + outcome.slice(1);
 
@@ -107,10 +109,18 @@ function formatCounts(counts: Readonly<Record<string, number>>): string {
   return sorted.map(([name, times]) => `${name} (${times})`).join(', ') || 'none';
 }
 
+function describeRunning(names: readonly string[]): string {
+  const shown = names.length > RUNNING_SHOWN ? [...names.slice(0, RUNNING_SHOWN), '…'] : names;
+  const verb = names.length > 1 ? 'were' : 'was';
+  return `later calls of ${shown.join(', ')}, which ${verb} still running`;
+}
+
 /** What the check saw, and what it could not see. */
-export function listCoverage({ programs, mechanisms, unchecked }: Verdict): string[] {
+export function listCoverage(verdict: Verdict): string[] {
+  const { programs, mechanisms, unchecked, running = [] } = verdict;
   const { failedCalls, earlierKeys, unknownObjects, unwrappedKeys } = unchecked;
   const gaps = [
+    running.length > 0 && describeRunning(running),
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
     failedCalls > 0 && `${count(failedCalls, 'call')} that SoftHSM2 refused too`,
     unwrappedKeys > 0 && `the size or curve of ${count(unwrappedKeys, 'unused unwrapped key')}`,

@@ -38,8 +38,8 @@ export function judgeReport(report: CheckReport, baseline: Baseline | undefined)
 
 /** Says why a check cannot pass even without findings. */
 export function findGap({ calls, omitted, unseen }: Verdict): string | undefined {
-  if (calls === 0) return 'No call reached Keyspan, so nothing was checked.';
   if (unseen) return `${count(unseen, 'call')} could not be recorded, and may have had findings.`;
+  if (calls === 0) return 'No call reached Keyspan, so nothing was checked.';
   // a finding that did not fit into the list may be a new one
   if (omitted > 0) return `The list is full, so ${count(omitted, 'more finding')} went unlisted.`;
   return undefined;

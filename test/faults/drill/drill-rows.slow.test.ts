@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { readDrillBaseline } from '../../../src/faults/drill/baseline.js';
 import { formatRepetition } from '../../../src/faults/drill/drill-options.js';
 import { formatReport } from '../../../src/faults/drill/report-text.js';
 import type { DrillReport } from '../../../src/faults/drill/rows.js';
@@ -36,6 +37,32 @@ test('a command that gives up is marked, fails with --strict, and a baseline acc
   const accepted = await drill(`--only session-lost --strict --baseline ${strict.file}`, script);
   expect(accepted).toMatchObject({ code: 0, report: { rows: [{ accepted: true }] } });
 }, 120_000);
+
+test('a baseline accepts only a row that fails in the same way', async () => {
+  const before = await drill('--only session-lost', RANDOM);
+  expect(before.report.rows).toMatchObject([{ run: { code: 1, signal: null } }]);
+  const options = `--only session-lost --baseline ${before.file}`;
+  const crashed = await drill(options, `${RANDOM} || kill -KILL $$`);
+  expect(crashed).toMatchObject({ code: 1, report: { rows: [{ run: { signal: 'SIGKILL' } }] } });
+  const accepts = readDrillBaseline(before.file);
+  const rows = before.report.rows.flatMap((row) => [row, { ...row, result: 'hung' as const }]);
+  expect(rows.map(accepts)).toEqual([true, false]);
+}, 120_000);
+
+test('--strict fails the rows that were not reached', async () => {
+  const script = `cd ${temporaryDirectory()}; echo >> runs
+    [ $(wc -l < runs) -gt 2 ] || ${RANDOM} || ${RANDOM}`;
+  const { code, stdout, file } = await drill('--only session-lost,login-lost --strict', script);
+  expect(code).toBe(1);
+  expect(stdout).toContain('not reached, which --strict fails');
+  expect(readReport(file).rows.map(readDrillBaseline(file))).toEqual([false, true]);
+});
+
+test('a drill without calls does not ask for --softhsm', async () => {
+  const { stdout } = await drill('--only session-lost', 'true');
+  expect(stdout).toContain('LD_AUDIT');
+  expect(stdout).not.toContain('--softhsm');
+});
 
 test('a script that repeats its program has finished', async () => {
   const { stdout } = await drill('--only session-lost --strict', `${RANDOM} || ${RANDOM}`);
