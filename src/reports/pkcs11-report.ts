@@ -1,6 +1,7 @@
 // What `keyspan run` says about its command's PKCS #11 calls.
 import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
+import { findCacheInUse } from '../core/system/module-profile.js';
 import { line } from '../core/text/printable-text.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
@@ -21,23 +22,38 @@ interface Installation {
 const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
-const NOT_REDIRECTED = `  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
-    For these, run: keyspan softhsm install
-  - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.
-  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.`;
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
     If that is SoftHSM2, add --softhsm.
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
-/** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
-const FAILED_EARLY = `The command failed before any PKCS #11 call reached Keyspan.
-If it sets SOFTHSM2_CONF itself, make sure that this file and its token directory exist.
-If SoftHSM2 did answer it, then:`;
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs used SoftHSM2 itself.';
 
 /** Lists why a command that succeeded may have made no call. */
 export const listCausesOfSilence = ({ isRedirecting }: Installation): string =>
-  `${CACHED}\n${isRedirecting ? NOT_REDIRECTED : NOT_LOADED}`;
+  `${CACHED}\n${isRedirecting ? listWaysPastKeyspan() : NOT_LOADED}`;
+
+function listWaysPastKeyspan(): string {
+  const isCopy = findCacheInUse() !== undefined;
+  const first = isCopy ? 'install SoftHSM2 and a C compiler, and ' : '';
+  const missing = `  - it first looks for SoftHSM2's file, and SoftHSM2 is not installed here.
+    Give it the path of Keyspan's copy, $KEYSPAN_SOFTHSM_LIBRARY.\n`;
+  return `${isCopy ? missing : ''}\
+  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
+    For these, ${first}run: keyspan softhsm install
+  - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.
+  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.`;
+}
+
+/** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
+function explainEarlyFailure(): string {
+  const usual = explainDirectory(examineTokenDirectory());
+  return [
+    'The command failed before any PKCS #11 call reached Keyspan.',
+    'If it sets SOFTHSM2_CONF itself, make sure that this file and its token directory exist.',
+    ...(usual === undefined ? [] : [line`If it does not, it needs to, because ${usual}.`]),
+    `Otherwise, it may have failed for a reason of its own, or:\n${listWaysPastKeyspan()}`,
+  ].join('\n');
+}
 
 /**
  * Prints the last refusals if the command failed, the report of a check, and a warning if calls
@@ -55,13 +71,13 @@ export async function reportOnCalls(
   // the command may have stopped the daemon
   const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
   if (seen && ended.code !== 0) printRefusals(seen.calls);
-  const problems = isRedirecting && ended.code !== 0 ? findDirectoryProblems(seen) : [];
+  const hasFailed = isRedirecting && ended.code !== 0;
+  const problems = hasFailed ? findDirectoryProblems(seen) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
-  if (expectsCalls && seen?.total === 0) {
-    const hasFailedEarly = isRedirecting && ended.code !== 0;
-    if (!hasFailedEarly) note(`${NOT_REACHED}:\n${listCausesOfSilence(installation)}`);
-    else if (problems.length === 0 || !readVariable('SOFTHSM2_CONF'))
-      note(`${FAILED_EARLY}\n${NOT_REDIRECTED}`);
+  if (expectsCalls && seen?.total === 0 && problems.length === 0) {
+    note(
+      hasFailed ? explainEarlyFailure() : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
+    );
   }
   if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);
   if (options.check !== undefined) return await finishCheck(home, options, { ended, left });
@@ -69,9 +85,9 @@ export async function reportOnCalls(
   return ended;
 }
 
-/** A script may name its own configuration, so the default one is suspected only without calls. */
+/** A script may name its own configuration, so the default one is never blamed here. */
 function findDirectoryProblems(seen: OperatorResults['Pkcs11Refusals'] | undefined): string[] {
-  const isSuspected = readVariable('SOFTHSM2_CONF') !== undefined || seen?.total === 0;
+  const isSuspected = readVariable('SOFTHSM2_CONF') !== undefined;
   const own = isSuspected ? explainDirectory(examineTokenDirectory()) : undefined;
   const problems = new Set([...(seen?.directories ?? []), ...(own === undefined ? [] : [own])]);
   return [...problems].filter((one) => !seen?.calls.some(({ reason }) => reason === one));

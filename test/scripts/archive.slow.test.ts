@@ -97,6 +97,14 @@ describe('on a minimal system', { timeout: RUN_MS }, () => {
     expect(output).toContain('has been deleted');
   });
 
+  test('the advice about SoftHSM2 knows that it is not installed', async () => {
+    const script = `exec 2>&1; keyspan softhsm install
+      keyspan run --hsms 1 --softhsm -- sh -c 'test -e /usr/lib/softhsm/libsofthsm2.so'; true`;
+    const output = await runMinimal(['sh', '-c', script]);
+    expect(output).toMatch(/SoftHSM2 is not installed, and [^]*\$KEYSPAN_SOFTHSM_LIBRARY/);
+    expect(output).not.toContain('may have failed because');
+  });
+
   test("the client layout works, and the user's command keeps its own environment", async () => {
     const script = `prefix=$KEYSPAN_CLOUDHSM_PREFIX
       grep -az -e '^NODE_OPTIONS' -e '^LD_LIBRARY_PATH' -e '^app' -e '^keyspan' /proc/$$/environ

@@ -14,7 +14,13 @@ import {
 import { basename, dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { provideArtifact } from '../../installation/native/lookup.js';
-import { findLibraryPath, readModuleProfile } from '../../core/system/module-profile.js';
+import { readVariable } from '../../core/system/environment.js';
+import { installCommand } from '../../core/system/package-manager.js';
+import {
+  findCacheInUse,
+  findLibraryPath,
+  readModuleProfile,
+} from '../../core/system/module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
 import { line } from '../../core/text/printable-text.js';
 import { compileSwitchLibrary } from '../../installation/native/redirect-libraries.js';
@@ -32,6 +38,7 @@ const refusal = (message: string): KeyspanError => new KeyspanError('KeyspanRefu
 /** `keyspan softhsm install`. Running it again replaces Keyspan's files with this version's. */
 export async function install(options: InstallOptions): Promise<number> {
   const files = findFiles(options);
+  if (options.prefix === undefined) checkInstalled(files);
   checkReplaceable(files);
   const module = readFileSync(await provideArtifact('softHsmModule'));
   chmodSync(await compileSwitchLibrary(files), 0o644);
@@ -91,6 +98,14 @@ function findFiles({ prefix }: InstallOptions): SoftHsmFiles {
   const files = locateSoftHsm(found);
   if (!relative(realpathSync(prefix), files.path).startsWith('../')) return files;
   throw refusal(line`${found} is a link to ${files.path}, which is outside --prefix.`);
+}
+
+/** Programs reach Keyspan's own copy only through the variables that this command does without. */
+function checkInstalled({ path }: SoftHsmFiles): void {
+  if (!findCacheInUse() || readVariable('KEYSPAN_HSM_MODULE') !== undefined) return;
+  const what = line`SoftHSM2 is not installed, and programs do not look for it in ${path}.`;
+  const how = installCommand(readModuleProfile('softhsm2').packages);
+  throw refusal(`${what} Install it, and then repeat this command. ${how}`);
 }
 
 function checkReplaceable(files: SoftHsmFiles): void {
