@@ -31,10 +31,7 @@ describe('example programs', () => {
   test.each([
     ['docs/aws.md', /^cluster-\w+ is ACTIVE\n$/],
     ['docs/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
-    [
-      'docs/client.md',
-      /^hello\n1000000 bytes decrypted\ntrue\n$/,
-    ],
+    ['docs/client.md', /^hello\n1000000 bytes decrypted\ntrue\n$/],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');
     const env = {
