@@ -3,7 +3,7 @@ import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { accountId, strictObject, toFlag, toNumber } from '../protocol/file-schemas.js';
 import { anything, mapOf, number, optional, SchemaError } from '../protocol/schema.js';
-import { XKS_BOUNDS } from '../core/limits/xks.js';
+import { XKS_BOUNDS } from '../core/key-stores/xks-bounds.js';
 import { isAddressRange, LOOPBACK } from '../core/text/address-range.js';
 import * as types from './setting-types.js';
 

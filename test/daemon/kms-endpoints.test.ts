@@ -330,7 +330,8 @@ test.each([
 test.each(['absent', 'role/keyuser', iam('role/absent'), 'arn:aws:s3:::bucket'])(
   'the operator cannot act as %s',
   async (name) => {
-    const refused = { code: 'KeyspanUsage', message: expect.stringContaining(name) as string };
+    const message = expect.stringContaining(name.replace(/^role\//, 'role ')) as string;
+    const refused = { code: 'KeyspanUsage', message };
     await expect(issueCredentials(name)).rejects.toMatchObject(refused);
   },
 );

@@ -8,7 +8,7 @@ import {
   toTlsIdentity,
 } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
-import { XKS_BOUNDS } from '../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import { AllowedAddresses } from '../../aws/xks/client/allowed-addresses.js';
 import { examine, type Finding } from '../../aws/xks/check/examination.js';
 import { measureLatency, type LatencyReport } from '../../aws/xks/check/latency.js';

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { accept, open, text } from '../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 
 export interface ProxyOptions {
   readonly url: string;

@@ -66,12 +66,13 @@ describe('keyspan pkcs11 forward', () => {
     expect(await signer.line()).toBe('ready');
     for (const { id } of await fixture.daemon.allActive()) {
       await callOperator(fixture.daemon.home, 'HsmKill', { id });
-      await new Promise((resolve) => setTimeout(resolve, 300));
+      signer.child.stdin?.write('\n');
+      expect(await signer.line()).toBe('signed');
       await callOperator(fixture.daemon.home, 'HsmStart', { id });
       await fixture.daemon.hsm(id);
     }
     signer.child.stdin?.end();
-    expect(Number(await signer.line())).toBeGreaterThan(50);
+    expect(await signer.line()).toBe('done');
     forwarder.child.kill('SIGTERM');
     expect(await once(forwarder.child, 'exit')).toEqual([0, null]);
     expect(existsSync(socket)).toBe(false);

@@ -1,5 +1,6 @@
 // An application that signs with P-256 until its standard input ends, and verifies each signature
-// without the token. Arguments: the module and the PIN. Prints the number of valid signatures.
+// without the token. Arguments: the module and the PIN. It answers each input with ten more
+// valid signatures, and then a line.
 import { createPublicKey, randomBytes, verify } from 'node:crypto';
 import pkcs11 from 'pkcs11js';
 
@@ -27,8 +28,8 @@ const point = value.subarray(-64);
 const [x, y] = [point.subarray(0, 32), point.subarray(32)].map((one) => one.toString('base64url'));
 const key = createPublicKey({ key: { kty: 'EC', crv: 'P-256', x, y }, format: 'jwk' });
 
-process.stdin.resume();
-let signed = 0;
+let due = 0;
+process.stdin.on('data', () => (due = 10));
 process.stdout.write('ready\n');
 while (!process.stdin.readableEnded) {
   const data = randomBytes(100);
@@ -37,8 +38,9 @@ while (!process.stdin.readableEnded) {
   module.C_SignInit(session, { mechanism: pkcs11.CKM_ECDSA }, pair.privateKey);
   const signature = module.C_Sign(session, digest, Buffer.alloc(64));
   if (!verify('sha256', data, { key, dsaEncoding: 'ieee-p1363' }, signature)) process.exit(1);
-  signed += 1;
+  due -= 1;
+  if (due === 0) process.stdout.write('signed\n');
   await new Promise(setImmediate);
 }
 module.C_Finalize();
-process.stdout.write(`${signed}\n`);
+process.stdout.write('done\n');

@@ -1,6 +1,6 @@
 import { equalConstantTime } from '../../../core/bytes.js';
 import type { XksResponses } from '../messages/responses.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import { integrityValue } from '../messages/integrity.js';
 import { REQUEST, type Clause } from './clause.js';
 import { requireThat, type Probe } from './probe.js';

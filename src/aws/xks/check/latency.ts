@@ -1,6 +1,6 @@
 import { monotonic } from '../../../core/clock.js';
 import { pause } from '../../../core/deadline.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import type { ProxyClient } from '../client/proxy-client.js';
 import { REQUEST } from './clause.js';
 

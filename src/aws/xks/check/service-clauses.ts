@@ -1,4 +1,4 @@
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import type { XksOperation } from '../messages/operations.js';
 import { REQUEST, type Clause } from './clause.js';
 import { requireThat, type Deviation } from './probe.js';

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import type { HsmKeyId } from '../../../core/ids.js';
 import { requireCreating, type VaultDirectory } from '../../../core/vault.js';
 import { object, oneOf, text, type Infer } from '../../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry, Store } from '../../../store/store.js';
 import { decodeValue, encodeValue } from '../../../store/value.js';

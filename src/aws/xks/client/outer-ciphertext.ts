@@ -1,6 +1,6 @@
 import { asBuffer } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 
 /** A proxy's response to Encrypt, which it needs back to decrypt. */
 export interface OuterCiphertext {

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../../core/limits.js';
 import { SchemaError, base64, type Schema } from '../../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 
 /**
  * The parts of a ciphertext in requests and responses. Data is limited here only by the request

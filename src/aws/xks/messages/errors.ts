@@ -1,5 +1,5 @@
 import { accept, open, optional, text, type Infer } from '../../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 
 /** The errors of the XKS proxy API, with their HTTP status. */
 export const XKS_ERRORS = {

@@ -1,5 +1,5 @@
 import { oneOf, open, optional, text, type Infer } from '../../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import { ADDITIONAL_DATA, DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
 /** Names and ids are opaque: a proxy must accept whatever KMS sends. */

@@ -8,7 +8,7 @@ import {
   text,
   type Infer,
 } from '../../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import { DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
 const name = text({ max: 1_024 });

@@ -1,5 +1,5 @@
 import { isKeyspanError, type ErrorCode } from '../../../core/errors.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import type { XksErrorName } from '../messages/errors.js';
 
 /** An error as the XKS proxy API reports it. */

@@ -10,7 +10,7 @@ import { newHsmKeyId, newRequestId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../core/logs/log.js';
 import { CKM } from '../../../core/pkcs11.js';
-import { XKS_BOUNDS } from '../../../core/limits/xks.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
 import type { XksResponses } from '../messages/responses.js';
 
 type Health = XksResponses['GetHealthStatus'];
