@@ -88,13 +88,19 @@ interface Runs {
   readonly isStrict: boolean | undefined;
 }
 
+/** An operation may be repeated in parts, or at once, so C_SignFinal counts as C_Sign does. */
+function countCompleted({ completed }: ObservedRun, call: string): number {
+  const single = call.replace(/Final$/, '');
+  return (completed[single] ?? 0) + (completed[`${single}Final`] ?? 0);
+}
+
 /** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
 function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
   const { fired, code, hasContinued } = run;
   if (code !== 0 || fired?.error === undefined) return undefined;
   // the change was made, so looking for its result or using it is as good as repeating it
   if (name === 'response-lost' && hasContinued) return undefined;
-  const [done = 0, needed = 0] = [run, normal].map(({ completed }) => completed[fired.call]);
+  const [done = 0, needed = 0] = [run, normal].map((one) => countCompleted(one, fired.call));
   if (done >= needed) return undefined;
   const call = nameCall(fired.call, { isJava: run.hasStruckJce });
   const counts = `${done} of the normal run's ${needed} succeeded`;

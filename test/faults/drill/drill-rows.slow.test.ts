@@ -130,3 +130,10 @@ test('the command that repeats a row drops the selection and the reports', () =>
     'keyspan drill --only hsm-dies --call C_Sign --strict --hsms 1 -- make',
   );
 });
+
+test('a command that falls back from C_Sign to signing in parts has finished', async () => {
+  const script = `${TOOL} --keypairgen --key-type rsa:2048 --id 77 &&
+    echo short | ${TOOL} --sign --id 77 -m SHA256-RSA-PKCS -o /dev/null`;
+  const { code, report } = await drill('--only cloudhsm-throttles --call C_Sign --strict', script);
+  expect([code, report.rows[0]?.injected?.call]).toEqual([0, 'C_Sign']);
+}, 120_000);
