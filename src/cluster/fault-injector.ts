@@ -1,6 +1,6 @@
 import { pause, deadlineIn } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
-import { FaultRules, type FaultRule } from '../core/faults/fault-rules.js';
+import { FaultRules, outlives, type FaultRule } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { FAULT_OPERATIONS } from '../protocol/fault-names.js';
 import type { PlacedFault } from '../protocol/keyspan/operator.js';
@@ -76,15 +76,20 @@ export type Step = (name: StepName) => Promise<void>;
  * Injects faults for tests. A fault is lost when its process exits.
  */
 export class FaultInjector {
-  /** whether an HSM may have a fault; only the HSM knows when it is used up */
-  isArmed = false;
   onArmed: (() => void) | undefined;
   readonly #members: () => readonly Member[];
   readonly #own = new FaultRules();
+  /** the tests that have given faults to HSMs; undefined stands for all other callers */
+  readonly #armedBy = new Set<number | undefined>();
   #next: FaultRule[] = [];
 
   constructor(members: () => readonly Member[]) {
     this.#members = members;
+  }
+
+  /** whether an HSM may have a fault; only the HSM knows when it is used up */
+  get isArmed(): boolean {
+    return this.#armedBy.size > 0;
   }
 
   /**
@@ -97,7 +102,7 @@ export class FaultInjector {
       const message = `${rule.operation} must be one of: *, ${known.join(', ')}`;
       throw new KeyspanError('KeyspanUsage', message);
     }
-    this.isArmed ||= place !== 'daemon';
+    if (place !== 'daemon') this.#armedBy.add(rule.test);
     this.onArmed?.();
     if (place !== 'next' && place !== 'daemon') return await this.#addTo(place, rule);
     const waiting = place === 'next' ? this.#next.length : this.#own.list().length;
@@ -121,15 +126,17 @@ export class FaultInjector {
     return [...own, ...next, ...theirs.flat()];
   }
 
-  async clear(): Promise<void> {
-    this.isArmed = false;
-    this.#own.clear();
-    this.#next = [];
+  /** Removes the faults of one test, or else all. */
+  async clear(test?: number): Promise<void> {
+    if (test === undefined) this.#armedBy.clear();
+    else this.#armedBy.delete(test);
+    this.#own.clear(test);
+    this.#next = this.#next.filter((rule) => outlives(rule, test));
     const deadline = deadlineIn(LIMITS.status_timeout_ms);
     const channels = this.#members().flatMap(({ channel }) => channel ?? []);
     await Promise.allSettled(
       channels.map((channel) =>
-        channel.request({ operation: 'fault-clear', fields: {}, deadline }),
+        channel.request({ operation: 'fault-clear', fields: { test }, deadline }),
       ),
     );
   }

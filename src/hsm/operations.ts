@@ -84,8 +84,8 @@ const listFaults = (hsm: Hsm): HsmResults['fault-list'] => ({
   faults: requireFaultRules(hsm).list(),
 });
 
-function clearFaults(hsm: Hsm): HsmResults['fault-clear'] {
-  requireFaultRules(hsm).clear();
+function clearFaults(hsm: Hsm, { test }: HsmFields<'fault-clear'>): HsmResults['fault-clear'] {
+  requireFaultRules(hsm).clear(test);
   return {};
 }
 

@@ -31,7 +31,7 @@ export interface ProjectOptions {
  * Looks in the current folder and, inside a repository, in its parents, because `go test` and
  * Maven run each package in its own folder.
  */
-function findProjectFile(): string | undefined {
+export function findProjectFile(): string | undefined {
   // the current folder may have been deleted
   const current = tryOr(() => process.cwd(), undefined);
   if (current === undefined) return undefined;

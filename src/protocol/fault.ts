@@ -3,7 +3,16 @@ import { KeyspanError } from '../core/errors.js';
 import type { FaultAction, FaultRule } from '../core/faults/fault-rules.js';
 import { CKR } from '../core/pkcs11.js';
 import { LIMITS } from '../core/limits.js';
-import { SchemaError, int, object, oneOf, text, validate, type Schema } from './schema.js';
+import {
+  SchemaError,
+  int,
+  object,
+  oneOf,
+  optional,
+  text,
+  validate,
+  type Schema,
+} from './schema.js';
 
 const delay = object({ do: oneOf('delay'), ms: int({ min: 1, max: LIMITS.fault_delay_max_ms }) });
 const name = text({ max: 64 });
@@ -33,7 +42,7 @@ function ruleWith<Action>(
   };
   const count = int({ min: 1 });
   const when = oneOf('before', 'after');
-  return object({ operation: name, when, nth: count, times: count, action });
+  return object({ operation: name, when, nth: count, times: count, action, test: optional(count) });
 }
 
 /** The schema of a fault in an HSM or in the daemon. */

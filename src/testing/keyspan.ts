@@ -121,8 +121,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /** @internal */
-  async beginTestOf(runner: Runner, name: string): Promise<Keyspan> {
-    const test = await TestScope.begin(this.#home, name, runner);
+  async beginTestOf(runner: Runner, name: string, { isGroup = false } = {}): Promise<Keyspan> {
+    const test = await TestScope.begin(this.#home, { name, isGroup }, runner);
     return new Keyspan(this.#home, this.#found, () => test.end(), test);
   }
 
@@ -138,10 +138,13 @@ export class Keyspan implements AsyncDisposable {
     test.defer(() => callLongRunning(this.#home, 'SnapshotRestore', { id: snapshot.id }));
   }
 
-  /** Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. */
-  async token(): Promise<TestToken> {
+  /**
+   * Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. There a
+   * loaded module has only one login, so `ownModule` gives that user a copy of the module.
+   */
+  async token(options: { readonly ownModule?: boolean | undefined } = {}): Promise<TestToken> {
     this.#test?.requireRunning();
-    const { token, remove } = await createToken(this.#home, this.pkcs11);
+    const { token, remove } = await createToken(this.#home, this.pkcs11, options);
     this.#test?.defer(remove);
     return token;
   }
@@ -162,11 +165,15 @@ export class Keyspan implements AsyncDisposable {
    */
   async fault(fault: TestFault): Promise<void> {
     const findId = async (name: string): Promise<string> => (await this.hsm(name).status()).id;
-    const params = await buildFault({ when: 'before', nth: 1, times: 1, ...fault }, findId);
+    const { hsm, rule } = await buildFault({ when: 'before', nth: 1, times: 1, ...fault }, findId);
+    const test = this.#test?.id;
     await this.#test?.claim();
     if (fault.hsm !== undefined) await this.#beforeHsmsChange();
-    await callOperator(this.#home, 'FaultAdd', params);
-    await this.#test?.deferOnce(FAULTS, () => () => callOperator(this.#home, 'FaultClear'));
+    await callOperator(this.#home, 'FaultAdd', { hsm, rule: { ...rule, test } });
+    await this.#test?.deferOnce(
+      FAULTS,
+      () => () => callOperator(this.#home, 'FaultClear', { test }),
+    );
   }
 
   /** Lists the faults. Those of `call` and `action` stay listed, and say how often they `fired`. */

@@ -22,9 +22,9 @@ type Undo = () => Promise<unknown>;
 
 /** One test: what must be undone when it ends, and what was refused while it ran. */
 export class TestScope {
+  readonly id: number;
   readonly #home: Home;
   readonly #runner: Runner;
-  readonly #id: number;
   readonly #began = new Date().toISOString();
   readonly #undo = new Map<unknown, Undo>();
   #claim: Promise<{ othersWait: boolean }> | undefined;
@@ -33,13 +33,17 @@ export class TestScope {
   private constructor(home: Home, runner: Runner, id: number) {
     this.#home = home;
     this.#runner = runner;
-    this.#id = id;
+    this.id = id;
   }
 
   /** Waits while a test of another process has claimed the installation. */
-  static async begin(home: Home, name: string, runner: Runner): Promise<TestScope> {
-    const { pid } = runner;
-    const params = { name: name.slice(0, LIMITS.test_name_max_chars), pid, owner: process.pid };
+  static async begin(
+    home: Home,
+    test: { name: string; isGroup: boolean },
+    runner: Runner,
+  ): Promise<TestScope> {
+    const name = test.name.slice(0, LIMITS.test_name_max_chars);
+    const params = { ...test, name, pid: runner.pid, owner: process.pid };
     const { id } = await awaitTurn<{ id: number }>(
       () => callOperator(home, 'TestBegin', params),
       runner,
@@ -51,7 +55,7 @@ export class TestScope {
   async claim(): Promise<{ othersWait: boolean }> {
     this.requireRunning();
     return await (this.#claim ??= awaitTurn<{ othersWait: boolean }>(
-      () => callOperator(this.#home, 'TestClaim', { id: this.#id }),
+      () => callOperator(this.#home, 'TestClaim', { id: this.id }),
       this.#runner,
     ));
   }
@@ -72,17 +76,17 @@ export class TestScope {
   }
 
   async addAccount(account: string): Promise<void> {
-    await callOperator(this.#home, 'TestAccount', { id: this.#id, account });
+    await callOperator(this.#home, 'TestAccount', { id: this.id, account });
   }
 
   /** The requests and calls that have failed since the test began, with reasons; or nothing. */
   async describeRefusals(): Promise<string> {
     const [{ records, omitted, otherPids }, { calls }] = await Promise.all([
-      callOperator(this.#home, 'TestRefusals', { id: this.#id }),
+      callOperator(this.#home, 'TestRefusals', { id: this.id }),
       callOperator(this.#home, 'Pkcs11Refusals'),
     ]);
-    const requests = records.map((record) => [
-      formatAuditLine(record),
+    const requests = records.map(({ record, isShared }) => [
+      formatAuditLine(record) + (isShared ? ' (may be from another worker)' : ''),
       ...explainEntry(JSON.parse(record) as DeniedEntry),
     ]);
     const own = calls
@@ -99,7 +103,7 @@ export class TestScope {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     const errors: unknown[] = [];
-    const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.#id });
+    const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.id });
     // a fault, or an HSM that is down, would make the other steps fail
     const steps = [...this.#undo].reverse().sort(([a], [b]) => rank(a) - rank(b));
     for (const undo of [...steps.map(([, step]) => step), finish]) {

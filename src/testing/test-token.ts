@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { CliSession } from '../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';
+import { provideHomeModule } from '../installation/native/home-module.js';
 import { callOperator } from '../installation/operator-client.js';
 
 /** What a PKCS #11 application needs. */
@@ -21,6 +24,7 @@ export interface TestToken {
 export async function createToken(
   home: Home,
   standard: TestToken,
+  { ownModule }: { readonly ownModule?: boolean | undefined },
 ): Promise<{ readonly token: TestToken; readonly remove: () => Promise<unknown> }> {
   const [name, pin] = [`test_${randomBytes(6).toString('hex')}`, randomBytes(8).toString('hex')];
   if ((await callOperator(home, 'Status')).tokens) {
@@ -36,12 +40,16 @@ export async function createToken(
   }
   const user = { username: name, role: 'crypto-user' } as const;
   await asAdmin(home, (admin) => admin.act('UserCreate', { ...user, password: pin }));
+  // a home that cannot have a module of its own names the shared one
+  const canCopy = ownModule && dirname(standard.module) === home.public;
+  const module = canCopy ? await provideHomeModule(home, name) : standard.module;
   const remove = (): Promise<unknown> =>
     asAdmin(home, async (admin) => {
+      if (canCopy) rmSync(module, { force: true });
       const { users } = await callOperator(home, 'UserList', {});
       if (users.some(({ username }) => username === name)) await admin.act('UserDelete', user);
     });
-  return { token: { ...standard, pin: `${name}:${pin}` }, remove };
+  return { token: { ...standard, module, pin: `${name}:${pin}` }, remove };
 }
 
 async function asAdmin<T>(home: Home, work: (admin: CliSession) => Promise<T>): Promise<T> {

@@ -81,7 +81,8 @@ export interface ApplicationFaults {
   /** @throws KeyspanError KeyspanUsage, LimitExceededException */
   add(rule: ApplicationRule): Promise<number>;
   list(): ApplicationFault[];
-  clear(): void;
+  /** Removes the faults of one test, or else all. */
+  clear(test?: number): void;
 }
 
 /** Its code is in the terms of the caller's interface, and need not be one of `ERRORS`. */

@@ -20,7 +20,13 @@ export interface FaultRule<Action = FaultAction> {
   /** how many times it triggers */
   readonly times: number;
   readonly action: Action;
+  /** the running test whose end removes it */
+  readonly test?: number | undefined;
 }
+
+/** Whether a rule stays when one test's rules are cleared. Without a test, none stays. */
+export const outlives = ({ test }: FaultRule<unknown>, ended: number | undefined): boolean =>
+  ended !== undefined && test !== ended;
 
 interface Armed<Action> {
   readonly id: number;
@@ -74,9 +80,10 @@ export class FaultRules<Action = FaultAction> {
     return this.#armed.some(({ rule }) => test(rule));
   }
 
-  clear(): void {
-    this.#armed = [];
-    this.#spent = [];
+  /** Removes the rules of one test, or else all. */
+  clear(test?: number): void {
+    this.#armed = this.#armed.filter(({ rule }) => outlives(rule, test));
+    this.#spent = this.#spent.filter(({ rule }) => outlives(rule, test));
   }
 
   /** Returns the fault for this operation, if any, and removes the rule once it is used up. */

@@ -86,8 +86,8 @@ export class CallFaults implements ApplicationFaults {
     return this.#rules.listAll().map((fault) => ({ ...fault, hsm: APPLICATION }));
   }
 
-  clear(): void {
-    this.#rules.clear();
+  clear(test?: number): void {
+    this.#rules.clear(test);
   }
 
   /** Not async, because a call without a fault must keep its place among the others. */

@@ -105,9 +105,9 @@ export function faultHandlers(
       const lists = await Promise.all(injectors().map((injector) => injector.list()));
       return { faults: [...own, ...lists.flat()] };
     },
-    FaultClear: async () => {
-      requireFaults(application).clear();
-      await Promise.all(injectors().map((injector) => injector.clear()));
+    FaultClear: async ({ test }) => {
+      requireFaults(application).clear(test);
+      await Promise.all(injectors().map((injector) => injector.clear(test)));
       return {};
     },
   };

@@ -21,7 +21,7 @@ const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
 /** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
-const CLIENT = /^(libkeyspan_home\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
+const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;

@@ -11,11 +11,12 @@ import { applicationSocket } from './client-module.js';
  * Returns the path of a module that leads to this installation, whatever the variables say: the
  * module recognizes this name (`connection/home.c`). It is a copy, because a process loads each
  * file only once, and may use two installations.
+ * @param user names a further copy, which has a login of its own
  * @throws KeyspanError KeyspanConfig if this machine has no module
  */
-export async function provideHomeModule(home: Home): Promise<string> {
+export async function provideHomeModule(home: Home, user?: string): Promise<string> {
   const content = readFileSync(await provideArtifact('module'));
-  const path = join(home.public, 'libkeyspan_home.so');
+  const path = join(home.public, `libkeyspan_home${user ? `_${user}` : ''}.so`);
   if (tryOr(() => readFileSync(path).equals(content), false)) return path;
   replaceFile(path, content);
   leaveToOwner(path);

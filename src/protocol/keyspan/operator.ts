@@ -270,7 +270,8 @@ export const OPERATOR_ACTIONS = {
   HsmWipe: hsm,
   FaultAdd: object({ cluster, hsm: text({ max: 64 }), rule: anything }),
   FaultList: empty,
-  FaultClear: empty,
+  /** `test`: only the faults of this test */
+  FaultClear: object({ test: optional(int({ min: 1 })) }),
   ...DRILL_ACTIONS,
   ...TEST_ACTIONS,
   ...MACHINE_ACTIONS,

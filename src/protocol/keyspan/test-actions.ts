@@ -1,13 +1,21 @@
 // What `keyspan/testing` and the kits tell the daemon about the tests that are running.
 import { LIMITS } from '../../core/limits.js';
-import { int, object, text } from '../schema.js';
+import { flag, int, object, text } from '../schema.js';
 
 const id = int({ min: 1 });
 const pid = int({ min: 0 });
 
 export const TEST_ACTIONS = {
-  /** `pid` is the process that runs the test, and `owner` the one that will end it */
-  TestBegin: object({ name: text({ min: 0, max: LIMITS.test_name_max_chars }), pid, owner: pid }),
+  /**
+   * `pid` is the process that runs the test, and `owner` the one that will end it. A group, such as
+   * a class of tests, counts as running only once it has asked for a claim
+   */
+  TestBegin: object({
+    name: text({ min: 0, max: LIMITS.test_name_max_chars }),
+    pid,
+    owner: pid,
+    isGroup: flag,
+  }),
   /** asks to be the only process whose tests run, until this test ends */
   TestClaim: object({ id }),
   /** what this account is refused concerns no other test */
@@ -22,14 +30,21 @@ export interface Waiting {
   readonly waitsFor: string;
 }
 
+export interface Refusal {
+  /** the audit record, as JSON */
+  readonly record: string;
+  /** whether a test of another process may have sent the request */
+  readonly isShared: boolean;
+}
+
 export interface TestResults {
   TestBegin: Waiting | { readonly id: number };
   /** `othersWait`: tests of other processes are half done, and wait for their own claims */
   TestClaim: Waiting | { readonly othersWait: boolean };
   TestAccount: Record<string, never>;
   TestRefusals: {
-    /** the audit records of the last requests that failed, as JSON */
-    readonly records: readonly string[];
+    /** the last requests that failed */
+    readonly records: readonly Refusal[];
     /** how many failed before those */
     readonly omitted: number;
     /** the other processes that have run tests in the meantime */

@@ -8,6 +8,7 @@ import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { FLAGS } from '../../settings/flags.js';
 import { callLongRunning, findStatus } from '../../installation/operator-client.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
+import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { createTokens } from '../../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../../installation/softhsm/token-option.js';
@@ -39,8 +40,8 @@ export async function openInstallation(given: KitOptions): Promise<KitInstallati
   }
   const start = (): Promise<Keyspan> => startKeyspan(options);
   if (separate || share === undefined) return { keyspan: await start(), isJoined: false };
-  const keyspan = await shareInstallation(JSON.stringify([share, options]), start);
-  return { keyspan, isJoined: false };
+  const run = JSON.stringify([share, options, findProjectFile()]);
+  return { keyspan: await shareInstallation(run, start), isJoined: false };
 }
 
 /** Adds the seed and the tokens, and warns of options that it is too late for. */

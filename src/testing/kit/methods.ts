@@ -40,6 +40,7 @@ const FAULT = {
   drop: optional(flag),
   crash: optional(flag),
 };
+const TEST = object({ name: text({ min: 0, max: 1 << 20 }), group: optional(flag) });
 
 type Method = (keyspan: Keyspan, params: unknown) => Promise<object | void>;
 
@@ -53,7 +54,9 @@ const toTime = (date: Date): object => ({ time: date.getTime() });
 
 /** The methods that act on the installation, or on one test if the request names it. */
 const METHODS: Readonly<Record<string, Method>> = {
-  token: method(none, (keyspan) => keyspan.token()),
+  token: method(object({ ownModule: optional(flag) }), (keyspan, options) =>
+    keyspan.token(options),
+  ),
   seed: method(object({ seed: anything }), (keyspan, { seed }) => keyspan.seed(seed ?? {})),
   snapshot: method(none, async (keyspan) => ({ snapshot: (await keyspan.snapshot()).id })),
   restore: method(object({ snapshot: name }), (keyspan, { snapshot: id }) =>
@@ -92,6 +95,9 @@ const METHODS: Readonly<Record<string, Method>> = {
   refusals: method(none, async (keyspan) => ({ text: await keyspan.refusals() })),
 };
 
+const DAEMON_ENDED =
+  "Keyspan's daemon has ended during the tests. It may have been killed, or run out of memory.";
+
 const target = open({ test: optional(int({ min: 1 })) });
 
 /** One kit's installation, and its tests that have begun. */
@@ -129,6 +135,9 @@ export class KitMethods {
       if (!keyspan) throw new KeyspanError('KeyspanUsage', 'The test has ended.');
       return await methods[wanted]?.(keyspan, params);
     } catch (error) {
+      if (isKeyspanError(error, 'KeyspanNotRunning')) {
+        throw new KeyspanError('KeyspanNotRunning', DAEMON_ENDED, { cause: error });
+      }
       if (!(error instanceof SchemaError)) throw error;
       throw new KeyspanError('KeyspanUsage', line`${wanted}: ${error.message}`);
     }
@@ -147,8 +156,8 @@ export class KitMethods {
 
   #ownMethods(): Record<string, Method> {
     return {
-      begin: method(object({ name: text({ min: 0, max: 1 << 20 }) }), async (keyspan, test) => {
-        const begun = await keyspan.beginTestOf(this.#runner, test.name);
+      begin: method(TEST, async (keyspan, test) => {
+        const begun = await keyspan.beginTestOf(this.#runner, test.name, { isGroup: test.group });
         this.#lastTest += 1;
         this.#tests.set(this.#lastTest, begun);
         return { test: this.#lastTest };

@@ -32,7 +32,12 @@ export async function serveKit(given: KitOptions & { readonly protocol: string }
   }
   send({ id: 0, result: { protocol: PROTOCOL, version: readVersion(), ...methods.describe() } });
   for await (const text of lines) {
-    const { id = null, method, params = {} } = parseRequest(text);
+    const request = parseRequest(text);
+    if (typeof request === 'string') {
+      send({ id: null, ...describeError(new KeyspanError('KeyspanUsage', request)) });
+      continue;
+    }
+    const { id = null, method, params = {} } = request;
     const work = method === 'close' ? methods.close() : methods.call(method, params);
     send({ id, ...(await work.then((result) => ({ result: result ?? {} }), describeError)) });
     if (method === 'close') break;
@@ -50,9 +55,15 @@ function checkProtocol(protocol: string): void {
   throw new KeyspanError('KeyspanUsage', message);
 }
 
-function parseRequest(text: string): { id?: unknown; method?: unknown; params?: unknown } {
-  if (text.length > LIMITS.params_file_max_bytes) return {};
-  return tryOr(() => JSON.parse(text) as object | null, null) ?? {};
+/** @returns the request, or why it cannot be read */
+function parseRequest(text: string): { id?: unknown; method?: unknown; params?: unknown } | string {
+  const limit = LIMITS.params_file_max_bytes;
+  if (text.length > limit) return `The request is longer than ${limit} characters.`;
+  // this also turns a string or null into an object without a method
+  return tryOr<object | string>(
+    () => ({ ...JSON.parse(text) }) as object,
+    'The request is not valid JSON.',
+  );
 }
 
 /** Closes the input when the runner is gone, even if a process that it forked keeps the pipe. */

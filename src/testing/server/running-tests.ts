@@ -3,15 +3,16 @@ import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { hasEnded, identify, type ProcessIdentity } from '../../core/system/process-identity.js';
 import type { OperatorHandlers } from '../../operator/server.js';
-import type { TestResults } from '../../protocol/keyspan/test-actions.js';
+import type { Refusal, TestResults } from '../../protocol/keyspan/test-actions.js';
 
 interface RunningTest {
   readonly name: string;
   readonly pid: number;
   readonly owner: ProcessIdentity;
+  readonly isGroup: boolean;
   claim?: 'waiting' | 'granted';
   readonly accounts: Set<string>;
-  readonly records: string[];
+  readonly records: Refusal[];
   omitted: number;
   readonly otherPids: Set<number>;
 }
@@ -42,10 +43,11 @@ export class RunningTests {
       tryOr(() => JSON.parse(record) as Caller, undefined)?.userIdentity?.accountId ?? '';
     const running = this.#all().filter(({ claim }) => claim !== 'waiting');
     const owner = running.find(({ accounts }) => accounts.has(account));
+    const isShared = !owner && running.some(({ pid }) => pid !== running[0]?.pid);
     for (const test of running) {
       // a subtest may use its parent's account
       if (owner && owner.pid !== test.pid) continue;
-      if (test.records.push(record) <= LIMITS.test_refusals_max) continue;
+      if (test.records.push({ record, isShared }) <= LIMITS.test_refusals_max) continue;
       test.records.shift();
       test.omitted += 1;
     }
@@ -71,18 +73,23 @@ export class RunningTests {
     };
   }
 
-  #begin(params: { name: string; pid: number; owner: number }): TestResults['TestBegin'] {
-    const { name, pid } = params;
+  #begin(params: {
+    name: string;
+    pid: number;
+    owner: number;
+    isGroup: boolean;
+  }): TestResults['TestBegin'] {
+    const { pid } = params;
     const others = this.#listOthers(pid);
     const claimant = others.find(({ claim }) => claim !== undefined);
-    if (claimant && others.length === this.#tests.size) return { waitsFor: claimant.name };
+    if (claimant && others.length === this.#all().length) return { waitsFor: claimant.name };
     if (this.#tests.size >= LIMITS.tests_running_max) {
       throw new KeyspanError('KeyspanRefused', 'Too many tests have begun and not ended.');
     }
     for (const other of others) other.otherPids.add(pid);
     const otherPids = new Set(others.map((other) => other.pid));
     const owner = identify(params.owner);
-    const test = { name, pid, owner, accounts: new Set<string>(), records: [], omitted: 0 };
+    const test = { ...params, owner, accounts: new Set<string>(), records: [], omitted: 0 };
     this.#lastId += 1;
     this.#tests.set(this.#lastId, { ...test, otherPids });
     return { id: this.#lastId };
@@ -109,7 +116,7 @@ export class RunningTests {
   }
 
   #all(): RunningTest[] {
-    return [...this.#tests.values()];
+    return [...this.#tests.values()].filter(({ isGroup, claim }) => !isGroup || claim);
   }
 
   #require(id: number): RunningTest {

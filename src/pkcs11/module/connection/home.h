@@ -2,7 +2,7 @@
 #ifndef HOME_H
 #define HOME_H
 
-/* Returns HOME if this library is HOME/public/libkeyspan_home.so, and otherwise NULL. */
+/* Returns HOME if this library is HOME/public/libkeyspan_home*, and otherwise NULL. */
 const char *own_home(void);
 
 #endif

@@ -1,0 +1,51 @@
+import { KMS } from '@aws-sdk/client-kms';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startKeyspan, type Keyspan } from '../../src/testing/testing.js';
+
+let keyspan: Keyspan;
+beforeAll(async () => {
+  keyspan = await startKeyspan({ hsms: 1 });
+});
+afterAll(() => keyspan.stop());
+
+/** Its tests give up at once where they would have to wait. */
+const OTHER_WORKER = { pid: 1, gone: AbortSignal.abort() };
+
+test('the end of a test clears only its own faults', async () => {
+  const addFaults = async (owner: Keyspan, nth: number): Promise<void> => {
+    await owner.fault({ action: 'kms:Sign', nth, drop: true });
+    for (const hsm of ['a', 'next'])
+      await owner.fault({ hsm, operation: 'encrypt', nth, drop: true });
+    await owner.fault({ hsm: 'daemon', operation: 'backup.begun', nth, drop: true });
+  };
+  const listFaults = async (): Promise<number[]> => (await keyspan.faults()).map(({ nth }) => nth);
+  await using parent = await keyspan.beginTest('parent');
+  await addFaults(parent, 1);
+  const child = await keyspan.beginTest('child');
+  await addFaults(child, 2);
+  await child.stop();
+  expect(await listFaults()).toEqual([1, 1, 1, 1]);
+  await parent.stop();
+  expect(await listFaults()).toEqual([]);
+});
+
+test("a refusal is marked if it may be another worker's", async () => {
+  await using own = await keyspan.beginTest('own');
+  const refuse = (KeyId: string, aws = own.aws): Promise<unknown> =>
+    new KMS(aws).describeKey({ KeyId }).catch(() => undefined);
+  await refuse('alias/alone');
+  await using _ = await keyspan.beginTestOf(OTHER_WORKER, 'other');
+  await refuse('alias/in-own-account', (await own.account()).aws);
+  await refuse('alias/in-shared-account');
+  const entries = (await own.refusals()).split(/\n {2}(?! )/).slice(1);
+  expect(entries.map((entry) => entry.includes('another worker'))).toEqual([false, false, true]);
+});
+
+test('a group of tests keeps other workers waiting only when it has disturbed them', async () => {
+  await using group = await keyspan.beginTestOf({ pid: process.pid }, 'group', { isGroup: true });
+  const other = await keyspan.beginTestOf(OTHER_WORKER, 'other');
+  await other.clock.advance('1d');
+  await other.stop();
+  await group.clock.advance('1d');
+  await expect(keyspan.beginTestOf(OTHER_WORKER, 'other')).rejects.toThrow('waiting for group');
+});
