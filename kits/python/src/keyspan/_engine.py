@@ -84,8 +84,8 @@ class Engine:
                 notes += line
                 continue
             reply = json.loads(line)
-            # the reply to an interrupted call comes late
-            if reply["id"] != self._id:
+            # the reply to an interrupted call comes late, and that to an unreadable one has no id
+            if reply["id"] not in (self._id, None):
                 continue
             sys.stderr.write(notes)
             if "error" in reply:

@@ -66,12 +66,15 @@ class Account:
     @contextlib.contextmanager
     def environment(self) -> Iterator[None]:
         """Sets `os.environ`, so that the clients which your code creates use this account."""
-        before = {name: os.environ.get(name) for name in [*self._unset, *self.env]}
-        _set_variables({**dict.fromkeys(self._unset), **self.env})
+        wanted = {**dict.fromkeys(self._unset), **self.env}
+        before = {name: os.environ.get(name) for name in wanted}
+        _set_variables(wanted)
         try:
             yield
         finally:
-            _set_variables(before)
+            # a fixture that outlives this may have set values of its own
+            unchanged = [name for name in wanted if os.environ.get(name) == wanted[name]]
+            _set_variables({name: before[name] for name in unchanged})
 
 
 def _set_variables(variables: Mapping[str, str | None]) -> None:
@@ -129,6 +132,8 @@ class Clock:
         """Moves it by a duration such as "30d", and processes all that has become due."""
         if isinstance(by, timedelta):
             return self._time("advance", by=by // timedelta(milliseconds=1))
+        if not isinstance(by, str):
+            raise TypeError(f'advance takes a timedelta or a duration such as "30d", not {by!r}')
         return self._time("advance", by=by)
 
     def set(self, time: datetime) -> datetime:

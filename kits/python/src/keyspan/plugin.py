@@ -11,7 +11,88 @@ import pytest
 
 from keyspan import Account, Keyspan, KeyspanError, start
 
-_RUNNING = pytest.StashKey[Keyspan]()
+
+class _Run:
+    """Begins a test before its first fixture of any scope, and ends it after its last."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._started: Keyspan | KeyspanError | None = None
+        self._ending = contextlib.ExitStack()
+        self._name = self._refused = ""
+        self.test: Keyspan | None = None
+
+    def start(self) -> Keyspan:
+        if self._started is None:
+            config = self._config
+            given = [config.getini("keyspan_options"), config.getoption("keyspan_options")]
+            options = shlex.split(" ".join(given))
+            if worker := getattr(config, "workerinput", None):
+                options += ["--share", worker["testrunuid"]]
+            try:
+                self._started = start(*options)
+            except KeyspanError as error:
+                self._started = error
+        if isinstance(self._started, KeyspanError):
+            pytest.fail(f"Keyspan did not start: {self._started}", pytrace=False)
+        return self._started
+
+    def begin(self, installation: Keyspan) -> Keyspan:
+        self._refused = self._list_refusals()
+        try:
+            self._ending.close()
+        finally:
+            self._ending.enter_context(installation.root.environment())
+        self.test = self._ending.enter_context(installation.begin_test(self._name))
+        self._ending.callback(setattr, self, "test", None)
+        return self.test
+
+    def _list_refusals(self) -> str:
+        # the test's own failure matters more than one of Keyspan
+        with contextlib.suppress(KeyspanError):
+            if self.test:
+                return f"{self._refused}\n{self.test.refusals()}".strip()
+        return self._refused
+
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        self._name, self._refused = item.nodeid, ""
+        if "keyspan_session" in getattr(item, "fixturenames", ()):
+            self.begin(self.start())
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Iterator[None]:
+        yield
+        if self.test and request.scope != "function":
+            # its teardown follows some later test, and needs Keyspan without that test's faults
+            request.addfinalizer(lambda: self.begin(self.start()))
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_teardown(self) -> None:
+        self._ending.close()
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self) -> Generator[None, Any, None]:
+        report = (yield).get_result()
+        if report.failed and (refusals := self._list_refusals()):
+            report.sections.append(("Keyspan", refusals))
+            # JUnit reports and --show-capture=no leave out the report's sections
+            if hasattr(report.longrepr, "addsection"):
+                report.longrepr.addsection(*report.sections.pop())
+        if report.when == "teardown":
+            # an error in a fixture's teardown skips the hook above
+            with contextlib.suppress(KeyspanError):
+                self._ending.close()
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_sessionfinish(self) -> None:
+        with contextlib.suppress(KeyspanError):
+            self._ending.close()
+        if isinstance(self._started, Keyspan):
+            with contextlib.suppress(KeyspanError):
+                self._started.close()
+
+
+_RUN = pytest.StashKey[_Run]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -20,28 +101,27 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--keyspan-options", default="", metavar="OPTIONS", help=f"further {about}")
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.stash[_RUN] = _Run(config)
+    config.pluginmanager.register(config.stash[_RUN])
+
+
 @pytest.fixture(scope="session")
-def keyspan_session(pytestconfig: pytest.Config) -> Iterator[Keyspan]:
+def keyspan_session(pytestconfig: pytest.Config) -> Keyspan:
     """The installation, for fixtures that outlive a test. Nothing done with it is undone."""
-    given = [pytestconfig.getini("keyspan_options"), pytestconfig.getoption("keyspan_options")]
-    options = shlex.split(" ".join(given))
-    if worker := getattr(pytestconfig, "workerinput", None):
-        options += ["--share", worker["testrunuid"]]
-    try:
-        installation = start(*options)
-    except KeyspanError as error:
-        raise pytest.fail.Exception(f"Keyspan did not start: {error}", pytrace=False) from None
-    with installation:
-        yield installation
+    return pytestconfig.stash[_RUN].start()
 
 
 @pytest.fixture
-def keyspan(keyspan_session: Keyspan, request: pytest.FixtureRequest) -> Iterator[Keyspan]:
+def keyspan(keyspan_session: Keyspan, pytestconfig: pytest.Config) -> Iterator[Keyspan]:
     """The installation, which os.environ names too. Kills, faults and time end with the test."""
-    with keyspan_session.begin_test(request.node.nodeid) as test, test.root.environment():
-        request.node.stash[_RUNNING] = test
+    run = pytestconfig.stash[_RUN]
+    # the test has not begun if it has used getfixturevalue, or a keyspan_session of its own
+    test = run.test if run.test and run.test.home == keyspan_session.home else None
+    test = test or run.begin(keyspan_session)
+    # an earlier fixture may have set dummy credentials
+    with test.root.environment():
         yield test
-        del request.node.stash[_RUNNING]
 
 
 @pytest.fixture
@@ -50,16 +130,3 @@ def keyspan_account(keyspan: Keyspan) -> Iterator[Account]:
     account = keyspan.account()
     with account.environment():
         yield account
-
-
-@pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    report = (yield).get_result()
-    if report.failed and _RUNNING in item.stash:
-        # the test's own failure matters more than one of Keyspan
-        with contextlib.suppress(KeyspanError):
-            if refusals := item.stash[_RUNNING].refusals():
-                report.sections.append(("Keyspan", refusals))
-                # JUnit reports and --show-capture=no leave out the report's sections
-                if hasattr(report.longrepr, "addsection"):
-                    report.longrepr.addsection(*report.sections.pop())
