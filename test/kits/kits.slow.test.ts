@@ -1,6 +1,14 @@
 // Installs each built kit outside the checkout, as docs/kits.md says, and runs the scenarios.
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -45,6 +53,9 @@ beforeAll(async () => {
   execFileSync('tar', ['-xzf', kits.archive, '-C', join(top, 'archive'), '--strip-components=1']);
 }, PACK_TIMEOUT_MS);
 afterAll(() => rmSync(top, { recursive: true, force: true }));
+
+const outputOfFailure = (...command: Parameters<typeof outputIn>): Promise<string> =>
+  outputIn(...command).catch(String);
 
 function runScenarios(runner: Runner): void {
   for (const [title, scenario] of Object.entries(SCENARIOS))
@@ -100,6 +111,22 @@ describe('the Python kit', () => {
     expect(await outputIn(folder, [bin('keyspan'), 'version'], { PATH })).toContain('archive');
   });
 
+  test('serves and reports on fixtures of every scope', MANY_STEPS, async () => {
+    const AWS_CONFIG_FILE = join(folder, 'aws-config');
+    write(AWS_CONFIG_FILE, '[default]\nignore_configured_endpoint_urls = true\n');
+    const pytest = [
+      bin('python'),
+      '-m',
+      'pytest',
+      '--keyspan-options=--hsms=1',
+      'test_fixtures.py',
+    ];
+    const output = await outputOfFailure(folder, pytest, { PATH, AWS_CONFIG_FILE });
+    expect(output).toContain('1 failed, 5 passed, 2 errors');
+    const reported = [...output.matchAll(/refused during this test:\n.*\n.*alias\/(\w+)/g)];
+    expect(reported.map(([, phase]) => phase)).toEqual(['setup', 'teardown', 'call']);
+  });
+
   test('satisfies ruff and mypy', MANY_STEPS, async () => {
     const source = packageFile('kits/python');
     const run = (tool: string, ...words: string[]): Promise<string> =>
@@ -152,6 +179,7 @@ describe('the Go kit', () => {
 describe('the Java kit', () => {
   let folder: string;
   let mvn: string[];
+  let repository: string;
   const CLASSES = {
     Token: '--hsms 2 --token app:1234',
     First: '--hsms 2',
@@ -170,13 +198,15 @@ describe('the Java kit', () => {
       .replace(/(?<=compiler-plugin.*<\/version>)/, `<configuration>${lint}</configuration>`);
     write(join(folder, 'pom.xml'), `<project>${head}<version>1</version>${lines}</project>`);
     write(join(folder, 'src/test/java/FailoverTest.java'), readExample('java'));
+    const again = readExample('java').replace('FailoverTest', 'AgainTest');
+    write(join(folder, 'src/test/java/AgainTest.java'), again);
     for (const [name, options] of Object.entries(CLASSES)) {
       const words = JSON.stringify(options.split(' ').filter(Boolean)).slice(1, -1);
       const source = `@keyspan.junit.KeyspanTest({${words}}) class ${name} extends Puppet {}`;
       write(join(folder, `src/test/java/${name}.java`), source);
     }
     // Maven would prefer its copy of an earlier build with the same version
-    const repository = installOnce('maven-for-kits', () => undefined);
+    repository = installOnce('maven-for-kits', () => undefined);
     rmSync(join(repository, 'keyspan'), { recursive: true, force: true });
     mvn = ['mvn', '--batch-mode', `-Dmaven.repo.local=${repository}`, `-DargLine=${MAVEN_OPTS}`];
     await outputIn(folder, [...mvn, 'test-compile'], { MAVEN_OPTS });
@@ -191,8 +221,22 @@ describe('the Java kit', () => {
     };
   });
 
-  test("passes the manual's test, with the JCE provider", MANY_STEPS, async () => {
-    const output = await outputIn(folder, [...mvn, 'surefire:test'], { PATH, MAVEN_OPTS });
-    expect(output).toContain('Tests run: 1, Failures: 0, Errors: 0');
+  test("passes the manual's test twice, and repairs the unpacked archive", MANY_STEPS, async () => {
+    const run = (): Promise<string> =>
+      outputIn(folder, [...mvn, 'surefire:test'], { PATH, MAVEN_OPTS });
+    expect(await run()).toContain('Tests run: 2, Failures: 0, Errors: 0');
+    const files = readdirSync(join(repository, 'keyspan'), { recursive: true, encoding: 'utf8' });
+    const command = files.find((file) => file.endsWith('/keyspan.cjs')) ?? expect.unreachable();
+    write(join(repository, 'keyspan', command), '');
+    expect(await run()).toContain('Tests run: 2, Failures: 0, Errors: 0');
+  });
+
+  test('keeps the classes of one JVM apart', MANY_STEPS, async () => {
+    const command = [...mvn, 'surefire:test', '-Dtest=Class?', '-Dsurefire.runOrder=alphabetical'];
+    const output = await outputOfFailure(folder, command, { PATH, MAVEN_OPTS });
+    expect(output).toContain('Tests run: 10, Failures: 0, Errors: 3');
+    expect(output).toContain('cannot run while one with [--hsms, 1] does');
+    expect(output).toContain('not of a constructor');
+    expect(output).toMatch(/refused during this test:\n.*C_Login/);
   });
 });

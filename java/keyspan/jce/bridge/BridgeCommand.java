@@ -14,6 +14,7 @@ public final class BridgeCommand {
   private static final String PREFIX_PROPERTY = "keyspan.cloudhsm.prefix";
   private static final String PREFIX_VARIABLE = "KEYSPAN_CLOUDHSM_PREFIX";
   private static final String DEFAULT_PREFIX = "/opt/cloudhsm";
+  private static final String TOOL = "jce-bridge";
 
   private BridgeCommand() {}
 
@@ -28,12 +29,22 @@ public final class BridgeCommand {
     return with("--config-json", json);
   }
 
+  /** Whether the client that a command names has been removed, as a test kit's is. */
+  static boolean isStale(List<String> command) {
+    return !new File(command.get(command.indexOf(TOOL) - 1)).exists();
+  }
+
+  /** Returns the same command for the client that is installed now. */
+  static List<String> renew(List<String> command) throws ProviderInitializationException {
+    return with(command.subList(command.indexOf(TOOL) + 1, command.size()).toArray(new String[0]));
+  }
+
   private static List<String> with(String... options) throws ProviderInitializationException {
     File file = new File(findPrefix(), "libexec/keyspan-bridge.args");
     try {
       List<String> command = new ArrayList<>(Files.readAllLines(file.toPath()));
       requireInstalled(command, file);
-      command.add("jce-bridge");
+      command.add(TOOL);
       Collections.addAll(command, options);
       return command;
     } catch (IOException | InvalidPathException e) {

@@ -2,6 +2,7 @@ package keyspan.jce.bridge;
 
 import com.amazonaws.cloudhsm.jce.jni.exception.AccountAlreadyLoggedInException;
 import com.amazonaws.cloudhsm.jce.jni.exception.InternalException;
+import com.amazonaws.cloudhsm.jce.jni.exception.ProviderInitializationException;
 import java.io.IOException;
 import java.util.Arrays;
 import java.util.List;
@@ -23,13 +24,13 @@ public final class Token {
   private static final Map<String, Token> OPEN = new ConcurrentHashMap<>();
 
   private final String name;
-  private final List<String> command;
   private final Map<Long, Long> movedKeys = new ConcurrentHashMap<>();
 
   /** Set while it is logged in. */
   private volatile Connection ready;
 
   // these are guarded by this object
+  private List<String> command;
   private Connection connection;
   private byte[] pin;
   private boolean isImplicit;
@@ -52,6 +53,25 @@ public final class Token {
     } catch (IOException e) {
       OPEN.remove(name);
       throw e;
+    }
+  }
+
+  /**
+   * The JUnit kit calls this, by its name, when it has left an installation. Applications keep one
+   * provider for the whole JVM, which then connects to the next class's installation.
+   */
+  public static void leaveRemovedClients() {
+    OPEN.values().forEach(Token::leaveRemovedClient);
+  }
+
+  private synchronized void leaveRemovedClient() {
+    if (connection == null || !BridgeCommand.isStale(command)) {
+      return;
+    }
+    connection.close();
+    if (isImplicit) {
+      pin = null;
+      isImplicit = false;
     }
   }
 
@@ -204,9 +224,12 @@ public final class Token {
     if (connection.isClosed()) {
       takeName(); // a logout has released it
       try {
+        if (BridgeCommand.isStale(command)) {
+          command = BridgeCommand.renew(command);
+        }
         connection = new Connection(command);
         connection.initialize();
-      } catch (IOException | InternalException | CallFailure e) {
+      } catch (IOException | ProviderInitializationException | InternalException | CallFailure e) {
         connection.close();
         throw CallFailure.lost(e);
       }

@@ -11,6 +11,7 @@ const PYTHON = `def test_decrypts_while_an_hsm_is_down(keyspan):
 
 const JAVA = `import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
 import java.security.SecureRandom;
+import java.security.Security;
 import keyspan.junit.Keyspan;
 import keyspan.junit.KeyspanTest;
 import org.junit.jupiter.api.Test;
@@ -19,7 +20,9 @@ import org.junit.jupiter.api.Test;
 class FailoverTest {
   @Test
   void worksWhileAnHsmIsDown(Keyspan keyspan) throws Exception {
-    SecureRandom random = SecureRandom.getInstance("AES-CTR-DRBG", new CloudHsmProvider());
+    // as with AWS's provider, a second instance would be refused
+    if (Security.getProvider("CloudHSM") == null) Security.addProvider(new CloudHsmProvider());
+    SecureRandom random = SecureRandom.getInstance("AES-CTR-DRBG", "CloudHSM");
     keyspan.hsm("a").kill();
     random.nextBytes(new byte[16]);
   }

@@ -78,7 +78,11 @@ class LettersTest {
 
   @Test
   void cloudHsmProviderSurvivesTheLossOfAnyHsm(Keyspan keyspan) throws Exception {
-    CloudHsmProvider hsm = new CloudHsmProvider();
+    // a JVM has one provider, which all tests share
+    if (Security.getProvider(CloudHsmProvider.PROVIDER_NAME) == null) {
+      Security.addProvider(new CloudHsmProvider());
+    }
+    Provider hsm = Security.getProvider(CloudHsmProvider.PROVIDER_NAME);
     KeyPairGenerator generator = KeyPairGenerator.getInstance("RSA", hsm);
     generator.initialize(
         new KeyPairAttributesMapBuilder()

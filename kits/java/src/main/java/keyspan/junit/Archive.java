@@ -1,21 +1,26 @@
 package keyspan.junit;
 
+import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.WRITE;
+
+import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.JarURLConnection;
 import java.net.URI;
 import java.net.URL;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Stream;
 
 /** Keyspan's archive, which the artifact keyspan-runtime contains. */
 final class Archive {
+  private static final String LIST = "unpacked-files";
   private static final String UNPACK =
-      "trap 'rm -rf \"$0.$$\"' EXIT; mkdir -p \"$0.$$/${0##*/}\"; cd \"$0.$$\";"
-          + " tar -xzf - --strip-components 1 -C \"${0##*/}\";"
-          // the move fails if a parallel worker was faster
-          + " mv \"${0##*/}\" .. || [ -d \"$0\" ]";
+      "rm -rf \"$0\"; mkdir \"$0\"; tar -xzf - --strip-components 1 -C \"$0\"";
 
   private Archive() {}
 
@@ -33,27 +38,59 @@ final class Archive {
     }
     Path parent = Path.of(URI.create(jar.getJarFileURL().toString())).getParent();
     String name = "keyspan-%s-%08x".formatted(platform, jar.getJarEntry().getCrc());
-    if (!Files.isWritable(parent) && !Files.exists(parent.resolve(name))) {
+    if (!Files.isWritable(parent) && !isIntact(parent.resolve(name))) {
       parent = Path.of(System.getProperty("user.home"), ".cache", "keyspan");
     }
     Path folder = parent.resolve(name);
-    if (!Files.exists(folder)) {
-      Process tar =
-          new ProcessBuilder("sh", "-ec", UNPACK, folder.toString())
-              .redirectErrorStream(true)
-              .start();
-      try (InputStream archive = resource.openStream();
-          OutputStream input = tar.getOutputStream()) {
-        archive.transferTo(input);
-      } catch (IOException closed) {
-        // tar's own message follows
-      }
-      String output = new String(tar.getInputStream().readAllBytes());
-      if (tar.waitFor() != 0) {
-        throw new IOException("The archive cannot be unpacked into " + folder + ": " + output);
+    if (!isIntact(folder)) {
+      Files.createDirectories(parent);
+      try (FileChannel lock = FileChannel.open(parent.resolve(name + ".lock"), CREATE, WRITE)) {
+        lock.lock();
+        // a parallel worker may have been faster
+        if (!isIntact(folder)) {
+          unpack(resource, folder);
+        }
       }
     }
     return folder.resolve("bin/keyspan").toString();
+  }
+
+  private static void unpack(URL resource, Path folder) throws IOException, InterruptedException {
+    Process tar =
+        new ProcessBuilder("sh", "-ec", UNPACK, folder.toString())
+            .redirectErrorStream(true)
+            .start();
+    try (InputStream archive = resource.openStream();
+        OutputStream input = tar.getOutputStream()) {
+      archive.transferTo(input);
+    } catch (IOException closed) {
+      // tar's own message follows
+    }
+    String output = new String(tar.getInputStream().readAllBytes());
+    if (tar.waitFor() != 0) {
+      throw new IOException("The archive cannot be unpacked into " + folder + ": " + output);
+    }
+    try (Stream<Path> files = Files.walk(folder).filter(Files::isRegularFile)) {
+      List<String> lines =
+          files.map(file -> describe(folder, "" + folder.relativize(file))).toList();
+      Files.move(Files.write(folder.resolve(LIST + ".new"), lines), folder.resolve(LIST));
+    }
+  }
+
+  /** A cleaner or a CI cache may have removed files, or their permission to be executed. */
+  private static boolean isIntact(Path folder) {
+    try {
+      List<String> lines = Files.readAllLines(folder.resolve(LIST));
+      return !lines.isEmpty()
+          && lines.stream().allMatch(line -> line.equals(describe(folder, line.split("\t")[0])));
+    } catch (IOException missing) {
+      return false;
+    }
+  }
+
+  private static String describe(Path folder, String name) {
+    File file = new File(folder.toFile(), name);
+    return name + "\t" + file.length() + "\t" + file.canExecute();
   }
 
   private static String namePlatform() throws IOException {

@@ -57,6 +57,12 @@ public final class Keyspan implements AutoCloseable {
     return new Keyspan(engine, engine.call("begin", Map.of("name", name)).get("test"));
   }
 
+  /** Like {@link #beginTest}, but other workers do not wait for it until it disturbs them. */
+  Keyspan beginGroup(String name) {
+    return new Keyspan(
+        engine, engine.call("begin", Map.of("name", name, "group", true)).get("test"));
+  }
+
   /** Returns the settings for the installation's own account, which has a seed's keys. */
   public Aws aws() {
     return root().aws();
@@ -94,7 +100,8 @@ public final class Keyspan implements AutoCloseable {
 
   /** Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. */
   public Token newToken() {
-    return toToken(call("token", Map.of()));
+    // SunPKCS11 never unloads a module, and skips the login if another user has logged in
+    return toToken(call("token", Map.of("ownModule", true)));
   }
 
   /** Adds what is missing of a seed file. */

@@ -1,25 +1,35 @@
 package keyspan.junit;
 
-import java.util.ArrayList;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.Method;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
+import org.junit.jupiter.api.extension.InvocationInterceptor;
 import org.junit.jupiter.api.extension.ParameterContext;
+import org.junit.jupiter.api.extension.ParameterResolutionException;
 import org.junit.jupiter.api.extension.ParameterResolver;
+import org.junit.jupiter.api.extension.ReflectiveInvocationContext;
+import org.junit.jupiter.api.extension.TestInstanceFactoryContext;
+import org.junit.jupiter.api.extension.TestInstancePreConstructCallback;
 import org.junit.platform.commons.support.AnnotationSupport;
 
 /** The JUnit 5 extension behind {@link KeyspanTest}. */
 public final class KeyspanExtension
-    implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, ParameterResolver {
+    implements TestInstancePreConstructCallback,
+        BeforeAllCallback,
+        BeforeEachCallback,
+        AfterEachCallback,
+        InvocationInterceptor,
+        ParameterResolver {
   private static final Namespace NAMESPACE = Namespace.create(KeyspanExtension.class);
 
-  /** JUnit closes it when the run ends. Older versions know only the first interface. */
-  private record Shared(Keyspan keyspan, Map<String, String> properties)
+  /** What {@code @BeforeAll} gets. JUnit closes it when the class ends. */
+  private record Group(Keyspan keyspan)
       implements ExtensionContext.Store.CloseableResource, AutoCloseable {
     @Override
     public void close() {
@@ -37,31 +47,52 @@ public final class KeyspanExtension
   }
 
   @Override
+  public void preConstructTestInstance(TestInstanceFactoryContext any, ExtensionContext context) {
+    useInstallation(context);
+  }
+
+  @Override
   public void beforeAll(ExtensionContext context) {
-    findShared(context).properties().forEach(System::setProperty);
+    useInstallation(context);
   }
 
   @Override
   public void beforeEach(ExtensionContext context) {
-    beforeAll(context);
-    String name = context.getRequiredTestClass().getName() + "#";
-    name += context.getRequiredTestMethod().getName();
-    context.getStore(NAMESPACE).put(Keyspan.class, findShared(context).keyspan().beginTest(name));
+    context
+        .getStore(NAMESPACE)
+        .put(Keyspan.class, useInstallation(context).beginTest(name(context)));
   }
 
   @Override
   public void afterEach(ExtensionContext context) {
     try (Keyspan test = context.getStore(NAMESPACE).remove(Keyspan.class, Keyspan.class)) {
-      if (test == null) {
-        return;
-      }
-      // the test may have selected another account
-      beforeAll(context);
-      String refusals = context.getExecutionException().isPresent() ? test.refusals() : "";
-      if (!refusals.isEmpty()) {
-        context.getExecutionException().get().addSuppressed(new Refusals(refusals));
+      if (test != null) {
+        // the test may have selected another account
+        useInstallation(context);
+        context.getExecutionException().ifPresent(failure -> addRefusals(failure, test));
       }
     }
+  }
+
+  @Override
+  public <T> T interceptTestClassConstructor(
+      Invocation<T> call, ReflectiveInvocationContext<Constructor<T>> any, ExtensionContext context)
+      throws Throwable {
+    return runAsTest(call, context);
+  }
+
+  @Override
+  public void interceptBeforeAllMethod(
+      Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
+      throws Throwable {
+    runAsTest(call, context);
+  }
+
+  @Override
+  public void interceptAfterAllMethod(
+      Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
+      throws Throwable {
+    runAsTest(call, context);
   }
 
   @Override
@@ -71,11 +102,53 @@ public final class KeyspanExtension
 
   @Override
   public Keyspan resolveParameter(ParameterContext parameter, ExtensionContext context) {
-    Keyspan test = context.getStore(NAMESPACE).get(Keyspan.class, Keyspan.class);
-    return test != null ? test : findShared(context).keyspan();
+    if (parameter.getDeclaringExecutable() instanceof Constructor) {
+      throw new ParameterResolutionException(
+          "Take Keyspan as a parameter of a test or of @BeforeEach, not of a constructor:"
+              + " its kills and faults would not end with the test.");
+    }
+    ExtensionContext.Store store = context.getStore(NAMESPACE);
+    if (store.get(Keyspan.class) instanceof Keyspan test) {
+      return test;
+    }
+    Keyspan installation = useInstallation(context);
+    return store
+        .getOrComputeIfAbsent(
+            context.getUniqueId(),
+            id -> new Group(installation.beginGroup(name(context))),
+            Group.class)
+        .keyspan();
   }
 
-  private static Shared findShared(ExtensionContext context) {
+  /** Keeps other JVMs from disturbing a class's setup, or from undoing it with a restore. */
+  private static <T> T runAsTest(Invocation<T> call, ExtensionContext context) throws Throwable {
+    try (Keyspan test = useInstallation(context).beginTest(name(context))) {
+      try {
+        return call.proceed();
+      } catch (Throwable failure) {
+        addRefusals(failure, test);
+        throw failure;
+      }
+    }
+  }
+
+  private static void addRefusals(Throwable failure, Keyspan test) {
+    try {
+      String refusals = test.refusals();
+      if (!refusals.isEmpty()) {
+        failure.addSuppressed(new Refusals(refusals));
+      }
+    } catch (KeyspanException error) {
+      failure.addSuppressed(error);
+    }
+  }
+
+  private static String name(ExtensionContext context) {
+    String method = context.getTestMethod().map(one -> "#" + one.getName()).orElse("");
+    return context.getRequiredTestClass().getName() + method;
+  }
+
+  private static Keyspan useInstallation(ExtensionContext context) {
     List<String> options =
         Stream.iterate(context, one -> one != null, one -> one.getParent().orElse(null))
             .flatMap(
@@ -85,19 +158,11 @@ public final class KeyspanExtension
             .map(annotation -> List.of(annotation.value()))
             .findFirst()
             .orElse(List.of());
-    ExtensionContext.Store store = context.getRoot().getStore(NAMESPACE);
-    return store.getOrComputeIfAbsent(options, KeyspanExtension::start, Shared.class);
-  }
-
-  private static Shared start(List<String> given) {
-    List<String> options = new ArrayList<>(given);
-    // the forks of one run descend from the JVM of Maven or Gradle
-    Stream.iterate(ProcessHandle.current(), one -> one != null, one -> one.parent().orElse(null))
-        .skip(1)
-        .filter(one -> one.info().command().orElse("").endsWith("/java"))
-        .findFirst()
-        .ifPresent(build -> options.add("--share=" + build.pid()));
-    Keyspan keyspan = Keyspan.start(options.toArray(String[]::new));
-    return new Shared(keyspan, keyspan.systemProperties());
+    CurrentInstallation current =
+        context.getRoot().getStore(NAMESPACE).getOrComputeIfAbsent(CurrentInstallation.class);
+    return context
+        .getStore(NAMESPACE)
+        .getOrComputeIfAbsent(options, current::lease, CurrentInstallation.Lease.class)
+        .use();
   }
 }

@@ -9,7 +9,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /**
  * Runs the tests of a class with Keyspan, which they can take as a parameter of the type {@link
- * Keyspan}. Classes with equal options share an installation.
+ * Keyspan}. Classes with equal options share an installation, and a class with other options
+ * replaces it.
  *
  * <p>Kills, faults and changes to the clock end with the test. They wait for the tests of other
  * JVMs, but not for those of this one: if tests run in parallel threads, mark such a class as

@@ -1,0 +1,76 @@
+package keyspan.junit;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
+
+/**
+ * The installation that the system properties name. It is closed when a class needs other options,
+ * so that no client which has outlived its class keeps using it.
+ */
+final class CurrentInstallation implements CloseableResource, AutoCloseable {
+  private List<String> options;
+  private Keyspan keyspan;
+  private Map<String, String> properties;
+  private int leases;
+
+  /** JUnit closes it when its class ends. Older versions know only the first interface. */
+  final class Lease implements CloseableResource, AutoCloseable {
+    /** Sets the system properties, which a test may have changed. */
+    Keyspan use() {
+      properties.forEach(System::setProperty);
+      return keyspan;
+    }
+
+    @Override
+    public void close() {
+      synchronized (CurrentInstallation.this) {
+        leases--;
+      }
+    }
+  }
+
+  synchronized Lease lease(List<String> wanted) {
+    if (!wanted.equals(options)) {
+      if (leases > 0) {
+        String message =
+            "A class with the options %s cannot run while one with %s does, because they share the"
+                + " system properties. Make it a top-level class, and @Isolated if classes run in"
+                + " parallel.";
+        throw new KeyspanException("KeyspanUsage", message.formatted(wanted, options));
+      }
+      close();
+      keyspan = start(wanted);
+      properties = keyspan.systemProperties();
+      options = wanted;
+    }
+    leases++;
+    return new Lease();
+  }
+
+  @Override
+  public synchronized void close() {
+    options = null;
+    if (keyspan != null) {
+      keyspan.close();
+    }
+    try {
+      Class.forName("keyspan.jce.bridge.Token").getMethod("leaveRemovedClients").invoke(null);
+    } catch (ReflectiveOperationException absent) {
+      // the project does not use the JCE provider
+    }
+  }
+
+  private static Keyspan start(List<String> given) {
+    List<String> words = new ArrayList<>(given);
+    // the forks of one run descend from the JVM of Maven or Gradle
+    Stream.iterate(ProcessHandle.current(), one -> one != null, one -> one.parent().orElse(null))
+        .skip(1)
+        .filter(one -> one.info().command().orElse("").endsWith("/java"))
+        .findFirst()
+        .ifPresent(build -> words.add("--share=" + build.pid()));
+    return Keyspan.start(words.toArray(String[]::new));
+  }
+}
