@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { ServiceError } from '../client/service-error.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
-import { CliSession } from '../cloudhsm-client/cli/session.js';
+import { CliSession, type Credentials } from '../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';
 import { provideHomeModule } from '../installation/native/home-module.js';
 import { callOperator } from '../installation/operator-client.js';
@@ -43,21 +44,50 @@ export async function createToken(
   // a home that cannot have a module of its own names the shared one
   const canCopy = ownModule && dirname(standard.module) === home.public;
   const module = canCopy ? await provideHomeModule(home, name) : standard.module;
-  const remove = (): Promise<unknown> =>
-    asAdmin(home, async (admin) => {
-      if (canCopy) rmSync(module, { force: true });
-      const { users } = await callOperator(home, 'UserList', {});
-      if (users.some(({ username }) => username === name)) await admin.act('UserDelete', user);
-    });
+  const remove = async (): Promise<void> => {
+    if (canCopy) rmSync(module, { force: true });
+    const { users } = await callOperator(home, 'UserList', {});
+    if (!users.some(({ username }) => username === name)) return;
+    await asUser(home, { ...user, password: pin }, deleteOwnKeys).catch(ignoreRefusal);
+    await asAdmin(home, (admin) => admin.act('UserDelete', user)).catch(ignoreRefusal);
+  };
   return { token: { ...standard, module, pin: `${name}:${pin}` }, remove };
+}
+
+/** As in CloudHSM, a user stays if it owns a key that cannot be deleted. No other test uses it. */
+function ignoreRefusal(error: unknown): void {
+  if (!(error instanceof ServiceError)) throw error;
+}
+
+async function deleteOwnKeys(session: CliSession): Promise<void> {
+  const owner = session.login?.username;
+  for (let after: string | undefined, more = true; more;) {
+    const page = await session.act('KeyFind', { after, verbose: true, availabilityCheck: false });
+    for (const key of page.keys) {
+      after = key['key-reference'];
+      const owners = 'key-info' in key ? key['key-info']['key-owners'] : [];
+      if (owners.some(({ username }) => username === owner))
+        await session.act('KeyDelete', { key: after }).catch(ignoreRefusal);
+    }
+    ({ more } = page);
+  }
 }
 
 async function asAdmin<T>(home: Home, work: (admin: CliSession) => Promise<T>): Promise<T> {
   const { admin } = await callOperator(home, 'Credentials');
   if (!admin) throw new KeyspanError('KeyspanRefused', 'A token needs the default cluster.');
+  const { username, password } = admin;
+  return await asUser(home, { username, password, role: 'admin' }, work);
+}
+
+async function asUser<T>(
+  home: Home,
+  user: Credentials,
+  work: (session: CliSession) => Promise<T>,
+): Promise<T> {
   const session = new CliSession(new OperatorTransport(home.root));
   try {
-    await session.logIn({ username: admin.username, password: admin.password, role: 'admin' });
+    await session.logIn(user);
     return await work(session);
   } finally {
     await session.end();

@@ -1,5 +1,7 @@
 import { KMS } from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { findHome } from '../../src/core/system/home.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../src/testing/testing.js';
 
 let keyspan: Keyspan;
@@ -48,4 +50,21 @@ test('a group of tests keeps other workers waiting only when it has disturbed th
   await other.stop();
   await group.clock.advance('1d');
   await expect(keyspan.beginTestOf(OTHER_WORKER, 'other')).rejects.toThrow('waiting for group');
+});
+
+test("a test's crypto user is deleted with its keys, unless one is not destroyable", async () => {
+  const home = findHome(keyspan.home);
+  const isLeft = async (attributes: { destroyable: boolean }): Promise<boolean> => {
+    await using own = await keyspan.beginTest('own');
+    const [username = '', password = ''] = (await own.token()).pin.split(':');
+    const login = { username, password, role: 'crypto-user' } as const;
+    const { session } = await callOperator(home, 'UserLogin', login);
+    const spec = { type: 'aes', length: 32 } as const;
+    await callOperator(home, 'KeyGenerate', { session, spec, key: { label: 'own', attributes } });
+    await own.stop();
+    const { users } = await callOperator(home, 'UserList', {});
+    return users.some((user) => user.username === username);
+  };
+  expect(await isLeft({ destroyable: true })).toBe(false);
+  expect(await isLeft({ destroyable: false })).toBe(true);
 });
