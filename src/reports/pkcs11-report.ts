@@ -74,7 +74,8 @@ export async function reportOnCalls(
   const hasFailed = isRedirecting && ended.code !== 0;
   const problems = hasFailed ? findDirectoryProblems(seen) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
-  if (expectsCalls && seen?.total === 0 && problems.length === 0) {
+  const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
+  if (expectsCalls && seen?.total === 0 && problems.length === 0 && !isInterrupted) {
     note(
       hasFailed ? explainEarlyFailure() : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
     );

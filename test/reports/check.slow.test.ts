@@ -39,6 +39,21 @@ test('keys from before the run are judged, and both modules are watched', async 
   expect(junit).toMatch(/failures="2".*name="curve"/s);
 });
 
+test('a key that cannot be recognized in another program is counted', async () => {
+  const { stderr } = await check(
+    '--no-fail',
+    `${TOOL} --keygen --key-type AES:16; head -c 16 hash > block
+    ${TOOL} --encrypt -m AES-ECB -i block`,
+  );
+  expect(stderr).toContain('the uses of 1 key without a unique label or id');
+});
+
+test('a check fails if later programs could not reach it', async () => {
+  const { code, stderr } = await check('', `${TOOL} -O; rm "$KEYSPAN_SOFTHSM_SOCKET"; ${TOOL} -O`);
+  expect(code).toBe(1);
+  expect(stderr).toMatch(/no findings.*\n.*could not be recorded/);
+});
+
 test('many findings fit on one screen, with the names of their curves', async () => {
   const curves = ['prime192v1', 'secp192k1', 'brainpoolP224r1', 'brainpoolP320r1'];
   const script = [

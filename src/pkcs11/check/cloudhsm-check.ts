@@ -44,7 +44,8 @@ export class CloudHsmCheck {
 
   get report(): CheckReport {
     const { tokenKeys, unknownObjects, unwrappedKeys } = this.#history;
-    const [failedCalls, earlierKeys] = [this.#failedCalls, tokenKeys.earlierCount];
+    const { earlierCount: earlierKeys, ambiguousCount: ambiguousKeys } = tokenKeys;
+    const failedCalls = this.#failedCalls;
     return {
       version: 1,
       target: this.#target,
@@ -54,7 +55,7 @@ export class CloudHsmCheck {
       omitted: this.#omitted,
       programs: Object.fromEntries(this.#programs),
       mechanisms: Object.fromEntries(this.#mechanisms),
-      unchecked: { failedCalls, earlierKeys, unknownObjects, unwrappedKeys },
+      unchecked: { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys },
     };
   }
 

@@ -19,6 +19,8 @@ interface Namesakes {
   count: number;
   /** the flags that CloudHSM would have given any of them */
   flags: number | undefined;
+  /** whether a program that finds one of them may lack some of those flags unnoticed */
+  isAmbiguous: boolean;
   readonly searchable: Set<SearchableKey>;
 }
 
@@ -37,6 +39,12 @@ export class TokenKeys {
   readonly #created = new BoundedMap<Namesakes>(LIMITS.p11_check_keys_max);
   readonly #unjudged = new BoundedMap<true>(LIMITS.p11_check_keys_max);
   readonly #earlier = new BoundedMap<true>(LIMITS.p11_check_keys_max);
+  readonly #ambiguous = new BoundedMap<true>(LIMITS.p11_check_keys_max);
+
+  /** how many keys were found that could not be told from others */
+  get ambiguousCount(): number {
+    return this.#ambiguous.size;
+  }
 
   /** how many keys were found whose creation was not seen */
   get earlierCount(): number {
@@ -45,10 +53,11 @@ export class TokenKeys {
 
   add(key: TokenKey, flags: number | undefined, searchable: SearchableKey | undefined): void {
     const all = this.#created.getOrCreate(nameTokenKey(key), () => {
-      return { token: key.token, count: 0, flags: 0, searchable: new Set() };
+      return { token: key.token, count: 0, flags: 0, isAmbiguous: false, searchable: new Set() };
     });
     const isNamed = readNames(key).some((name) => name !== '');
     const isKnown = isNamed && flags !== undefined;
+    all.isAmbiguous ||= !isNamed || (all.count > 0 && flags !== all.flags);
     all.flags = isKnown && all.flags !== undefined ? flags | all.flags : undefined;
     all.count += 1;
     const hasRoom = all.searchable.size < LIMITS.p11_check_namesakes_max;
@@ -73,6 +82,7 @@ export class TokenKeys {
   find(name: string): Pick<Namesakes, 'flags'> | undefined {
     const all = this.#created.get(name);
     if (!all && !this.#unjudged.has(name)) this.#earlier.set(name, true);
+    if (all?.isAmbiguous) this.#ambiguous.set(name, true);
     return all;
   }
 

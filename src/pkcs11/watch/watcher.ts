@@ -106,7 +106,10 @@ export class Watcher implements RecordSource, Disposable {
    * closed. One turn of the event loop reads more than a socket can hold.
    */
   async settle(): Promise<void> {
-    const last = createConnection(this.#options.socket).on('error', () => undefined);
+    // if the socket has been deleted, programs have gone on without it
+    const noteUnreachable = ({ code }: NodeJS.ErrnoException): void =>
+      this.#options.tracer.noteUnseen(code === 'ENOENT' ? 1 : 0);
+    const last = createConnection(this.#options.socket).on('error', noteUnreachable);
     await new Promise((resolve) => last.end().resume().once('close', resolve));
     await passTurns(LIMITS.watch_settle_turns);
     if (!this.#isClosed) this.#options.tracer.noteUnseen(this.#control.takeLost());

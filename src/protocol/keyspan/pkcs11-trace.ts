@@ -81,6 +81,8 @@ export interface Unchecked {
   readonly failedCalls: number;
   /** keys that were used or read, but whose creation was not seen */
   readonly earlierKeys: number;
+  /** keys that another program has created, and whose label and id do not tell which they are */
+  readonly ambiguousKeys: number;
   /** objects whose attributes could not be read */
   readonly unknownObjects: number;
   /** keys that were unwrapped, but never used, so that their size or curve is unknown */

@@ -118,10 +118,11 @@ function describeRunning(names: readonly string[]): string {
 /** What the check saw, and what it could not see. */
 export function listCoverage(verdict: Verdict): string[] {
   const { programs, mechanisms, unchecked, running = [] } = verdict;
-  const { failedCalls, earlierKeys, unknownObjects, unwrappedKeys } = unchecked;
+  const { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
   const gaps = [
     running.length > 0 && describeRunning(running),
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
+    ambiguousKeys > 0 && `the uses of ${count(ambiguousKeys, 'key')} without a unique label or id`,
     failedCalls > 0 && `${count(failedCalls, 'call')} that SoftHSM2 refused too`,
     unwrappedKeys > 0 && `the size or curve of ${count(unwrappedKeys, 'unused unwrapped key')}`,
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
