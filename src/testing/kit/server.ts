@@ -60,10 +60,7 @@ function parseRequest(text: string): { id?: unknown; method?: unknown; params?: 
   const limit = LIMITS.params_file_max_bytes;
   if (text.length > limit) return `The request is longer than ${limit} characters.`;
   // this also turns a string or null into an object without a method
-  return tryOr<object | string>(
-    () => ({ ...JSON.parse(text) }) as object,
-    'The request is not valid JSON.',
-  );
+  return tryOr(() => ({ ...JSON.parse(text) }) as object, 'The request is not valid JSON.');
 }
 
 /** Closes the input when the runner is gone, even if a process that it forked keeps the pipe. */
