@@ -11,7 +11,10 @@ export function toAliasName(text: string): string | undefined {
 
 /** Both act in the account and region of the new key. */
 export interface KeyCreator {
-  readonly callKms: (action: 'CreateKey' | 'CreateAlias', params: object) => Promise<object>;
+  readonly callKms: (
+    action: 'CreateKey' | 'CreateAlias' | 'DeleteAlias' | 'ScheduleKeyDeletion',
+    params: object,
+  ) => Promise<object>;
   /** rejects with the code NotFoundException if the alias is free */
   readonly findKey: (alias: string) => Promise<{ readonly arn: string } | undefined>;
 }
@@ -35,11 +38,33 @@ export async function createNamedKey(
   }
   const created = (await callKms('CreateKey', params)) as { KeyMetadata: { Arn: string } };
   const arn = created.KeyMetadata.Arn;
-  for (const alias of aliases) {
-    await callKms('CreateAlias', { AliasName: alias, TargetKeyId: arn }).catch((error: Error) => {
-      error.message = `${arn} was created, but without ${alias}: ${error.message}`;
-      throw error;
-    });
+  for (const [at, alias] of aliases.entries()) {
+    await callKms('CreateAlias', { AliasName: alias, TargetKeyId: arn }).catch(
+      async (error: Error & { code?: unknown }) => {
+        const isTaken = error.code === 'AlreadyExistsException';
+        if (isTaken && (await withdrawKey(callKms, arn, aliases.slice(0, at)))) {
+          const message = `${alias} is taken, so the new key ${arn} is scheduled for deletion.`;
+          throw new KeyspanError('AlreadyExistsException', message);
+        }
+        error.message = `${arn} was created, but without ${alias}: ${error.message}`;
+        throw error;
+      },
+    );
   }
   return arn;
+}
+
+/** Undoes a creation as far as KMS can. Returns false if the caller may not. */
+async function withdrawKey(
+  callKms: KeyCreator['callKms'],
+  arn: string,
+  aliases: readonly string[],
+): Promise<boolean> {
+  try {
+    for (const AliasName of aliases) await callKms('DeleteAlias', { AliasName });
+    await callKms('ScheduleKeyDeletion', { KeyId: arn, PendingWindowInDays: 7 });
+    return true;
+  } catch {
+    return false;
+  }
 }
