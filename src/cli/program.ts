@@ -2,6 +2,7 @@ import { CommanderError, type Command as AnyCommand } from 'commander';
 import { KeyspanError } from '../core/errors.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
 import { readVersion } from '../core/package-file.js';
+import { reportSuspension } from '../installation/operator-client.js';
 import { Command } from './command.js';
 import { configureHelp } from './help/layout.js';
 import {
@@ -28,6 +29,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     command: program.name(),
     home: undefined,
   });
+  if (!errorStyle.json) reportSuspension(note);
   const [first = 'help', ...words] = args.filter((arg) => arg !== '--all');
   if (args.length > 0 && first === 'help' && !words.some((word) => word.startsWith('-'))) {
     return (await import('./help/usage-error.js')).printHelp(program, words);

@@ -6,7 +6,7 @@ import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { describeTimeout } from '../core/timeouts.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
-import { findRunning } from '../core/system/process-identity.js';
+import { findRunning, isSuspended } from '../core/system/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
 import type {
   OPERATOR_ACTIONS,
@@ -31,6 +31,20 @@ const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
 const CUT_CODES = new Set(['ECONNRESET', 'EPIPE']);
 const CUT = 'the daemon closed the connection before it responded; it may have stopped or crashed';
 
+let tellSuspension: ((text: string) => void) | undefined;
+
+/** Lets a command say, once, that it is waiting for a suspended daemon. Libraries stay silent. */
+export function reportSuspension(tell: (text: string) => void): void {
+  tellSuspension = tell;
+}
+
+function checkSuspension(home: Home): void {
+  const pid = tellSuspension && findRunning(home.daemonRecord)?.pid;
+  if (pid === undefined || !isSuspended(pid)) return;
+  tellSuspension?.(`Waiting for the daemon, which is suspended. To resume it: kill -CONT ${pid}`);
+  tellSuspension = undefined;
+}
+
 /**
  * Calls a home's daemon through its unix socket.
  * @throws ServiceError if the daemon rejects the request; KeyspanError (KeyspanNotRunning,
@@ -53,6 +67,7 @@ export async function callOperator(
   timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
+  const watch = setInterval(checkSuspension, LIMITS.operator_suspension_check_ms, home).unref();
   try {
     const message = { method: 'POST', body: JSON.stringify(params), signal };
     const { status, body } = await exchange(home.operatorSocket, `/v1/${action}`, message);
@@ -61,6 +76,8 @@ export async function callOperator(
     return answer;
   } catch (error) {
     throw explain(error, { home, action, ...(signal.aborted && { timeoutMs }) });
+  } finally {
+    clearInterval(watch);
   }
 }
 

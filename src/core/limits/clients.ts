@@ -30,6 +30,8 @@ export const CLIENT_LIMITS = {
   /** for the status, which shows that the daemon is alive */
   operator_timeout_ms: 60_000,
   operator_probe_interval_ms: 10_000,
+  /** how often a waiting command checks whether the daemon is suspended */
+  operator_suspension_check_ms: 1_000,
   /**
    * for commands whose duration grows with the number of keys, as long as the daemon stays
    * responsive

@@ -31,6 +31,15 @@ const hasProc = (): boolean => process.platform === 'linux';
 export const startTime = (pid: number): string | undefined =>
   hasProc() ? startTimeFromProc(pid) : startTimeFromPs(pid, UTC);
 
+/** Whether a signal such as Ctrl-Z's has stopped the process. Known only on Linux. */
+export function isSuspended(pid: number): boolean {
+  try {
+    return /\) T [^)]*$/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  } catch {
+    return false;
+  }
+}
+
 function startTimeFromProc(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
