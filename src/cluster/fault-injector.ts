@@ -1,7 +1,8 @@
 import { pause, deadlineIn } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
-import { FaultRules, outlives, type FaultRule } from '../core/faults/fault-rules.js';
+import { FaultRules, type FaultRule } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
+import { findSimilarName } from '../core/text/similar-name.js';
 import { FAULT_OPERATIONS } from '../protocol/fault-names.js';
 import type { PlacedFault } from '../protocol/keyspan/operator.js';
 import type { Member } from './records/member.js';
@@ -81,7 +82,7 @@ export class FaultInjector {
   readonly #own = new FaultRules();
   /** the tests that have given faults to HSMs; undefined stands for all other callers */
   readonly #armedBy = new Set<number | undefined>();
-  #next: FaultRule[] = [];
+  readonly #next = new FaultRules();
 
   constructor(members: () => readonly Member[]) {
     this.#members = members;
@@ -97,17 +98,13 @@ export class FaultInjector {
    * KeyspanConnection if the HSM does not respond
    */
   async add(place: FaultTarget, rule: FaultRule): Promise<number> {
-    const known: readonly string[] = place === 'daemon' ? STEPS : FAULT_OPERATIONS;
-    if (rule.operation !== '*' && !known.includes(rule.operation)) {
-      const message = `${rule.operation} must be one of: *, ${known.join(', ')}`;
-      throw new KeyspanError('KeyspanUsage', message);
-    }
+    requireOperation(place, rule.operation);
     if (place !== 'daemon') this.#armedBy.add(rule.test);
     this.onArmed?.();
     if (place !== 'next' && place !== 'daemon') return await this.#addTo(place, rule);
-    const waiting = place === 'next' ? this.#next.length : this.#own.list().length;
-    if (waiting >= LIMITS.faults_max) throw new KeyspanError('LimitExceededException');
-    return place === 'next' ? this.#next.push(rule) : this.#own.add(rule);
+    const rules = place === 'next' ? this.#next : this.#own;
+    if (rules.list().length >= LIMITS.faults_max) throw new KeyspanError('LimitExceededException');
+    return rules.add(rule);
   }
 
   async #addTo(id: string, rule: FaultRule): Promise<number> {
@@ -120,7 +117,7 @@ export class FaultInjector {
 
   async list(): Promise<PlacedFault[]> {
     const own = this.#own.list().map((fault) => ({ ...fault, hsm: 'daemon' }));
-    const next = this.#next.map((rule, at) => ({ ...rule, id: at + 1, seen: 0, hsm: 'next' }));
+    const next = this.#next.list().map((fault) => ({ ...fault, hsm: 'next' }));
     const asked = this.isArmed ? this.#members() : [];
     const theirs = await Promise.all(asked.map((member) => fetchFaults(member)));
     return [...own, ...next, ...theirs.flat()];
@@ -131,7 +128,7 @@ export class FaultInjector {
     if (test === undefined) this.#armedBy.clear();
     else this.#armedBy.delete(test);
     this.#own.clear(test);
-    this.#next = this.#next.filter((rule) => outlives(rule, test));
+    this.#next.clear(test);
     const deadline = deadlineIn(LIMITS.status_timeout_ms);
     const channels = this.#members().flatMap(({ channel }) => channel ?? []);
     await Promise.allSettled(
@@ -141,10 +138,19 @@ export class FaultInjector {
     );
   }
 
+  /** Removes one fault, if it exists. */
+  async remove(place: FaultTarget, id: number): Promise<void> {
+    if (place === 'daemon') return this.#own.remove(id);
+    if (place === 'next') return this.#next.remove(id);
+    const channel = this.#members().find((one) => one.id === place)?.channel;
+    const deadline = deadlineIn(LIMITS.status_timeout_ms);
+    await channel?.request({ operation: 'fault-clear', fields: { id }, deadline });
+  }
+
   /** Takes the faults that the next HSM process starts with. */
   takeNext(): readonly FaultRule[] {
-    const next = this.#next;
-    this.#next = [];
+    const next = this.#next.list().map(({ id: _id, seen: _seen, ...rule }) => rule);
+    this.#next.clear();
     return next;
   }
 
@@ -157,6 +163,21 @@ export class FaultInjector {
     if (action?.do === 'drop') await new Promise<never>(() => undefined);
     if (action?.do === 'crash') process.kill(process.pid, 'SIGKILL');
   }
+}
+
+/** @throws KeyspanError KeyspanUsage, which lists all names only for `help` */
+function requireOperation(place: FaultTarget, name: string): void {
+  const isStep = place === 'daemon';
+  const known: readonly string[] = isStep ? STEPS : FAULT_OPERATIONS;
+  if (name === '*' || known.includes(name)) return;
+  if (name === 'help') {
+    throw new KeyspanError('KeyspanUsage', `--operation takes one of: ${known.join(', ')}`);
+  }
+  const similar = findSimilarName(name, known);
+  const guess = similar === undefined ? '' : ` Did you mean ${similar}?`;
+  const what = isStep ? 'a step of the daemon' : 'an operation of an HSM';
+  const message = `${name} is not ${what}.${guess} --operation help lists them all.`;
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /** Lists an HSM's faults, or none if the HSM does not respond, which a fault may cause. */

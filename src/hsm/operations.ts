@@ -84,8 +84,9 @@ const listFaults = (hsm: Hsm): HsmResults['fault-list'] => ({
   faults: requireFaultRules(hsm).list(),
 });
 
-function clearFaults(hsm: Hsm, { test }: HsmFields<'fault-clear'>): HsmResults['fault-clear'] {
-  requireFaultRules(hsm).clear(test);
+function clearFaults(hsm: Hsm, { test, id }: HsmFields<'fault-clear'>): HsmResults['fault-clear'] {
+  if (id === undefined) requireFaultRules(hsm).clear(test);
+  else requireFaultRules(hsm).remove(id);
   return {};
 }
 

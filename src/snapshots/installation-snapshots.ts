@@ -75,11 +75,15 @@ export class InstallationSnapshots implements AsyncDisposable {
   }
 
   /**
-   * @throws KeyspanError KeyspanRefused if there are too many snapshots or a cluster has no active
-   * HSM
+   * @throws KeyspanError KeyspanRefused if the name is taken, there are too many snapshots, or a
+   * cluster has no active HSM
    */
-  take(): Promise<SnapshotStatus> {
+  take(name?: string): Promise<SnapshotStatus> {
     return this.#turns.run(async () => {
+      if (name !== undefined && this.#taken.has(name)) {
+        const message = `${name} exists. Run \`keyspan snapshot delete ${name}\` first.`;
+        throw new KeyspanError('KeyspanRefused', message);
+      }
       if (this.#taken.size >= LIMITS.snapshots_max) {
         const message = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
         throw new KeyspanError(
@@ -92,7 +96,7 @@ export class InstallationSnapshots implements AsyncDisposable {
       const users = await Promise.all(clusters.map((cluster) => cluster.users.save()));
       const s3 = await this.#options.s3.load();
       const { image, keys, releaseFiles } = await s3.retainFiles(() => this.#copy(clusters));
-      const id = `snapshot-${randomBytes(4).toString('hex')}`;
+      const id = name ?? `snapshot-${randomBytes(4).toString('hex')}`;
       const created = new Date().toISOString();
       const saved = clusters.map((cluster, at) => ({
         id: cluster.id,

@@ -4,7 +4,7 @@ import type { OperatorHandlers } from '../operator/server.js';
 export type SnapshotAction = 'SnapshotTake' | 'SnapshotList' | 'SnapshotRestore' | 'SnapshotDelete';
 
 interface Snapshots {
-  take(): Promise<OperatorResults['SnapshotTake']>;
+  take(name?: string): Promise<OperatorResults['SnapshotTake']>;
   list(): OperatorResults['SnapshotList']['snapshots'];
   restore(id: string): Promise<OperatorResults['SnapshotRestore']>;
   delete(id: string): void;
@@ -15,7 +15,7 @@ export function snapshotHandlers(
   snapshots: () => Snapshots,
 ): Pick<OperatorHandlers, SnapshotAction> {
   return {
-    SnapshotTake: () => snapshots().take(),
+    SnapshotTake: ({ name }) => snapshots().take(name),
     SnapshotList: async () => ({ snapshots: snapshots().list() }),
     SnapshotRestore: ({ id }) => snapshots().restore(id),
     SnapshotDelete: async ({ id }) => {

@@ -12,7 +12,7 @@ import type { ClusterOptions, SharedOptions } from '../../terminal/global-option
 import { clusterOption } from '../shared-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson, printResult } from '../../terminal/output.js';
-import { type FaultSettings, buildFault } from '../../faults/fault-settings.js';
+import { type FaultSettings, buildFault, refuse } from '../../faults/fault-settings.js';
 
 export interface FaultOptions extends ClusterOptions, FaultSettings {}
 
@@ -55,7 +55,16 @@ export function define(program: Command): void {
     .addHelpText('after', EXAMPLE)
     .handle(addFault);
   fault.add('list', 'list the faults, and how often they have fired').handle(listFaults);
-  fault.add('clear', 'remove all faults').handle(clearFaults);
+  fault
+    .add('clear', 'remove one fault, or all')
+    .argument(
+      '[id]',
+      'its number, as in fault list; by default all faults',
+      integer(1, 999_999_999),
+    )
+    .option('--hsm <id>', 'where that fault is, if it was added with --hsm')
+    .addOption(clusterOption())
+    .handle(clearFaults);
 }
 
 async function addFault(options: FaultOptions): Promise<number> {
@@ -86,7 +95,23 @@ async function listFaults(options: SharedOptions): Promise<number> {
   return EXIT.ok;
 }
 
-async function clearFaults(options: SharedOptions): Promise<number> {
+interface ClearOptions extends ClusterOptions {
+  readonly id?: number | undefined;
+  readonly hsm?: string;
+}
+
+async function clearFault(options: ClearOptions, id: number): Promise<number> {
+  const { cluster, hsm: name = APPLICATION } = options;
+  const isHsm = ![APPLICATION, 'next', 'daemon'].includes(name);
+  const hsm = isHsm ? await resolveHsm(options, name) : name;
+  await callOperator(findHome(options.home), 'FaultRemove', { cluster, hsm, id });
+  return printResult(options, {}, line`Removed fault ${id}.`);
+}
+
+async function clearFaults(options: ClearOptions): Promise<number> {
+  if (options.id !== undefined) return await clearFault(options, options.id);
+  if ((options.hsm ?? options.cluster) !== undefined)
+    refuse("--hsm and --cluster need a fault's number.");
   await callOperator(findHome(options.home), 'FaultClear');
   return printResult(options, {}, 'Removed all faults.');
 }

@@ -14,23 +14,29 @@ export function define(program: Command): void {
     'snapshot',
     "undo a test's changes to keys, policies, users and time",
   );
-  snapshot.add('take', "save the current state and print the snapshot's id").handle(takeSnapshot);
+  snapshot
+    .add('take', "save the current state and print the snapshot's id")
+    .argument('[name]', 'use this as its id: letters, digits, _, . and -')
+    .handle(takeSnapshot);
   snapshot
     .add('restore', 'undo everything since a snapshot, including deletions')
-    .argument('<id>', 'snapshot-…')
+    .argument('<id>', 'its name, or snapshot-…')
     .handle(restoreSnapshot);
   snapshot
     .add('list', 'list the snapshots, which last until the daemon stops')
     .handle(listSnapshots);
   snapshot
     .add('delete', 'delete a snapshot and free its memory')
-    .argument('<id>', 'snapshot-…')
+    .argument('<id>', 'its name, or snapshot-…')
     .handle(deleteSnapshot);
 }
 
 /** Takes a snapshot and prints only its id, so that a shell can capture it. */
-async function takeSnapshot(options: SharedOptions): Promise<number> {
-  const taken = await callLongRunning(findHome(options.home), 'SnapshotTake', {});
+async function takeSnapshot({
+  name,
+  ...options
+}: SharedOptions & { readonly name?: string | undefined }): Promise<number> {
+  const taken = await callLongRunning(findHome(options.home), 'SnapshotTake', { name });
   return printResult(options, taken, line`${taken.id}`);
 }
 

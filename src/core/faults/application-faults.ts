@@ -83,6 +83,7 @@ export interface ApplicationFaults {
   list(): ApplicationFault[];
   /** Removes the faults of one test, or else all. */
   clear(test?: number): void;
+  remove(id: number): void;
 }
 
 /** Its code is in the terms of the caller's interface, and need not be one of `ERRORS`. */

@@ -86,6 +86,12 @@ export class FaultRules<Action = FaultAction> {
     this.#spent = this.#spent.filter(({ rule }) => outlives(rule, test));
   }
 
+  /** Removes one rule, if it exists. */
+  remove(id: number): void {
+    this.#armed = this.#armed.filter((one) => one.id !== id);
+    this.#spent = this.#spent.filter((one) => one.id !== id);
+  }
+
   /** Returns the fault for this operation, if any, and removes the rule once it is used up. */
   take(operation: string, when: FaultRule['when']): Action | undefined {
     return this.takeRule(operation, when)?.action;

@@ -90,6 +90,10 @@ export class CallFaults implements ApplicationFaults {
     this.#rules.clear(test);
   }
 
+  remove(id: number): void {
+    this.#rules.remove(id);
+  }
+
   /** Not async, because a call without a fault must keep its place among the others. */
   perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T> {
     const step = this.drill?.begin(call);

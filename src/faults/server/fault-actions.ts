@@ -89,7 +89,7 @@ async function addFault(
 export function faultHandlers(
   application: ApplicationFaults | undefined,
   clusters?: Clusters,
-): Pick<OperatorHandlers, 'FaultAdd' | 'FaultList' | 'FaultClear'> {
+): Pick<OperatorHandlers, 'FaultAdd' | 'FaultList' | 'FaultRemove' | 'FaultClear'> {
   const injectors = () => clusters?.all.map(({ faults }) => requireFaults(faults)) ?? [];
   return {
     FaultAdd: async ({ cluster, hsm, rule }) => {
@@ -104,6 +104,24 @@ export function faultHandlers(
       const own = requireFaults(application).list();
       const lists = await Promise.all(injectors().map((injector) => injector.list()));
       return { faults: [...own, ...lists.flat()] };
+    },
+    FaultRemove: async ({ cluster, hsm, id }) => {
+      const requireListed = (faults: readonly { hsm: string; id: number }[]): void => {
+        if (faults.some((one) => one.hsm === hsm && one.id === id)) return;
+        const place = hsm === APPLICATION ? 'for applications. For others, add --hsm' : `in ${hsm}`;
+        const message = `There is no fault ${id} ${place}. See \`keyspan fault list\`.`;
+        throw new KeyspanError('KeyspanUsage', message);
+      };
+      if (hsm === APPLICATION) {
+        requireListed(requireFaults(application).list());
+        application?.remove(id);
+        return {};
+      }
+      if (!clusters) throw new KeyspanError('KeyspanRefused', NEEDS_ONE_MACHINE);
+      const { faults } = clusters.withHsm(hsm) ?? selectCluster(clusters, cluster);
+      requireListed(await requireFaults(faults).list());
+      await faults?.remove(hsm, id);
+      return {};
     },
     FaultClear: async ({ test }) => {
       requireFaults(application).clear(test);

@@ -111,7 +111,10 @@ export const HSM_OPERATIONS = {
   // fault injection: in any phase, if the process was started with it
   'fault-add': operation(object({ rule: faultRule }), 'anyone'),
   'fault-list': operation(noFields, 'anyone'),
-  'fault-clear': operation(object({ test: optional(int({ min: 1 })) }), 'anyone'),
+  'fault-clear': operation(
+    object({ test: optional(int({ min: 1 })), id: optional(int({ min: 1 })) }),
+    'anyone',
+  ),
   // phase `new`
   identity: operation(noFields, 'anyone', joining),
   found: operation(MEMBER_FIELDS.found, 'anyone', joining),

@@ -270,6 +270,7 @@ export const OPERATOR_ACTIONS = {
   HsmWipe: hsm,
   FaultAdd: object({ cluster, hsm: text({ max: 64 }), rule: anything }),
   FaultList: empty,
+  FaultRemove: object({ cluster, hsm: text({ max: 64 }), id: int({ min: 1 }) }),
   /** `test`: only the faults of this test */
   FaultClear: object({ test: optional(int({ min: 1 })) }),
   ...DRILL_ACTIONS,
@@ -322,7 +323,7 @@ export const OPERATOR_ACTIONS = {
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
   ClockReset: object({ force: orElse(flag, false) }),
-  SnapshotTake: empty,
+  SnapshotTake: object({ name: optional(text({ max: 64, pattern: /^\w[\w.-]*$/ })) }),
   SnapshotList: empty,
   SnapshotRestore: snapshot,
   SnapshotDelete: snapshot,
@@ -365,6 +366,7 @@ export interface OperatorResults
   FaultAdd: { readonly id: number };
   FaultList: { readonly faults: readonly (PlacedFault | ApplicationFault)[] };
   FaultClear: Record<string, never>;
+  FaultRemove: Record<string, never>;
   StoreAdopt: InstallationStatus;
   ClusterEndpoints: ClusterEndpoints;
   PolicyExplain: PolicyExplanation;

@@ -27,3 +27,12 @@ test('a snapshot is taken, listed, restored and deleted', async () => {
 test.each(['restore', 'delete', 'restore a b'])('%s requires exactly one id', async (line) => {
   expect((await run(`snapshot ${line}`)).code).toBe(252);
 });
+
+test('a snapshot can have a name, which no other may take', async () => {
+  expect(await text('snapshot take clean')).toBe('clean');
+  expect((await run('snapshot take clean')).stderr).toContain('keyspan snapshot delete clean');
+  await text('key create --alias mess');
+  await text('snapshot restore clean');
+  expect((await run('key show mess')).code).not.toBe(0);
+  await text('snapshot delete clean');
+});
