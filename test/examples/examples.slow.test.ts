@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { RunDirectory } from '../support/daemon/run-directory.js';
 import { goProgram } from '../support/programs/go.js';
 import {
   condaPackages,
@@ -114,6 +115,7 @@ test(
   async () => {
     const project = copyExample('go', kits.go, 'shared_test.go');
     const archive = temporaryDirectory();
+    using temporary = new RunDirectory();
     await outputIn(archive, ['tar', 'xzf', kits.archive, '--strip-components=1']);
     const output = await followReadme(project, {
       ...(await prepareCluster()),
@@ -122,7 +124,10 @@ test(
       CGO_ENABLED: '1',
       CC: 'cc',
       GOFLAGS: '-v',
+      TMPDIR: temporary.path,
     });
+    // Go has no hook after the last test, so the installation stops only when the runner is gone
+    await temporary.isEmpty();
     expect(output.match(/^--- PASS/gm)).toHaveLength(5);
   },
   INSTALL_TIMEOUT_MS,
