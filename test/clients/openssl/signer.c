@@ -54,11 +54,12 @@ static void sign_with_old_api(void) {
 
 static void run_round(void) {
   pthread_t threads[THREADS];
-  for (int at = 0; at < THREADS; at++) pthread_create(&threads[at], NULL, sign_and_verify, NULL);
+  /* first, because a child would never get a lock of OpenSSL's that another thread was holding */
   if (fork() == 0) {
     sign_and_verify(NULL);
     _exit(0);
   }
+  for (int at = 0; at < THREADS; at++) pthread_create(&threads[at], NULL, sign_and_verify, NULL);
   int status;
   CHECK(wait(&status) > 0 && status == 0);
   for (int at = 0; at < THREADS; at++) pthread_join(threads[at], NULL);
