@@ -100,6 +100,9 @@ test('other keys get neither such an id nor such an ARN', async () => {
 test('a start does not call such an account ignored, and a restart does not need it', async () => {
   await using other = DaemonFixture.prepare();
   const home = other.home.root;
+  await using _detached = {
+    [Symbol.asyncDispose]: async () => void (await keyspan(['down'], { home })),
+  };
   const options = ['--hsms', '1', '--port', '0', '--seed', seed, '--account', '999999999'];
   expect((await keyspan(['up', '--detach', ...options], { home })).stderr).not.toContain('ignored');
   expect(await keyspan(['restart'], { home })).toMatchObject({ code: 0 });
