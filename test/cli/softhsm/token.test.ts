@@ -80,18 +80,18 @@ test('token delete needs the serial number if two tokens have the label', async 
 });
 
 test('token change-pin takes the old PIN or the SO PIN, and keyspan env follows', async () => {
-  await text('token create door --pin 1234 --so-pin officer');
-  const change = 'token change-pin door --new-pin';
-  expect(await text(`${change} 2222`)).toBe('Changed the PIN of the token door.');
+  await text('token create locker --pin 1234 --so-pin officer');
+  const change = 'token change-pin locker --new-pin';
+  expect(await text(`${change} 2222`)).toBe('Changed the PIN of the token locker.');
   expect(await json('env')).toMatchObject({ KEYSPAN_P11_PIN: '2222' });
-  await tool('door', '--pin 2222 --change-pin --new-pin forgotten');
+  await tool('locker', '--pin 2222 --change-pin --new-pin forgotten');
 
   expect(await failure(`${change} 3333`)).toMatch(/has another PIN.* --so-pin/);
   expect(await failure(`${change} 3333 --so-pin 1234`)).toContain('has another SO PIN');
   expect(await failure(`${change} 3 --so-pin officer`)).toContain('4 to 255 bytes');
   await text(`${change} 3333 --so-pin officer`);
-  await tool('door', '--pin 3333 --login --list-objects');
-  await text('token delete door');
+  await tool('locker', '--pin 3333 --login --list-objects');
+  await text('token delete locker');
 });
 
 test('in another profile, token create says how to switch', async () => {
