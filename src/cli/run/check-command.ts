@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import type { Command } from '../command.js';
-import { run, type RunOptions, type Words } from './execution.js';
+import { run, type RunOptions } from './execution.js';
+import type { Words } from './launch.js';
 import { addRunningCommand, withWatchingOptions } from './running-command.js';
 
 interface Options extends RunOptions {

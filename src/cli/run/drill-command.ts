@@ -1,7 +1,8 @@
 import { Option } from 'commander';
 import type { FailureName } from '../../protocol/keyspan/drill.js';
 import type { Command } from '../command.js';
-import { run, type RunOptions, type Words } from './execution.js';
+import { run, type RunOptions } from './execution.js';
+import type { Words } from './launch.js';
 import { addRunningCommand, withWatchingOptions } from './running-command.js';
 import type { DrillExtras } from '../../faults/drill/drill-options.js';
 import { parseNames, parseTimeout } from './drill-options.js';

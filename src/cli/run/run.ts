@@ -3,7 +3,8 @@ import { CHECK_TARGETS } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Command } from '../command.js';
 import { SEED_EXAMPLE } from '../start-options.js';
 import { withDrillOptions } from './drill-options.js';
-import { run, type RunOptions, type Words } from './execution.js';
+import { run, type RunOptions } from './execution.js';
+import type { Words } from './launch.js';
 import { addRunningCommand, withInstallationOptions } from './running-command.js';
 
 /** `keyspan run`: all arguments after its own options belong to the command. */

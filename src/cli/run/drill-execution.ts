@@ -1,0 +1,49 @@
+import { join } from 'node:path';
+import type { Home } from '../../core/system/home.js';
+import type { ExitStatus } from '../../installation/child.js';
+import type { DrillOptions } from '../../faults/drill/drill-options.js';
+import type { Venue } from '../../faults/drill/stage.js';
+import {
+  EphemeralInstallation,
+  type EphemeralOptions,
+} from '../../installation/ephemeral-installation.js';
+import { Interruption, holdSignals } from './signals.js';
+import { directoryFor, copyLogs } from './kept-logs.js';
+import { type Words, type Invocation, prepareLaunch } from './launch.js';
+
+/** Starts an installation for the runs of a drill. */
+export async function openVenue(
+  home: string | undefined,
+  settings: EphemeralOptions,
+  invocation: Invocation,
+): Promise<Venue> {
+  const installation = await EphemeralInstallation.prepare(home);
+  try {
+    const launch = await prepareLaunch(installation, invocation, () =>
+      installation.start(settings),
+    );
+    const { home: own, isRedirecting } = installation;
+    const [wake, stop] = [() => installation.wake(), () => installation.stop()];
+    return { home: own, launch, isRedirecting, wake, [Symbol.asyncDispose]: stop };
+  } catch (error) {
+    await installation.stop();
+    throw error;
+  }
+}
+
+/** The command has no terminal here, so a signal stops the drill instead of being passed on. */
+export async function drill(
+  options: DrillOptions,
+  { command, logs }: { readonly command: Words; readonly logs: string | undefined },
+  open: () => Promise<Venue>,
+): Promise<ExitStatus> {
+  const stopping = new AbortController();
+  using _signals = holdSignals((name) => stopping.abort(new Interruption(name)));
+  const keepLogs = (home: Home, name: string): string | undefined => {
+    const folder = logs === undefined ? undefined : directoryFor(join(logs, name));
+    if (folder !== undefined) copyLogs(home, folder);
+    return folder;
+  };
+  const { runDrill } = await import('../../faults/drill/drill.js');
+  return await runDrill({ ...options, command, open, keepLogs, signal: stopping.signal });
+}
