@@ -15,7 +15,7 @@ const TESTED_IN = [
   [/^src\/reports\//, 'reports/check.'],
   [/^src\/cluster\/steps\//, 'cli/clusters/cluster.'],
   [/^examples\/(?:go|java|pytest)\/|^test\/examples\//, 'examples/'],
-  [/^java\//, 'java/'],
+  [/^jce\//, 'jce/'],
   [/^native-config\/openssl\//, 'clients/openssl/'],
   [/^native-config\/redirect\//, 'cli/softhsm/redirect.'],
   [/^native-config\/bin\//, 'installation/softhsm/util-wrapper.'],
@@ -36,7 +36,7 @@ const TESTED_IN = [
 ];
 
 export const isSource = (path) =>
-  /^(?:src|java|kits|native-config|softhsm)\//.test(path) && !path.endsWith('.md');
+  /^(?:src|jce|kits|native-config|softhsm)\//.test(path) && !path.endsWith('.md');
 
 /** Of several tests that are not a file's own, the slow ones run only if there is no other. */
 function preferQuick(tests) {

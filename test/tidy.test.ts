@@ -31,7 +31,7 @@ const everything = readFiles(root, [
   'test',
   'scripts',
   'docs',
-  'java',
+  'jce',
   'kits',
   'native-config',
   'softhsm',

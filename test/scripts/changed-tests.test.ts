@@ -15,8 +15,8 @@ test.each([
   ['src/faults/drill/rows.ts', 'faults/drill/drill'],
   ['src/pkcs11/module/connection/peer.c', 'pkcs11/module/module.slow'],
   ['src/pkcs11/module/connection/port.c', 'pkcs11/module/port'],
-  ['java/keyspan/jce/bridge/Bridge.java', 'java/provider'],
-  ['test/java/programs/Keys.java', 'java/provider'],
+  ['jce/keyspan/jce/bridge/Bridge.java', 'jce/provider'],
+  ['test/jce/programs/Keys.java', 'jce/provider'],
   ['native-config/openssl/engine.c', 'clients/openssl/openssl'],
   ['src/console/pages/keys/list.tsx', 'console/pages/keys'],
   ['src/console/pages/tokens/list.tsx', 'console/pages/applications'],
@@ -35,7 +35,7 @@ test('a file with a test of its own runs no other', () => {
 });
 
 test('every source file has tests', () => {
-  const folders = ['src', 'java', 'native-config', 'softhsm'];
+  const folders = ['src', 'jce', 'native-config', 'softhsm'];
   const files = readFiles(process.cwd(), folders);
   const source = files.map(({ path }) => path).filter(isSource);
   expect(source.length).toBeGreaterThan(500);

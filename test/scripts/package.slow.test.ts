@@ -147,7 +147,7 @@ describe('the package, installed into an empty folder', () => {
       'dist',
       'docs',
       'examples',
-      'java',
+      'jce',
       'native-config',
       'package.json',
       'softhsm',

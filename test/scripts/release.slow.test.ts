@@ -50,7 +50,7 @@ test(
     // this compiles the native files, which the copy then has
     await packRelease();
     const parts = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts', 'dist'];
-    const checkout = copyCheckout(...parts, 'java', 'native-config', 'softhsm');
+    const checkout = copyCheckout(...parts, 'jce', 'native-config', 'softhsm');
     for (const name of ['src', 'node_modules']) {
       symlinkSync(packageFile(name), join(checkout, name));
     }

@@ -107,7 +107,7 @@ const TABLE = {
   jce: {
     file: 'cloudhsm-jce.jar',
     title: 'the JCE provider',
-    sources: ['java/com', 'java/keyspan', JAVA_TABLES_FOLDER],
+    sources: ['jce/com', 'jce/keyspan', JAVA_TABLES_FOLDER],
     // scripts/lint-java fails on warnings; here, those of a newer JDK must not stop a user
     flags: ['--release', '8', '-encoding', 'UTF-8', '-nowarn'],
     build: compileJar,

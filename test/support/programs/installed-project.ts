@@ -18,7 +18,7 @@ import { temporaryDirectory } from '../temporary-directory.js';
 const run = promisify(execFile);
 
 /** The parts of the npm package, except for documentation. */
-const PARTS = ['package.json', 'dist', 'softhsm', 'native-config', 'java'];
+const PARTS = ['package.json', 'dist', 'softhsm', 'native-config', 'jce'];
 /** matches temporary files that another process is still writing and will rename when done */
 const UNFINISHED = /\.[0-9a-f]{8}$/;
 

@@ -11,7 +11,7 @@ import { installClient, type InstalledClient } from '../pkcs11/client-layout.js'
 export const QUICK_START = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
 /** What the programs sign. */
 export const MESSAGE = Buffer.from('an order');
-const PROGRAMS = packageFile('test/java/programs');
+const PROGRAMS = packageFile('test/jce/programs');
 
 /** A running `Signer.java`. */
 export interface Signer {
@@ -21,7 +21,7 @@ export interface Signer {
   readonly ask: (command: string) => Promise<string>;
 }
 
-/** A daemon with an installed client, and compiled programs of `test/java/programs`. */
+/** A daemon with an installed client, and compiled programs of `test/jce/programs`. */
 export class JavaScene implements AsyncDisposable {
   readonly daemon: DaemonFixture;
   readonly client: InstalledClient;

@@ -1,4 +1,4 @@
-// What the JCE provider may do that AWS's PKCS #11 library may not (java/DESIGN.md).
+// What the JCE provider may do that AWS's PKCS #11 library may not (jce/DESIGN.md).
 import { CKA, CKK, CKO } from '../../../core/pkcs11.js';
 import type { Application } from '../application.js';
 import { fail, withReturnValues } from '../failure.js';
