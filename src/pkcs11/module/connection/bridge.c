@@ -16,10 +16,10 @@ int bridge_start(void) { return -1; }
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "socket.h"
 #include "timeout.h"
 
 #ifndef __GLIBC__
@@ -120,16 +120,7 @@ static bool spawn(int socket) {
 
 int bridge_start(void) {
   int ends[2];
-#ifdef SOCK_CLOEXEC
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return -1;
-#else
-  if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0) return -1;
-  for (int i = 0; i < 2; i++) fcntl(ends[i], F_SETFD, FD_CLOEXEC);
-#endif
-#ifdef SO_NOSIGPIPE
-  int yes = 1;
-  setsockopt(ends[0], SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
-#endif
+  if (!socket_create_pair(ends)) return -1;
   bool is_started = spawn(ends[1]);
   close(ends[1]);
   if (is_started) return ends[0];

@@ -54,6 +54,10 @@ static unsigned long connection_count;
 /* the parent process's connections, which a child never uses and frees once that is safe */
 static struct connection *inherited;
 
+static bool is_ours(const struct connection *connection) {
+  return socket_is_ours(connection->socket, connection->identity);
+}
+
 /* Functions whose names end in `_locked` are called with the lock held. */
 
 static void break_locked(struct connection *connection) {
@@ -64,11 +68,11 @@ static void break_locked(struct connection *connection) {
   if (connection->is_broken) return;
   connection->is_broken = true;
   if (current == connection) current = NULL;
-  shutdown(connection->socket, SHUT_RDWR);
+  if (is_ours(connection)) shutdown(connection->socket, SHUT_RDWR);
 }
 
 static void free_connection(struct connection *connection) {
-  close(connection->socket);
+  if (is_ours(connection)) close(connection->socket);
   pthread_mutex_destroy(&connection->writing);
   wipe(connection->in, sizeof connection->in);
   free(connection);
@@ -155,7 +159,8 @@ unsigned long connection_number(const struct connection *connection) { return co
 bool connection_is_strict(void) { return current != NULL && current->is_strict; }
 
 unsigned long connection_current(void) {
-  if (current != NULL && !current->is_reading && socket_is_gone(current->socket)) {
+  if (current != NULL && !current->is_reading &&
+      (!is_ours(current) || socket_is_gone(current->socket))) {
     connection_drop(current);
   }
   return current == NULL ? 0 : current->number;
@@ -183,7 +188,7 @@ void connection_break(struct connection *connection) {
 }
 
 void connection_send_last(const struct buffer *message) {
-  if (current->users > 0 || socket_identity(current->socket) != current->identity) return;
+  if (current->users > 0 || !is_ours(current)) return;
   socket_send(current->socket, NULL, 0, message->bytes, message->length, 0);
 }
 
@@ -198,7 +203,7 @@ void connection_forget(void) {
 }
 
 void connection_leave(struct connection *connection) {
-  close(connection->socket);
+  if (is_ours(connection)) close(connection->socket);
   /* freed later, because not every function is safe to call right after fork */
   connection->next_inherited = inherited;
   inherited = connection;
@@ -386,11 +391,9 @@ CK_RV connection_exchange(struct connection *connection, struct exchange *mine,
   pthread_mutex_unlock(&module_lock);
 
   pthread_mutex_lock(&connection->writing);
-  /* the descriptor is no longer ours, so it must not be written to or closed */
-  if (socket_identity(connection->socket) != connection->identity) connection->socket = -1;
   size_t sent = 0;
   /* TCP accepts data for a peer that has closed, and the call could then not be retried */
-  if (!connection->is_remote || !socket_is_gone(connection->socket)) {
+  if (is_ours(connection) && !(connection->is_remote && socket_is_gone(connection->socket))) {
     sent = socket_send(connection->socket, init == NULL ? NULL : init->bytes, before,
                        message->bytes, message->length, mine->deadline);
   }

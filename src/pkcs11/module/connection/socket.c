@@ -7,11 +7,20 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <time.h>
+#include <unistd.h>
 
 #ifndef MSG_NOSIGNAL
 /* macOS uses a socket option instead */
 #define MSG_NOSIGNAL 0
 #endif
+
+#ifdef SOCK_CLOEXEC
+#define STREAM (SOCK_STREAM | SOCK_CLOEXEC)
+#else
+#define STREAM SOCK_STREAM
+#endif
+
+#define NO_SOCKET ((ino_t)-1)
 
 int64_t now_ms(void) {
   struct timespec now;
@@ -32,7 +41,11 @@ bool socket_wait(int socket, bool writes, int64_t deadline) {
 
 ino_t socket_identity(int socket) {
   struct stat about;
-  return fstat(socket, &about) == 0 ? about.st_ino : 0;
+  return fstat(socket, &about) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : NO_SOCKET;
+}
+
+bool socket_is_ours(int socket, ino_t identity) {
+  return socket >= 0 && socket_identity(socket) == identity;
 }
 
 bool socket_is_gone(int socket) {
@@ -79,17 +92,31 @@ bool socket_receive(int socket, void *into, size_t count, int64_t deadline) {
   return true;
 }
 
-int socket_create(int family) {
-#ifdef SOCK_CLOEXEC
-  int found = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-#else
-  int found = socket(family, SOCK_STREAM, 0);
-  if (found >= 0) fcntl(found, F_SETFD, FD_CLOEXEC);
+/* Keeps a new socket out of the application's way. Returns its descriptor, or -1. */
+static int prepare(int socket) {
+  if (socket < 0) return -1;
+#ifndef SOCK_CLOEXEC
+  fcntl(socket, F_SETFD, FD_CLOEXEC);
 #endif
-  if (found < 0) return -1;
 #ifdef SO_NOSIGPIPE
   int yes = 1;
-  setsockopt(found, SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
+  setsockopt(socket, SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
 #endif
-  return found;
+  if (socket > STDERR_FILENO) return socket;
+  /* the application has closed a standard stream, and may still write to it */
+  int moved = fcntl(socket, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  close(socket);
+  return moved;
+}
+
+int socket_create(int family) { return prepare(socket(family, STREAM, 0)); }
+
+bool socket_create_pair(int ends[2]) {
+  if (socketpair(AF_UNIX, STREAM, 0, ends) != 0) return false;
+  for (int i = 0; i < 2; i++) ends[i] = prepare(ends[i]);
+  if (ends[0] >= 0 && ends[1] >= 0) return true;
+  for (int i = 0; i < 2; i++) {
+    if (ends[i] >= 0) close(ends[i]);
+  }
+  return false;
 }

@@ -12,8 +12,14 @@
 /* Monotonic time in milliseconds. */
 int64_t now_ms(void);
 
-/* Creates a socket that is closed on exec and raises no SIGPIPE. Returns it, or -1. */
+/*
+ * Creates a socket that is closed on exec, raises no SIGPIPE, and does not take the number of a
+ * standard stream. Returns it, or -1.
+ */
 int socket_create(int family);
+
+/* Creates two such sockets that are connected to each other. */
+bool socket_create_pair(int ends[2]);
 
 /* Reads exactly `count` bytes. */
 bool socket_receive(int socket, void *into, size_t count, int64_t deadline);
@@ -33,6 +39,9 @@ size_t socket_send(int socket, const void *first, size_t first_length, const voi
  * something else with the same number.
  */
 ino_t socket_identity(int socket);
+
+/* Whether the descriptor still refers to that socket. If not, it must not be used or closed. */
+bool socket_is_ours(int socket, ino_t identity);
 
 /* Whether the peer has closed the connection. */
 bool socket_is_gone(int socket);

@@ -61,8 +61,7 @@ void link_end_message(struct buffer *to, size_t begin) {
   if (!to->is_full) set_u32(to->bytes + begin - 4, (uint32_t)(to->length - begin));
 }
 
-/* Programs close descriptors that they did not open, and reuse their numbers. */
-static bool is_ours(void) { return descriptor >= 0 && socket_identity(descriptor) == identity; }
+static bool is_ours(void) { return socket_is_ours(descriptor, identity); }
 
 static void disconnect(enum state next) {
   if (is_ours()) close(descriptor);
@@ -132,14 +131,9 @@ static bool greet(const struct daemon *daemon) {
 }
 
 static enum state open_socket(const struct daemon *daemon) {
-  descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (descriptor >= 0 && descriptor <= STDERR_FILENO) {
-    /* the program has closed a standard stream, and may still write to it */
-    int low = descriptor;
-    descriptor = fcntl(low, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-    close(low);
-  }
+  descriptor = socket_create(AF_UNIX);
   if (descriptor < 0) return UNREACHABLE;
+  fcntl(descriptor, F_SETFL, O_NONBLOCK);
   identity = socket_identity(descriptor);
   int64_t deadline = find_deadline(control->flags & (WATCH_CHECK | WATCH_ASK));
   while (connect(descriptor, (const struct sockaddr *)&daemon->endpoint, sizeof daemon->endpoint)) {
