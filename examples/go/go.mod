@@ -7,7 +7,7 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/kms v1.65.2
 	github.com/aws/aws-sdk-go-v2/service/s3 v1.119.2
 	github.com/miekg/pkcs11 v1.1.2
-	keyspan.test/keyspan v0.5.0
+	keyspan.test/keyspan v0.6.0
 )
 
 require (

@@ -6,11 +6,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { CKA, CKO } from '../../src/core/pkcs11.js';
+import { P11_DIALECT } from '../../src/protocol/p11/wire.js';
 import { awsRequest } from '../support/aws/aws-request.js';
 import { keyspan } from '../support/daemon/command.js';
 import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { query } from '../support/aws/query-client.js';
 import { unpackHome } from '../support/daemon/released-home.js';
+import { kemClient } from '../support/pkcs11/kem-client.js';
+import { P11Client } from '../support/pkcs11/p11-client.js';
+import { template } from '../support/pkcs11/p11-fixture.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
@@ -21,7 +26,7 @@ const run = promisify(execFile);
 
 // 0.3.0 added S3, VPCs, IAM groups, mutual TLS and the `softhsm` profile, and 0.4.0 added version 2
 // of the records of buckets, uploads and HSM users.
-describe.each(['0.3.0', '0.4.0'])('a home of %s', (release) => {
+describe.each(['0.3.0', '0.4.0', '0.5.0'])('a home of %s', (release) => {
   const folder = join(VECTORS, `home-${release}`);
   const saved = JSON.parse(readFileSync(join(folder, 'expect.json'), 'utf8'));
   const keyArn = `arn:aws:kms:us-east-1:123456789012:key/${saved.key}`;
@@ -219,10 +224,31 @@ describe.each(['0.3.0', '0.4.0'])('a home of %s', (release) => {
   });
 });
 
-test("the check's baseline of 0.4.0 still accepts each of its findings", async () => {
-  const [baseline = '', suite = ''] = ['baseline.json', 'suite.sh'].map((name) =>
-    join(VECTORS, 'home-0.4.0', name),
-  );
+test('a home of 0.5.0 keeps its ML-KEM key, its VPC endpoint and the tags of a bucket', async () => {
+  const saved = JSON.parse(readFileSync(join(VECTORS, 'home-0.5.0/expect.json'), 'utf8'));
+  await using daemon = unpackHome(join(VECTORS, 'home-0.5.0/home.tar.gz'));
+  const endpoint = (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws;
+  await daemon.allActive();
+  const endpoints = await query(endpoint, 'ec2', 'DescribeVpcEndpoints', { Version: '2016-11-15' });
+  expect(endpoints.all('vpcEndpointId')).toEqual([saved.network.endpoint]);
+  const s3 = new S3({ endpoint, region: 'us-east-1', credentials: ROOT });
+  expect((await s3.getBucketTagging({ Bucket: 'drafts' })).TagSet).toMatchObject([
+    { Value: 'post' },
+  ]);
+
+  await using client = await P11Client.connect(daemon.home.pkcs11Socket, { offer: P11_DIALECT });
+  const session = await client.open((await client.slots())[0]);
+  await client.login(session, 'alice:Passw0rd-1');
+  const wanted = template({ [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.LABEL]: 'kem' });
+  const [key] = await client.find(session, wanted);
+  const kem = kemClient({ client, session });
+  const secret = await kem.decapsulate(key, Buffer.from(saved.kem.ciphertext, 'base64'));
+  expect(await kem.read(secret)).toEqual(Buffer.from(saved.kem.secret, 'base64'));
+});
+
+test.each(['0.4.0', '0.5.0'])("the check's baseline of %s keeps its findings", async (release) => {
+  const baseline = join(VECTORS, `home-${release}/baseline.json`);
+  const suite = join(VECTORS, 'home-0.4.0/suite.sh');
   const report = join(temporaryDirectory(), 'report.json');
   const check = ['--check=cloudhsm', `--check-baseline=${baseline}`, `--check-report=${report}`];
   const { code, stderr } = await keyspan(['run', '--softhsm', ...check, '--', 'bash', suite]);
