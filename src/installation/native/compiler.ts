@@ -46,7 +46,8 @@ const CPP: Language = {
 const IS_MACOS = process.platform === 'darwin';
 const LIBRARY = ['-O2', '-fPIC', '-shared', '-pthread', '-fvisibility=hidden'];
 const C_FLAGS = ['-std=c11', '-Wall', '-Wextra', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong'];
-const C_LINKER_FLAGS = IS_MACOS ? [] : ['-Wl,-z,relro,-z,now,-z,noexecstack,-z,defs'];
+/** Without -Bsymbolic, a module would call the `C_` functions of one that was loaded before it. */
+const C_LINKER_FLAGS = IS_MACOS ? [] : ['-Wl,-z,relro,-z,now,-z,noexecstack,-z,defs,-Bsymbolic'];
 const ADDON_FLAGS = ['-std=c++17', '-fno-rtti', '-fno-exceptions'];
 /** Node-API's functions come from the process that loads the addon. */
 const ADDON_LINKER_FLAGS = IS_MACOS ? ['-undefined', 'dynamic_lookup'] : ['-ldl'];

@@ -12,14 +12,15 @@ const compileModule = (folder: string, flags: string[] = []): Promise<string> =>
 
 afterEach(() => vi.unstubAllEnvs());
 
-test('the module is compiled into a folder, and exports only its entry points', async () => {
+test('the module is compiled into a folder, and exports only PKCS #11 functions', async () => {
   const folder = temporaryDirectory();
   const path = await compileModule(`${folder}/new`);
   expect(path).toBe(`${folder}/new/${MODULE_NAME}`);
   expect(readdirSync(`${folder}/new`)).toEqual([MODULE_NAME]);
   const symbols = execFileSync('nm', ['-D', '--defined-only', path], { encoding: 'utf8' });
   const names = symbols.match(/ T (\w+)/g)?.map((one) => one.slice(3));
-  expect(names).toEqual(['C_GetFunctionList', 'C_GetInterface', 'C_GetInterfaceList']);
+  // the 68 functions of 2.40, and the two that return interfaces
+  expect(names).toEqual(Array.from({ length: 70 }, () => expect.stringMatching(/^C_/)));
 });
 
 test('it compiles against musl, without warnings', async () => {

@@ -114,10 +114,10 @@ test('the default interface is 3.2, also without a daemon', async () => {
 });
 
 test.each(['cloudhsm', 'softhsm'] as const)(
-  'the %s profile does not offer 3.2',
+  'the %s profile offers 2.40 by default',
   async (profile) => {
     await using other = new ProfileFixture();
     await other.start(profile);
-    expect((await start(['version'], other.daemon.home.pkcs11Socket).ended).output).toBe('3.0\n');
+    expect((await start(['version'], other.daemon.home.pkcs11Socket).ended).output).toBe('2.40\n');
   },
 );

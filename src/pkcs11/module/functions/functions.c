@@ -1,4 +1,4 @@
-/* The entry points through which applications get the function lists. Nothing else is exported. */
+/* The entry points through which applications get the function lists. */
 #include <stdbool.h>
 #include <string.h>
 #include "peer.h"
@@ -41,18 +41,21 @@ static CK_FUNCTION_LIST_3_2 list_3_2 = {{3, 2}, FUNCTIONS_UP_TO_3_0, CK_FUNCTION
 #undef C_GetInfo
 
 static CK_UTF8CHAR name[] = "PKCS 11";
-static CK_INTERFACE interfaces[] = {
-    {name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
-#define END (interfaces + sizeof interfaces / sizeof *interfaces)
+static CK_INTERFACE up_to_3_2[] = {{name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
+/* SoftHSM2 and CloudHSM have only 2.40, so their profiles offer 3.0 only on request. */
+static CK_INTERFACE up_to_3_0[] = {{name, &list_2_40, 0}, {name, &list_3_0, 0}};
 
-/* The newest interface that the daemon's profile has, which is the default. */
-static CK_INTERFACE *find_first(void) { return peer_has_3_2() ? interfaces : interfaces + 1; }
+/* The interfaces of the daemon's profile. The first one is the default. */
+static CK_INTERFACE *find_interfaces(CK_ULONG *count) {
+  bool has_3_2 = peer_has_3_2();
+  *count = (has_3_2 ? sizeof up_to_3_2 : sizeof up_to_3_0) / sizeof(CK_INTERFACE);
+  return has_3_2 ? up_to_3_2 : up_to_3_0;
+}
 
 EXPORTED CK_RV C_GetInterfaceList(CK_INTERFACE *list, CK_ULONG_PTR count) {
   if (count == NULL) return CKR_ARGUMENTS_BAD;
   CK_ULONG capacity = *count;
-  CK_INTERFACE *first = find_first();
-  *count = (CK_ULONG)(END - first);
+  CK_INTERFACE *first = find_interfaces(count);
   if (list == NULL) return CKR_OK;
   if (capacity < *count) return CKR_BUFFER_TOO_SMALL;
   memcpy(list, first, *count * sizeof *first);
@@ -62,7 +65,9 @@ EXPORTED CK_RV C_GetInterfaceList(CK_INTERFACE *list, CK_ULONG_PTR count) {
 EXPORTED CK_RV C_GetInterface(CK_UTF8CHAR *wanted, CK_VERSION *version, CK_INTERFACE **found,
                               CK_FLAGS flags) {
   if (found == NULL) return CKR_ARGUMENTS_BAD;
-  for (CK_INTERFACE *one = find_first(); one < END; one++) {
+  CK_ULONG count;
+  CK_INTERFACE *first = find_interfaces(&count);
+  for (CK_INTERFACE *one = first; one < first + count; one++) {
     const CK_VERSION *own = one->pFunctionList;
     bool is_named = wanted == NULL || strcmp((const char *)wanted, (const char *)name) == 0;
     bool is_version =

@@ -217,7 +217,10 @@ typedef struct CK_FUNCTION_LIST CK_FUNCTION_LIST;
 #define CK_PROTOTYPE(name, parameters) CK_RV name parameters;
 #define CK_MEMBER(name, parameters) CK_RV(*name) parameters;
 
+/* Some programs look these up by name, because SoftHSM2 exports them. */
+#pragma GCC visibility push(default)
 CK_FUNCTIONS(CK_PROTOTYPE)
+#pragma GCC visibility pop
 CK_FUNCTIONS_3_0(CK_PROTOTYPE)
 CK_FUNCTIONS_3_2(CK_PROTOTYPE)
 
