@@ -53,6 +53,9 @@ export const PKCS11_LIMITS = {
   /** how long a remote application may take to reconnect to another ENI */
   p11_resume_timeout_ms: 30_000,
   p11_sessions_max: 1_024,
+  /** how many connections may be in the middle of a frame above this size; the others wait */
+  p11_large_frames_max: 8,
+  p11_large_frame_bytes: 128 << 10,
   /** pending calls per connection */
   p11_inflight_max: 1_024,
   p11_inflight_max_bytes: 64 << 20,

@@ -46,6 +46,7 @@ import { isJce, requireUser } from './calls/handlers.js';
 import { JCE_CALLS } from './calls/jce-calls.js';
 import { InjectedFaults } from './injected-faults.js';
 import { explainToJce } from './jce-reason.js';
+import type { LargeFrames } from './large-frames.js';
 import type { P11Session } from './session.js';
 
 const VERSION_MAX = 2;
@@ -55,6 +56,7 @@ const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, whic
 
 export interface ConnectionOptions extends P11Options {
   readonly faults?: ApplicationFaults | undefined;
+  readonly largeFrames: LargeFrames;
 }
 
 /**
@@ -84,13 +86,16 @@ export class P11Connection {
   #isBlocked = false;
   /** queued calls that wait until the client reads again */
   #blockedCalls: (() => void)[] = [];
+  readonly #onTurn = (): void => this.#pace();
 
   constructor(stream: Duplex, options: ConnectionOptions) {
     this.#stream = stream;
     this.#options = options;
     this.#stall = new StallTimer({
       onStall: () => this.end(),
-      isPaused: () => stream.isPaused(),
+      // a client that has stopped reading must not keep others from their turn
+      isPaused: () =>
+        stream.isPaused() && !(this.#isBlocked && options.largeFrames.hasTurn(this.#onTurn)),
       // the rest of a frame may come through another ENI, until the application gives up
       timeoutMs: stream instanceof ResumableStream ? LIMITS.p11_module_timeout_ms : undefined,
     });
@@ -120,6 +125,7 @@ export class P11Connection {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#stall.stop();
+    this.#options.largeFrames.leave(this.#onTurn);
     this.#application?.end();
     this.#stream.destroy();
   }
@@ -134,6 +140,7 @@ export class P11Connection {
         frames: frames.length,
         isPartial: this.#reader.partial,
       });
+      this.#takeTurns(frames);
       for (const frame of frames) this.#take(frame);
     } catch (error) {
       if (!(error instanceof P11WireError)) {
@@ -144,6 +151,15 @@ export class P11Connection {
       this.#isReceiving = false;
       this.#flush();
     }
+  }
+
+  /** Each large frame needs a turn of its own. */
+  #takeTurns(finished: readonly P11Frame[]): void {
+    const { largeFrames } = this.#options;
+    if (finished.length > 0) largeFrames.leave(this.#onTurn);
+    if (this.#isEnded || this.#reader.expectedBytes <= LIMITS.p11_large_frame_bytes) return;
+    largeFrames.enter(this.#onTurn);
+    this.#pace();
   }
 
   /** The module has not been initialized yet, so this is no application. */
@@ -398,12 +414,13 @@ export class P11Connection {
   }
 
   /**
-   * Pauses reading while too many requests are in progress or the client is not reading its
-   * responses.
+   * Pauses reading while too many requests are in progress, the client is not reading its
+   * responses, or a large frame waits for its turn.
    */
   #pace(): void {
     const isFull =
       this.#isBlocked ||
+      this.#options.largeFrames.isWaiting(this.#onTurn) ||
       this.#inflight >= LIMITS.p11_inflight_max ||
       this.#inflightBytes >= LIMITS.p11_inflight_max_bytes;
     if (isFull && !this.#stream.isPaused()) this.#stream.pause();

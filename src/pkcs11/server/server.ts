@@ -8,9 +8,13 @@ import type { Slot } from './application.js';
 import { Catalogs } from '../../cluster/objects/catalog.js';
 import { P11Connection, type ConnectionOptions } from './connection.js';
 import { describeApplication } from './describe-application.js';
+import { LargeFrames } from './large-frames.js';
 import type { P11User } from './token-view.js';
 
-export type P11ServerOptions = Omit<ConnectionOptions, 'slots' | 'catalogs' | 'isLocal'> & {
+export type P11ServerOptions = Omit<
+  ConnectionOptions,
+  'slots' | 'catalogs' | 'isLocal' | 'largeFrames'
+> & {
   /** the clusters in the ACTIVE state with their slot ids, in slot order */
   readonly clusters: () => readonly Pick<Slot, 'id' | 'cluster'>[];
 };
@@ -47,7 +51,13 @@ export class P11Server implements Disposable {
     // applications on the local socket have no client certificate
     const slots = (): readonly Slot[] =>
       this.#present().filter(({ cluster }) => cluster.mtls.admits());
-    this.#options = { ...rest, slots, catalogs: this.#catalogs, isLocal: true };
+    this.#options = {
+      ...rest,
+      slots,
+      catalogs: this.#catalogs,
+      isLocal: true,
+      largeFrames: new LargeFrames(),
+    };
   }
 
   /** the number of open connections */

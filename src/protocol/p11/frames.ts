@@ -64,6 +64,11 @@ export class P11FrameReader {
     return this.#length > 0 || this.#surplus > 0;
   }
 
+  /** the size that the incomplete frame will have in memory */
+  get expectedBytes(): number {
+    return this.#needed;
+  }
+
   /**
    * Returns the frames that `chunk` completes.
    * @throws P11WireError for a length over its limit or a code of 0, after which the stream is
@@ -112,7 +117,8 @@ export class P11FrameReader {
   #hold(chunk: Buffer): void {
     const length = this.#length + chunk.length;
     if (length > this.#held.length) {
-      const grown = Buffer.allocUnsafeSlow(Math.max(length, this.#held.length * 2));
+      const doubled = Math.min(this.#held.length * 2, this.#needed);
+      const grown = Buffer.allocUnsafeSlow(Math.max(length, doubled));
       grown.set(this.#held.subarray(0, this.#length));
       this.#held = grown;
     }

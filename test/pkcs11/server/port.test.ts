@@ -106,3 +106,19 @@ test('the idle limit spares the softhsm profile, whose slots could change', asyn
   expect(socket.emit('timeout')).toBe(true);
   expect(socket.destroyed).toBe(false);
 });
+
+test('only a few large frames are received at once, and the others wait', async () => {
+  lowerLimits({ p11_large_frames_max: 1 });
+  const { port, admitted } = await openPort();
+  // a version, and a header that announces 2 MiB, of which only half follows
+  const head = Buffer.from('4b000000010000000000200000', 'hex');
+  const half = Buffer.concat([head, Buffer.alloc(1 << 20)]);
+  const [first, second] = [await greetPort(port), await greetPort(port)];
+  first.socket.write(half);
+  await expect.poll(() => admitted[0].bytesRead).toBeGreaterThan(half.length);
+  second.socket.write(half);
+  await expect.poll(() => admitted[1].isPaused()).toBe(true);
+  expect(admitted[1].bytesRead).toBeLessThan(half.length / 2);
+  first.socket.destroy();
+  await expect.poll(() => admitted[1].bytesRead).toBeGreaterThan(half.length);
+});
