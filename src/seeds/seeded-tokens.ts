@@ -16,6 +16,13 @@ interface TokenParts {
   readonly log: Logger;
 }
 
+interface NamedToken {
+  readonly serial: string;
+  readonly pin: string;
+  /** the version of the token file with which the PIN was last tried, and whether it was right */
+  tried?: { readonly file: string | undefined; readonly isRight: boolean };
+}
+
 /**
  * Creates the tokens that seeds and `--token` request, and remembers one of them for `keyspan env`.
  */
@@ -25,7 +32,7 @@ export class SeededTokens {
   /** prevents concurrent requests from creating two tokens with the same label */
   readonly #lock = new ReadWriteLock();
   /** the first token of the most recent request; its PIN is kept only in memory */
-  #named: { readonly serial: string; readonly pin: string } | undefined;
+  #named: NamedToken | undefined;
 
   constructor(context: TokenParts, clusters: ClusterSet) {
     this.#context = context;
@@ -61,7 +68,7 @@ export class SeededTokens {
         result[existing ? 'present' : 'made'] += 1;
         if (hasPin === undefined) unavailable.push(spec.label);
         if (hasPin === false) result.withOtherPin.push(spec.label);
-        if (spec === specs[0]) this.#named = { serial, pin: hasPin ? spec.pin : '' };
+        if (spec === specs[0]) this.#remember(serial, spec.pin, hasPin);
       }
       return { ...result, ...(unavailable.length > 0 && { unavailable }) };
     });
@@ -71,18 +78,41 @@ export class SeededTokens {
    * Returns the first token of the most recent request, or else the oldest token, or else the free
    * slot.
    */
-  findDefault(): DefaultToken {
+  async findDefault(): Promise<DefaultToken> {
     const tokens = this.#list();
     const named = tokens.find(({ serial }) => serial === this.#named?.serial);
     const { info, slot = 0 } = named ?? tokens[0] ?? {};
     // some applications pad labels with NUL, which no environment variable can hold
     const [label = ''] = (info?.label ?? '').split('\0');
-    return { label, slot, pin: (named && this.#named?.pin) ?? '' };
+    return {
+      label,
+      slot,
+      pin: named && this.#named ? await this.#confirmPin(named, this.#named) : '',
+    };
   }
 
   /** Keeps `keyspan env` current after the operator has changed a PIN. */
   notePin(serial: string, pin: string): void {
     if (this.#named?.serial === serial) this.#named = { serial, pin };
+  }
+
+  #remember(serial: string, pin: string, isRight: boolean | undefined): void {
+    const file = this.#list().find((token) => token.serial === serial)?.tokenFileId;
+    this.#named = { serial, pin, tried: { file, isRight: isRight ?? false } };
+  }
+
+  /**
+   * An application or a restored snapshot may have changed the PIN.
+   * @returns an empty string if the remembered PIN is no longer right
+   */
+  async #confirmPin(token: Partition, named: NamedToken): Promise<string> {
+    const file = token.tokenFileId;
+    if (named.tried?.file !== file) {
+      const isRight = await this.#hasPin(token, named.pin);
+      if (isRight === undefined) return '';
+      named.tried = { file, isRight };
+    }
+    return named.tried?.isRight ? named.pin : '';
   }
 
   #list(): Partition[] {

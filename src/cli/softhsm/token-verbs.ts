@@ -179,12 +179,7 @@ async function withUserPin<T>(
   if (known?.slot !== slot || !known.pin) {
     throw usage(line`Give the PIN of the token ${label} ${advice}`);
   }
-  return await work(known.pin).catch((error: unknown) => {
-    if (error instanceof ServiceError && error.message.endsWith('has another PIN.')) {
-      error.message += ` Give it ${advice}`;
-    }
-    throw error;
-  });
+  return await work(known.pin);
 }
 
 interface ChangePinOptions extends OneToken, SoPinOptions {

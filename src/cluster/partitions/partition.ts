@@ -61,6 +61,11 @@ export abstract class Partition<O extends PartitionOptions = PartitionOptions> {
     return this.options.catalog.get(this.serial)?.info;
   }
 
+  /** identifies the version of the token file, so it changes whenever a PIN does */
+  get tokenFileId(): HsmKeyId | undefined {
+    return this.files.get(TOKEN_FILE);
+  }
+
   get objectCount(): number {
     return Math.max(0, this.files.size - 1);
   }

@@ -53,8 +53,8 @@ export async function openPkcs11(
   context.cleanup.use(endpoint);
   const watcher = context.isUnlisted ? undefined : await watchSoftHsm(context, watched, tracer);
   const tokens = new SeededTokens(context, clusters);
-  const findDefault = (id: string | undefined): DefaultToken | undefined => {
-    if (config.pkcs11Profile === 'softhsm') return tokens.findDefault();
+  const findDefault = async (id: string | undefined): Promise<DefaultToken | undefined> => {
+    if (config.pkcs11Profile === 'softhsm') return await tokens.findDefault();
     const slots = listSlots();
     const wanted = id === undefined ? clusters.own : selectCluster(clusters, id);
     const slot = slots.find(({ cluster }) => cluster === wanted) ?? (id ? undefined : slots[0]);
@@ -69,7 +69,7 @@ export async function openPkcs11(
     tracer,
     tokens,
     handlers: {
-      TokenDefault: async ({ cluster }) => ({ token: findDefault(cluster) }),
+      TokenDefault: async ({ cluster }) => ({ token: await findDefault(cluster) }),
       TokenShow: (params) => showToken(clusters.all, params),
       TokenImport: async (params) => {
         const imported = await importIntoToken(clusters.all, params);

@@ -85,8 +85,9 @@ test('token change-pin takes the old PIN or the SO PIN, and keyspan env follows'
   expect(await text(`${change} 2222`)).toBe('Changed the PIN of the token locker.');
   expect(await json('env')).toMatchObject({ KEYSPAN_P11_PIN: '2222' });
   await tool('locker', '--pin 2222 --change-pin --new-pin forgotten');
+  expect(await json('env')).toMatchObject({ KEYSPAN_P11_PIN: '' });
 
-  expect(await failure(`${change} 3333`)).toMatch(/has another PIN.* --so-pin/);
+  expect(await failure(`${change} 3333`)).toContain('--so-pin');
   expect(await failure(`${change} 3333 --so-pin 1234`)).toContain('has another SO PIN');
   expect(await failure(`${change} 3 --so-pin officer`)).toContain('4 to 255 bytes');
   await text(`${change} 3333 --so-pin officer`);
