@@ -20,8 +20,6 @@ interface HashInfo {
   readonly hmac: number;
   /** a truncated HMAC */
   readonly hmacGeneral: number;
-  /** HashML-DSA; absent for SHA-1, which is too weak for it */
-  readonly mlDsa?: number;
 }
 
 const prefix = (hex: string): Buffer => Buffer.from(hex, 'hex');
@@ -50,7 +48,6 @@ export const HASHES: Readonly<Record<HashName, HashInfo>> = {
     ecdsa: CKM.ECDSA_SHA224,
     hmac: CKM.SHA224_HMAC,
     hmacGeneral: CKM.SHA224_HMAC_GENERAL,
-    mlDsa: CKM.HASH_ML_DSA_SHA224,
   },
   sha256: {
     bytes: 32,
@@ -63,7 +60,6 @@ export const HASHES: Readonly<Record<HashName, HashInfo>> = {
     ecdsa: CKM.ECDSA_SHA256,
     hmac: CKM.SHA256_HMAC,
     hmacGeneral: CKM.SHA256_HMAC_GENERAL,
-    mlDsa: CKM.HASH_ML_DSA_SHA256,
   },
   sha384: {
     bytes: 48,
@@ -76,7 +72,6 @@ export const HASHES: Readonly<Record<HashName, HashInfo>> = {
     ecdsa: CKM.ECDSA_SHA384,
     hmac: CKM.SHA384_HMAC,
     hmacGeneral: CKM.SHA384_HMAC_GENERAL,
-    mlDsa: CKM.HASH_ML_DSA_SHA384,
   },
   sha512: {
     bytes: 64,
@@ -89,7 +84,6 @@ export const HASHES: Readonly<Record<HashName, HashInfo>> = {
     ecdsa: CKM.ECDSA_SHA512,
     hmac: CKM.SHA512_HMAC,
     hmacGeneral: CKM.SHA512_HMAC_GENERAL,
-    mlDsa: CKM.HASH_ML_DSA_SHA512,
   },
 };
 
@@ -106,13 +100,6 @@ export const hashNamed = (digest: number | undefined): HashName | undefined =>
 export const hashOfMgf = (mgf: number | undefined): HashName | undefined => BY_MGF.get(mgf);
 /** Finds the hash that a CKD_ function uses. */
 export const hashOfKdf = (kdf: number): HashName | undefined => BY_KDF.get(kdf);
-
-/** The object identifier of a hash in DER. */
-export function getHashOid(hash: HashName): Buffer {
-  const { prefix: info } = HASHES[hash];
-  // skip the tags and lengths of the DigestInfo and its AlgorithmIdentifier
-  return info.subarray(4, 6 + (info[5] ?? 0));
-}
 
 /** Encodes a DigestInfo in DER, which PKCS #1 v1.5 signs. */
 export const digestInfo = (hash: HashName, digest: Uint8Array): Buffer =>

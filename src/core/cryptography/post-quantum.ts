@@ -2,7 +2,7 @@
 // that ML-DSA signs.
 import { createHash, type Hash } from 'node:crypto';
 import { bitString, der, octetString, sequence } from './der.js';
-import { getHashOid, type HashName } from './hashes.js';
+import { encodeHashOid, type PreHash } from './pre-hashes.js';
 
 export type MlDsaSet = 'ML_DSA_44' | 'ML_DSA_65' | 'ML_DSA_87';
 export type MlKemSet = 'ML_KEM_512' | 'ML_KEM_768' | 'ML_KEM_1024';
@@ -143,7 +143,7 @@ export interface SignatureContext {
   /** up to 255 bytes */
   readonly context?: Uint8Array | undefined;
   /** for HashML-DSA, the hash whose digest replaces the message */
-  readonly hash?: HashName | undefined;
+  readonly hash?: PreHash | undefined;
 }
 
 /** The hash of an encoded ML-DSA public key, which FIPS 204 calls tr. */
@@ -159,7 +159,7 @@ export function muHashFromTr(
     .update(tr)
     .update(Buffer.of(hash ? 1 : 0, context.length))
     .update(context);
-  return hash ? mu.update(getHashOid(hash)) : mu;
+  return hash ? mu.update(encodeHashOid(hash)) : mu;
 }
 
 /** The same, for an encoded public key. */

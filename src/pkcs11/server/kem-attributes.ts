@@ -1,7 +1,7 @@
 // Reads CKA_ENCAPSULATE, CKA_DECAPSULATE and their nested templates, which are stored as `extra`.
 import { encodeExtra, encodeNested } from '../../cluster/objects/attribute-values.js';
 import { KEM_USES } from '../../protocol/hsm/kem-uses.js';
-import type { ObjectClass } from '../../protocol/hsm/objects.js';
+import type { KeyObject } from '../../protocol/hsm/key-frames.js';
 import { attributeKind, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
 import { nameAttribute } from '../../protocol/p11/names.js';
 import { fail } from './failure.js';
@@ -14,16 +14,18 @@ interface Values {
 /**
  * @param type one of `KEM_ATTRIBUTES`
  * @returns what to add to the object's `extra`
- * @throws P11Failure if an object of this class cannot have the value
+ * @throws P11Failure if this object cannot have the value
  */
 export function readKemAttribute(
   template: Values,
   type: number,
-  of: ObjectClass,
+  { class: of, type: keyType }: Pick<KeyObject, 'class' | 'type'>,
 ): Record<string, Uint8Array> {
   const isNested = attributeKind(type) === 'templates';
   const use = Object.values(KEM_USES).find((one) => one.class === of);
   if (type === use?.template) return { [type]: encodeNested(readNested(template.value(type))) };
+  if (type === use?.cka && keyType !== 'ml-kem' && template.flag(type))
+    throw fail('TEMPLATE_INCONSISTENT', `only ML-KEM keys can have ${nameAttribute(type)}`);
   if (type === use?.cka) return { [type]: encodeExtra(template.flag(type)) };
   // like the other uses, it may be false on any object
   if (!isNested && !template.flag(type)) return {};

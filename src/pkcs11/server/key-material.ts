@@ -118,12 +118,18 @@ function pairType(template: Template): PairType {
   throw fail('ATTRIBUTE_VALUE_INVALID', `${nameKeyType(type)} keys are not supported`);
 }
 
+/** The HSM compares it with the key, because only an HSM can expand a post-quantum seed. */
+function readPublicKeyInfo(template: Template): Pick<Content, 'publicKeyInfo'> {
+  const publicKeyInfo = template.bytes(CKA.PUBLIC_KEY_INFO);
+  return publicKeyInfo?.length ? { publicKeyInfo } : {};
+}
+
 function publicKey(template: Template): ImportedObject {
   const type = pairType(template);
   const own = isPostQuantum(type) ? [CKA.PARAMETER_SET, CKA.VALUE] : [...RSA_PUBLIC, ...EC_PUBLIC];
   const consumed = new Set<number>([...own, CKA.PUBLIC_KEY_INFO]);
   const value = PUBLIC_KEYS[type](template);
-  return { content: { kind: 'public-key', value }, type, consumed };
+  return { content: { kind: 'public-key', value, ...readPublicKeyInfo(template) }, type, consumed };
 }
 
 /** Encodes the public key of a template as SubjectPublicKeyInfo. */
@@ -214,7 +220,11 @@ function privateKey(template: Template): ImportedObject {
     CKA.PUBLIC_KEY_INFO,
     ...RSA_PRIVATE.map(([, one]) => one),
   ]);
-  return { content: { kind: 'private-key', value }, type, consumed };
+  return {
+    content: { kind: 'private-key', value, ...readPublicKeyInfo(template) },
+    type,
+    consumed,
+  };
 }
 
 /** Encodes the private key of a template as PKCS #8. */

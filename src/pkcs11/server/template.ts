@@ -279,8 +279,7 @@ export function newObjectAttributes(
     else if (type === CKA.UNWRAP_TEMPLATE) unwrapTemplate = flagTemplate(template.value(type));
     else if (NEVER_TRUE.has(type)) refuseTrue(type, template.flag(type));
     else if (RECOVERS.has(type)) recovers.push(type);
-    else if (KEM_ATTRIBUTES.has(type))
-      Object.assign(extra, readKemAttribute(template, type, as.class));
+    else if (KEM_ATTRIBUTES.has(type)) Object.assign(extra, readKemAttribute(template, type, as));
     else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
     else throw misplaced(type);
   }

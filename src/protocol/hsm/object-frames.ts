@@ -13,6 +13,8 @@ const content = object({
    * SubjectPublicKeyInfo in DER for public keys
    */
   value: bytes({ max: LIMITS.p11_object_max_bytes }),
+  /** what the application gave as CKA_PUBLIC_KEY_INFO, which must match the key */
+  publicKeyInfo: optional(bytes({ max: LIMITS.p11_object_max_bytes })),
 });
 
 /** The fields of each operation. */

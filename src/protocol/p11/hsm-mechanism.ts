@@ -1,4 +1,5 @@
 import { HASHES, hashNamed, hashOfMgf } from '../../core/cryptography/hashes.js';
+import { findPreHash } from '../../core/cryptography/pre-hashes.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKM } from '../../core/pkcs11.js';
 import type { HsmFields } from '../hsm/frames.js';
@@ -99,12 +100,11 @@ function signContext(
   { hedge, context, hash }: Extract<P11Parameter, { kind: 'sign-context' }>,
   { type }: MechanismInfo,
 ): Fields | undefined {
-  const name = hashNamed(hash);
-  const isHashValid = type === CKM.HASH_ML_DSA ? name && HASHES[name].mlDsa : hash === 0;
+  const isHashValid = type === CKM.HASH_ML_DSA ? findPreHash(hash) : hash === 0;
   const isHedge = (Object.values(CKH) as readonly number[]).includes(hedge);
   if (!isHashValid || !isHedge || (context?.length ?? 0) > CONTEXT_MAX_BYTES) return undefined;
   return {
-    ...(name && { hash }),
+    ...(hash !== 0 && { hash }),
     ...(context && { context }),
     ...(hedge === CKH.DETERMINISTIC_REQUIRED && { deterministic: true }),
   };

@@ -1,3 +1,4 @@
+import { PRE_HASHES } from '../../core/cryptography/pre-hashes.js';
 import { CKA, CKM } from '../../core/pkcs11.js';
 import { HASHES, HASH_NAMES, type HashName } from '../../core/cryptography/hashes.js';
 import type { HsmFields } from '../hsm/frames.js';
@@ -124,17 +125,16 @@ const one = (
   ...rest,
 });
 
-/** Creates one mechanism for each hash that supports it. */
+/** Creates one mechanism for each hash. */
 const hashed = (
-  by: 'digest' | 'rsaPkcs' | 'rsaPss' | 'ecdsa' | 'hmac' | 'hmacGeneral' | 'mlDsa',
+  by: 'digest' | 'rsaPkcs' | 'rsaPss' | 'ecdsa' | 'hmac' | 'hmacGeneral',
   keys: Pick<MechanismInfo, 'family' | 'min' | 'max'>,
   flags: number,
   parameter: MechanismInfo['parameter'] = 'none',
 ): readonly MechanismInfo[] =>
-  HASH_NAMES.flatMap((hash) => {
-    const { [by]: type } = HASHES[hash];
-    return type === undefined ? [] : one(type, keys, flags, { parameter, pieces: 'hashed', hash });
-  });
+  HASH_NAMES.map((hash) =>
+    one(HASHES[hash][by], keys, flags, { parameter, pieces: 'hashed', hash }),
+  );
 
 /** Creates the mechanisms that are aliases for one kind of AES key wrap. */
 const keyWrap = (
@@ -171,7 +171,9 @@ const ALL: readonly MechanismInfo[] = [
   one(CKM.ML_DSA_KEY_PAIR_GEN, ML_DSA, GENERATE_KEY_PAIR),
   one(CKM.ML_DSA, ML_DSA, SIGNS, { pieces: 'hashed', parameter: 'sign-context' }),
   one(CKM.HASH_ML_DSA, ML_DSA, SIGNS, { parameter: 'sign-context' }),
-  ...hashed('mlDsa', ML_DSA, SIGNS, 'sign-context'),
+  ...PRE_HASHES.map(({ type }) =>
+    one(type, ML_DSA, SIGNS, { pieces: 'hashed', parameter: 'sign-context' }),
+  ),
   one(CKM.CLOUDHSM_ML_DSA_KEY_PAIR_GEN, ML_DSA, GENERATE_KEY_PAIR),
   one(CKM.CLOUDHSM_ML_DSA, ML_DSA, SIGNS, { pieces: 'hashed' }),
   // an HSM's CKM_ML_DSA takes μ, not the message
@@ -239,7 +241,7 @@ const NOT_IN_CLOUDHSM: ReadonlySet<number> = new Set([
   CKM.ML_DSA_KEY_PAIR_GEN,
   CKM.ML_DSA,
   CKM.HASH_ML_DSA,
-  ...HASH_NAMES.flatMap((hash) => HASHES[hash].mlDsa ?? []),
+  ...PRE_HASHES.map(({ type }) => type),
 ]);
 
 export type Profile = 'pkcs11' | 'cloudhsm' | 'softhsm';

@@ -1,3 +1,4 @@
+import { PRE_HASHES } from '../../core/cryptography/pre-hashes.js';
 import { CKM } from '../../core/pkcs11.js';
 import {
   findParameterKind,
@@ -79,10 +80,7 @@ const OWN_PARAMETERS: readonly (readonly [number, ParameterKind])[] = [
   [CKM.EDDSA, 'eddsa'],
   [CKM.ML_DSA, 'sign-context'],
   [CKM.HASH_ML_DSA, 'sign-context'],
-  [CKM.HASH_ML_DSA_SHA224, 'sign-context'],
-  [CKM.HASH_ML_DSA_SHA256, 'sign-context'],
-  [CKM.HASH_ML_DSA_SHA384, 'sign-context'],
-  [CKM.HASH_ML_DSA_SHA512, 'sign-context'],
+  ...PRE_HASHES.map(({ type }) => [type, 'sign-context'] as const),
   [0x1100, 'data'], // DES_ECB_ENCRYPT_DATA
   [0x1101, 'des-cbc-data'], // DES_CBC_ENCRYPT_DATA
   [0x1102, 'data'], // DES3_ECB_ENCRYPT_DATA

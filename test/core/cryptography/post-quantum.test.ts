@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { findPreHash } from '../../../src/core/cryptography/pre-hashes.js';
+import { CKM } from '../../../src/core/pkcs11.js';
 import {
   PARAMETER_SETS,
   getCkp,
@@ -81,7 +83,9 @@ test.each(ML_DSA_SETS)(
     const context = Buffer.from('orders');
     const pure = muHash(publicKey, { context }).update(message).digest();
     const digest = createHash('sha384').update(message).digest();
-    const hashed = muHash(publicKey, { context, hash: 'sha384' }).update(digest).digest();
+    const hashed = muHash(publicKey, { context, hash: findPreHash(CKM.SHA384) })
+      .update(digest)
+      .digest();
     const signed = [pure, hashed].map((data) =>
       signMlDsa({ set, expanded }, { data, digested: true }, Buffer.alloc(32)),
     );

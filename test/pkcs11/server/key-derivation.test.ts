@@ -111,6 +111,15 @@ describe('the KDF in counter mode', () => {
       ]),
       CKR.MECHANISM_PARAM_INVALID,
     ],
+    [
+      'two lengths',
+      kdf(CKM.SHA256_HMAC, [
+        counter,
+        { type: 'length', of: 'keys', isLittleEndian: false, bits: 32 },
+        { type: 'length', of: 'keys', isLittleEndian: false, bits: 32 },
+      ]),
+      CKR.MECHANISM_PARAM_INVALID,
+    ],
     ['a hash as its PRF', kdf(CKM.SHA256, [counter]), CKR.MECHANISM_PARAM_INVALID],
     [
       'data that is too long',

@@ -1,3 +1,4 @@
+import { ml_dsa44 } from '@noble/post-quantum/ml-dsa';
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -121,6 +122,32 @@ test.each(SETS)(
     await client.verify(session, ML_DSA, publicKey, { data: MESSAGE, signature });
   },
 );
+
+test.each([
+  ['SHA2-224', 0x23, CKM.SHA224],
+  ['SHA2-256', 0x24, CKM.SHA256],
+  ['SHA2-384', 0x25, CKM.SHA384],
+  ['SHA2-512', 0x26, CKM.SHA512],
+  ['SHA3-224', 0x27, CKM.SHA3_224],
+  ['SHA3-256', 0x28, CKM.SHA3_256],
+  ['SHA3-384', 0x29, CKM.SHA3_384],
+  ['SHA3-512', 0x2a, CKM.SHA3_512],
+  ['SHAKE-128', 0x2b, undefined],
+  ['SHAKE-256', 0x2c, undefined],
+])("HashML-DSA with %s agrees with noble's own encoding", async (name, type, hash) => {
+  const { client, session } = opened;
+  const { publicKey, privateKey } = await generate({ [CKA.PARAMETER_SET]: 1 });
+  const mechanism = withContext('orders', { type });
+  const signature = await client.sign(session, mechanism, privateKey, MESSAGE);
+  await client.verify(session, mechanism, publicKey, { data: MESSAGE, signature });
+  const value = await client.readValue(session, publicKey);
+  const context = Buffer.from('orders');
+  expect(ml_dsa44.prehash(name).verify(value, MESSAGE, signature, context)).toBe(true);
+  if (hash === undefined) return;
+  const digest = createHash(name).update(MESSAGE).digest();
+  const forDigest = withContext('orders', { type: CKM.HASH_ML_DSA, hash });
+  expect(await client.sign(session, forDigest, privateKey, digest)).toEqual(signature);
+});
 
 test('a signature covers its context, its hash and the whole message', async () => {
   const { client, session } = opened;

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { APPLICATION } from '../../../src/core/faults/application-faults.js';
@@ -51,6 +51,52 @@ const importKey = (kind: number, values: Values): Promise<number> =>
 const read = async (key: number, ...types: number[]): Promise<unknown[]> =>
   (await client.getAttributes(session, key, types)).map(({ value }) => value);
 const countObjects = async (): Promise<number> => (await client.find(session)).length;
+
+test('an imported key must match its CKA_PUBLIC_KEY_INFO', async () => {
+  const ec = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const other = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const [ecInfo, otherInfo] = [ec, other].map(({ publicKey }) =>
+    publicKey.export({ format: 'der', type: 'spki' }),
+  );
+  const curve = { [CKA.KEY_TYPE]: CKK.EC, [CKA.EC_PARAMS]: ecInfo.subarray(13, 23) };
+  const scalar = Buffer.from(ec.privateKey.export({ format: 'jwk' }).d, 'base64url');
+  const point = Buffer.of(4, 65, ...ecInfo.subarray(-65));
+  const value = mlKemPublicKey('ML_KEM_512', SEED);
+  const kemInfo = setSpki('ML_KEM_512', value);
+  const keys: [number, Values, Buffer][] = [
+    [CKO.PUBLIC_KEY, { ...curve, [CKA.EC_POINT]: point }, ecInfo],
+    [CKO.PRIVATE_KEY, { ...curve, [CKA.VALUE]: scalar }, ecInfo],
+    [CKO.PUBLIC_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.VALUE]: value }, kemInfo],
+    [CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.SEED]: SEED }, kemInfo],
+  ];
+  for (const [kind, values, info] of keys) {
+    const create = (given: Buffer) => importKey(kind, { ...values, [CKA.PUBLIC_KEY_INFO]: given });
+    for (const right of [info, Buffer.of()]) {
+      expect(await read(await create(right), CKA.PUBLIC_KEY_INFO)).toEqual([info]);
+    }
+    for (const wrong of [otherInfo, Buffer.from('no key')]) {
+      await expect(create(wrong)).rejects.toMatchObject({ rv: CKR.ATTRIBUTE_VALUE_INVALID });
+    }
+  }
+});
+
+test('an RSA key cannot be given the uses of ML-KEM', async () => {
+  const generate = (publicKey: Values, privateKey: Values) =>
+    client.generateKeyPair(
+      session,
+      { type: CKM.RSA_PKCS_KEY_PAIR_GEN },
+      {
+        publicKey: template({ [CKA.MODULUS_BITS]: 2_048, ...publicKey }),
+        privateKey: template(privateKey),
+      },
+    );
+  const refused = { rv: CKR.TEMPLATE_INCONSISTENT };
+  await expect(generate({ [CKA.ENCAPSULATE]: YES }, {})).rejects.toMatchObject(refused);
+  await expect(generate({}, { [CKA.DECAPSULATE]: YES })).rejects.toMatchObject(refused);
+  const { publicKey } = await generate({ [CKA.ENCAPSULATE]: NO }, { [CKA.DECAPSULATE]: NO });
+  const change = client.setAttributes(session, publicKey, template({ [CKA.ENCAPSULATE]: YES }));
+  await expect(change).rejects.toMatchObject(refused);
+});
 
 describe('ML-KEM', () => {
   test.each(SETS)('%s: both halves of a new pair get the same secret', async (_, ckp, ...bytes) => {

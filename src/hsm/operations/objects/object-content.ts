@@ -45,7 +45,8 @@ import {
 import { getKeyKind, proveSecret, proveCopy } from '../../state/proofs.js';
 import type { KeyRecord } from '../../authority/records.js';
 
-/** Converts bytes to keys, certificates and data objects, and back. */
+/** Converts bytes to keys, certificates and data objects, and back. */ import { matchesPublicKeyInfo } from './public-key-info.js';
+
 type Content = HsmFields<'object-create'>['content'];
 
 const NOTHING = new Uint8Array(0);
@@ -119,9 +120,11 @@ const sealed = (hsm: Hsm, bytes: Uint8Array, id: string): Pick<NewObject, 'blob'
  */
 export function objectFromContent(
   hsm: Hsm,
-  { kind, type, value }: Content,
+  { kind, type, value, publicKeyInfo }: Content,
   keyId: string,
 ): NewObject {
+  if (publicKeyInfo && !matchesPublicKeyInfo({ kind, value }, publicKeyInfo))
+    throw new KeyspanError('HsmDataInvalid', 'CKA_PUBLIC_KEY_INFO does not match the key');
   if (kind === 'certificate' || kind === 'data') return nonKeyObject(hsm, kind, value, keyId);
   if (kind === 'public-key') {
     const read = readPublic(value);

@@ -397,7 +397,7 @@ function toRecordChanges(view: TokenView, object: KnownObject, template: Templat
     } else if (type === CKA.UNWRAP_TEMPLATE) {
       changes.push({ unwrapTemplate: flagTemplate(template.value(type)) });
     } else if (type === CKA.ENCAPSULATE || type === CKA.DECAPSULATE) {
-      Object.assign(extra, readKemAttribute(template, type, object.info.object.class));
+      Object.assign(extra, readKemAttribute(template, type, object.info.object));
     } else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
     else throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} cannot be changed`);
   }

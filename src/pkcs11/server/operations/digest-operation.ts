@@ -1,8 +1,9 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { Call } from '../../../core/call.js';
 import { LIMITS } from '../../../core/limits.js';
-import { HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
+import { HASHES } from '../../../core/cryptography/hashes.js';
 import { muHash } from '../../../core/cryptography/post-quantum.js';
+import { findPreHash, PRE_HASHES } from '../../../core/cryptography/pre-hashes.js';
 import { extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import { fail } from '../failure.js';
 import { HsmStream, inChunks, type InputBudget } from './hsm-stream.js';
@@ -61,12 +62,13 @@ export class MessageRepresentative {
   /** for mechanisms that hash the message first */
   readonly #digest: Hash | undefined;
 
-  constructor({ info }: KnownObject, { hash }: MechanismInfo, mechanism: FrameMechanism) {
+  constructor({ info }: KnownObject, { type }: MechanismInfo, mechanism: FrameMechanism) {
     const { public: spki } = info.object;
     if (!spki) throw fail('KEY_TYPE_INCONSISTENT', 'the ML-DSA key has no public part');
-    const named = hash ?? hashNamed(mechanism.hash);
+    const hash = PRE_HASHES.find((one) => one.type === type);
+    const named = hash ?? findPreHash(mechanism.hash);
     this.#mu = muHash(extractPublicKeyBits(spki), { context: mechanism.context, hash: named });
-    this.#digest = hash && createHash(hash);
+    this.#digest = hash && createHash(hash.name, { outputLength: hash.bytes });
   }
 
   update(data: Uint8Array): void {

@@ -65,7 +65,8 @@ const PARAMETER_RULES: { readonly [K in P11Parameter['kind']]?: string } = {
   'rsa-aes': 'takes an AES key of 128, 192 or 256 bits and a valid OAEP parameter',
   length: 'takes a length from 1 byte to that of the whole MAC',
   eddsa: 'takes a context of up to 255 bytes',
-  'sign-context': 'takes a CKH_ hedge, a context of up to 255 bytes and, to prehash, SHA-2',
+  'sign-context':
+    'takes a CKH_ hedge, a context of up to 255 bytes and, to prehash, SHA-2 or SHA-3',
   bytes: 'takes only the default IV',
 };
 
@@ -202,6 +203,8 @@ function counterKdf(
       'MECHANISM_PARAM_INVALID',
       `the KDF needs exactly one counter, of ${widths.join(' or ')} bits`,
     );
+  if (inputs.filter((one) => one.type === 'length').length > 1)
+    throw fail('MECHANISM_PARAM_INVALID', 'the KDF takes at most one length field');
   const fixed = (some: readonly KdfInput[]): Buffer => {
     const data = Buffer.concat(some.map((one) => fixedData(one, { length, outputBytes })));
     if (data.length > LIMITS.p11_kdf_data_max_bytes)

@@ -1,8 +1,9 @@
 import type { Call } from '../../../core/call.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKM } from '../../../core/pkcs11.js';
-import { digestInfo, HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
+import { digestInfo, HASHES } from '../../../core/cryptography/hashes.js';
 import { isMlDsa, signatureBytes } from '../../../core/cryptography/post-quantum.js';
+import { findPreHash } from '../../../core/cryptography/pre-hashes.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { DigestOperation, MessageRepresentative } from './digest-operation.js';
 import { fail } from '../failure.js';
@@ -133,8 +134,7 @@ export class SignOperation {
   async #updateAll(data: Uint8Array, call: Call): Promise<void> {
     const { info, mechanism } = this.#options;
     if (info.type === CKM.HASH_ML_DSA) {
-      const hash = hashNamed(mechanism.hash);
-      if (!hash || data.length !== HASHES[hash].bytes)
+      if (data.length !== findPreHash(mechanism.hash)?.bytes)
         throw fail('DATA_LEN_RANGE', "the input must be as long as the parameter's hash");
       return this.#getMu().update(data);
     }
