@@ -15,7 +15,7 @@ import { changeKey } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import { pageByName } from '../keys/pagination.js';
-import { formatPolicy } from '../formats/policy-text.js';
+import { formatPolicy, rewritePolicy } from '../formats/policy-text.js';
 import type { StoredKey } from '../records/records.js';
 import type {
   KmsActions,
@@ -126,7 +126,7 @@ async function getKeyPolicy(
   const { PolicyName = POLICY_NAME } = request.params;
   const key = findAuthorized(kms, request, { keys: () => [policyNameCondition(PolicyName)] });
   requirePolicyName(PolicyName);
-  return { Policy: key.policy, PolicyName };
+  return { Policy: rewritePolicy(key.policy), PolicyName };
 }
 
 /**

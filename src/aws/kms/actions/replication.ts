@@ -8,6 +8,7 @@ import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { toKeyMetadata } from '../keys/key-metadata.js';
 import { changeKeyPart, createKeyPart } from '../records/due-keys.js';
 import { invalid } from '../formats/key-spec.js';
+import { rewritePolicy } from '../formats/policy-text.js';
 import { isReplica, type StoredKey, type KeyRecord } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireState } from '../keys/key.js';
@@ -118,7 +119,7 @@ function replicationResponse(
 ): KmsResponse {
   return {
     ReplicaKeyMetadata: toKeyMetadata({ ...replica, state: 'Creating' }, regions),
-    ReplicaPolicy: replica.policy,
+    ReplicaPolicy: rewritePolicy(replica.policy),
     ...(replica.tags.length > 0 && {
       ReplicaTags: replica.tags.map(({ key, value }) => ({ TagKey: key, TagValue: value })),
     }),

@@ -1,3 +1,5 @@
+import { isAccount, rootArn } from '../../../core/arn.js';
+
 type Json = string | readonly Json[] | JsonObject;
 interface JsonObject {
   readonly [name: string]: Json;
@@ -18,5 +20,65 @@ function format(value: Json, indent: string): string {
   const fields = Object.entries(value as JsonObject).map(
     ([name, one]) => `${inner}${JSON.stringify(name)} : ${format(one, inner)}`,
   );
+  if (fields.length === 0) return '{ }';
   return `{\n${fields.join(',\n')}\n${indent}}`;
 }
+
+type Fields = Readonly<Record<string, unknown>>;
+/** How to rewrite each field of an object, in the order in which KMS returns the fields. */
+type Layout = Readonly<Record<string, (value: unknown) => Json>>;
+
+const STATEMENT: Layout = {
+  Sid: String,
+  Effect: String,
+  Principal: rewritePrincipals,
+  NotPrincipal: rewritePrincipals,
+  Action: rewriteValues,
+  NotAction: rewriteValues,
+  Resource: rewriteValues,
+  NotResource: rewriteValues,
+  Condition: (operators) => mapFields(operators, (keys) => mapFields(keys, rewriteValues)),
+};
+
+const DOCUMENT: Layout = {
+  Version: String,
+  Id: String,
+  Statement: (statements) => [statements].flat().map((one) => arrange(one, STATEMENT)),
+};
+
+/**
+ * Rewrites a valid key policy as KMS returns it. The meaning stays the same, but the text is not
+ * the one that was sent.
+ */
+export const rewritePolicy = (text: string): string =>
+  formatPolicy(arrange(JSON.parse(text), DOCUMENT));
+
+function arrange(object: unknown, layout: Layout): JsonObject {
+  const fields = Object.entries(layout).flatMap(([name, rewrite]) => {
+    const value = (object as Fields)[name];
+    return value === undefined || value === null ? [] : [[name, rewrite(value)] as const];
+  });
+  return Object.fromEntries(fields);
+}
+
+function mapFields(object: unknown, rewrite: (value: unknown, name: string) => Json): JsonObject {
+  const fields = Object.entries(object as Fields);
+  return Object.fromEntries(fields.map(([name, value]) => [name, rewrite(value, name)]));
+}
+
+/** An account number becomes the ARN of the account's root. */
+function rewritePrincipals(principals: unknown): Json {
+  if (principals === '*') return principals;
+  const toArn = (name: string): string => (isAccount(name) ? rootArn(name) : name);
+  return mapFields(principals, (names, type) =>
+    rewriteValues(type === 'AWS' ? toStrings(names).map(toArn) : names),
+  );
+}
+
+/** A list of one value becomes that value. Numbers and booleans become strings. */
+function rewriteValues(given: unknown): Json {
+  const values = toStrings(given);
+  return values.length === 1 ? String(values[0]) : values;
+}
+
+const toStrings = (given: unknown): string[] => [given].flat().map(String);

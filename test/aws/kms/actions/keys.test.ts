@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { rewritePolicy } from '../../../../src/aws/kms/formats/policy-text.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import {
   ACCOUNT,
@@ -355,7 +356,9 @@ test('GetKeyPolicy returns the default policy, or the one that was given', async
 }`);
   const Policy = makePolicy(allow(ROOT.principal.arn));
   const second = await at.createKey({ Policy });
-  expect((await at.call('GetKeyPolicy', { KeyId: second.KeyId })).Policy).toBe(Policy);
+  expect((await at.call('GetKeyPolicy', { KeyId: second.KeyId })).Policy).toBe(
+    rewritePolicy(Policy),
+  );
   expect(await at.refused('GetKeyPolicy', { KeyId, PolicyName: 'other' })).toBe(
     'NotFoundException: No such policy exists',
   );

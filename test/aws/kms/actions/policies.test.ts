@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { rewritePolicy } from '../../../../src/aws/kms/formats/policy-text.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { Identities } from '../../../../src/auth/policies/identities.js';
 import {
@@ -27,7 +28,7 @@ describe('PutKeyPolicy', () => {
     await at.call('PutKeyPolicy', { KeyId: Arn, PolicyName: 'default', Policy: FOR_ALICE });
     await at.call('DescribeKey', { KeyId }, ALICE);
     await expect.poll(() => at.call('DescribeKey', { KeyId }, ALICE, another)).toBeDefined();
-    expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(FOR_ALICE);
+    expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(rewritePolicy(FOR_ALICE));
     await at.call('PutKeyPolicy', { KeyId, Policy: OWN });
     expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(/^AccessDenied/);
   });
@@ -110,7 +111,7 @@ describe('PutKeyPolicy', () => {
       at.call('PutKeyPolicy', { KeyId, Policy: FOR_ALICE }),
       at.call('UpdateKeyDescription', { KeyId, Description: 'new' }, ROOT, another),
     ]);
-    expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(FOR_ALICE);
+    expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(rewritePolicy(FOR_ALICE));
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
     expect(KeyMetadata.Description).toBe('new');
   });
@@ -151,7 +152,7 @@ describe('a key policy', () => {
         expect(await strict.refused('PutKeyPolicy', { KeyId, ...params })).toBe(invalid);
       }
     }
-    expect((await strict.call('GetKeyPolicy', { KeyId })).Policy).toBe(good);
+    expect((await strict.call('GetKeyPolicy', { KeyId })).Policy).toBe(rewritePolicy(good));
   });
 
   test('applies only to its key: other resources are refused', async () => {

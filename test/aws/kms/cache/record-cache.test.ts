@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { rewritePolicy } from '../../../../src/aws/kms/formats/policy-text.js';
 import { ALICE, allow, KmsFixture, makePolicy, ROOT } from '../../../support/kms/kms-fixture.js';
 
 const OWN = allow(ROOT.principal.arn);
@@ -13,14 +14,14 @@ test('with a delay, the previous policy stays in effect', async () => {
   at.time.ahead += 60_000;
   await at.call('PutKeyPolicy', { KeyId, Policy: makePolicy(OWN) });
   await at.call('DescribeKey', { KeyId }, ALICE);
-  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(makePolicy(OWN));
+  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(rewritePolicy(makePolicy(OWN)));
   // other changes to the key take effect immediately, and do not undo the pending policy
   await at.call('UpdateKeyDescription', { KeyId, Description: 'new' });
   const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, ALICE);
   expect(KeyMetadata.Description).toBe('new');
   at.time.ahead += 60_001;
   expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(/^AccessDenied/);
-  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(makePolicy(OWN));
+  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(rewritePolicy(makePolicy(OWN)));
 });
 
 test('with a delay, an alias keeps its previous target, or none', async () => {

@@ -1,5 +1,6 @@
 import { createHash, createHmac, generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
+import { rewritePolicy } from '../../../../src/aws/kms/formats/policy-text.js';
 import type { KmsKeyId } from '../../../../src/core/ids.js';
 import { importedMaterialId, importedPairId } from '../../../../src/aws/kms/keys/materials.js';
 import type { KeySeed } from '../../../../src/aws/kms/jobs/seeding.js';
@@ -59,7 +60,9 @@ describe('a seeded key', () => {
       KeyState: 'Disabled',
       Origin: 'AWS_KMS',
     });
-    expect((await at.call('GetKeyPolicy', { KeyId: ID }, ALICE)).Policy).toBe(Policy);
+    expect((await at.call('GetKeyPolicy', { KeyId: ID }, ALICE)).Policy).toBe(
+      rewritePolicy(Policy),
+    );
     const { Aliases } = await at.call('ListAliases', { KeyId: ID });
     expect(Aliases.map(({ AliasName, TargetKeyId }) => [AliasName, TargetKeyId])).toEqual([
       ['alias/letters', ID],
