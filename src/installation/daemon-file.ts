@@ -1,6 +1,7 @@
-import { accessSync, constants, rmSync, statSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expandTilde } from '../core/system/home.js';
+import { writeCopy } from '../core/text/copied-file.js';
 import { readInputFile, withFile } from '../core/text/input-file.js';
 import { findTarget } from '../terminal/file-target.js';
 import { createTemporaryFolder } from './home/temporary-folder.js';
@@ -35,7 +36,7 @@ export class DaemonFile implements Disposable {
       return new DaemonFile(given, resolve(given));
     const content = readInputFile(given, maxBytes, (bytes) => bytes);
     const copy = new DaemonFile(given);
-    withFile(copy.path, 'written', () => writeFileSync(copy.path, content, { mode: 0o600 }));
+    withFile(copy.path, 'written', () => writeCopy(copy.path, content));
     return copy;
   }
 

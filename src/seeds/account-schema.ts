@@ -70,9 +70,24 @@ const userSchema = strictObject({
   accessKeys: optional(accessKeys),
   groups: optional(list(name, { max: LIMITS.iam_groups_per_user_max })),
 });
+/** `--as` ignores trust policies, so a role that is only used in that way needs none. */
+const TRUSTS_NOBODY = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [
+    {
+      Sid: 'SeededWithoutTrustPolicy',
+      Effect: 'Deny',
+      Principal: { AWS: '*' },
+      Action: 'sts:AssumeRole',
+    },
+  ],
+});
 const roleSchema = strictObject({
   ...withPolicies,
-  trust: policy((json) => parseSeededPolicy(json, 'trust')),
+  trust: orElse(
+    policy((json) => parseSeededPolicy(json, 'trust')),
+    TRUSTS_NOBODY,
+  ),
   description: optional(text({ min: 0, max: 1_000 })),
   maxSessionSeconds: optional(looseInt({ min: 3_600, max: 43_200 })),
 });

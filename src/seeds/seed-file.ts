@@ -1,4 +1,5 @@
 import { KeyspanError } from '../core/errors.js';
+import { findBaseFolder } from '../core/text/copied-file.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { LIMITS } from '../core/limits.js';
@@ -10,6 +11,7 @@ import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './account-schema.js';
 import type { SeededBucket } from './seed-buckets.js';
 import { readKeys, type SeededKey } from './key-schema.js';
+import { loadPolicyFiles } from './policy-files.js';
 
 /**
  * The contents of a seed file; docs/seeds.md describes the format. Errors name fields but never
@@ -42,7 +44,8 @@ async function readSections(value: unknown): Promise<Seed> {
  */
 export async function readSeed(path: string): Promise<Seed> {
   try {
-    return await parseSeed(decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes)));
+    const content = decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes));
+    return await parseSeed(content, findBaseFolder(path));
   } catch (cause) {
     const message = cause instanceof FileError ? cause.reason : (cause as Error).message;
     throw new KeyspanError('KeyspanConfig', `The seed ${path} cannot be used: ${message}`, {
@@ -51,11 +54,15 @@ export async function readSeed(path: string): Promise<Seed> {
   }
 }
 
-/** @throws KeyspanConfig with the location of the error */
-export async function parseSeed(content: string): Promise<Seed> {
+/**
+ * @param folder where the relative paths of policy files start
+ * @throws KeyspanConfig with the location of the error
+ */
+export async function parseSeed(content: string, folder = '.'): Promise<Seed> {
   try {
     const value = (await parseInputYaml(content)) ?? {};
     if (isLocalKmsSeed(value)) return await parseLocalKmsSeed(content);
+    loadPolicyFiles(value, folder);
     return await readSections(dropIgnoredSections(value));
   } catch (error) {
     if (error instanceof InputError) throw refused(error.message);

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
@@ -11,6 +11,7 @@ import { KeyspanClient, type Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
+import { writeCopy } from '../core/text/copied-file.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
 import { buildFault, type FaultSettings } from '../faults/fault-settings.js';
 import { rememberClock, SimulatedClock } from './simulated-clock.js';
@@ -230,7 +231,7 @@ export class Keyspan implements AsyncDisposable {
     const folder = mkdtempSync(join(tmpdir(), 'keyspan-seed-'));
     try {
       const path = join(folder, 'seed.json');
-      writeFileSync(path, JSON.stringify(seed), { mode: 0o600 });
+      writeCopy(path, JSON.stringify(seed));
       await callLongRunning(this.#home, 'Seed', { path });
     } finally {
       rmSync(folder, { recursive: true, force: true });

@@ -111,7 +111,6 @@ describe('errors name the location, and never quote values', () => {
       `${at}.users[0].policies.own: The policy must have a statement.`,
     ],
     [{ users: [{ name: 'bob', policies: { 'a b': DOCUMENT } }] }, 'is not a valid policy name'],
-    [{ roles: [{ name: 'reader' }] }, `${at}.roles[0].trust: is missing`],
     [{ roles: [{ name: 'reader', trust: '{' }] }, `${at}.roles[0].trust: `],
     [{ policies: [{ name: 'keys' }] }, `${at}.policies[0].policy: is missing`],
   ])('%j', async (account, expected) => {
