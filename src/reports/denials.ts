@@ -40,12 +40,15 @@ export function explainEntry(entry: DeniedEntry): string[] {
   return [...message, advice];
 }
 
-export function formatDenial({ reason, fixes }: DenialExplanation): string[] {
+const MEET_CONDITION = 'To allow it, make the request meet the condition, or change the condition.';
+
+export function formatDenial({ reason, fixes, failsOnCondition }: DenialExplanation): string[] {
   const advice = fixes.flatMap(({ where, statement }, at) => [
     line`${at === 0 ? 'To allow it, add to' : 'and to'} ${where}:`,
     line`  ${JSON.stringify(statement)}`,
   ]);
   // each statement that the reason names begins a line
   const reasons = printable(reason).split(/(?<=\.) (?=Statement \d)/);
+  if (failsOnCondition) return [...reasons, MEET_CONDITION];
   return [...reasons, ...(fixes.length > 0 ? advice : ['No added statement can allow it.'])];
 }

@@ -154,15 +154,17 @@ describe('the suggested statements allow a request that was denied by', () => {
     ]);
   });
 
-  test('a condition in the key policy', async () => {
-    const user = await newUser(policy('kms:*'));
+  test('a missing action, and keep the conditions of the nearest statement', async () => {
     const Condition = { StringEquals: { 'kms:EncryptionContext:team': 'post' } };
-    const grant = { Effect: 'Allow', Principal: { AWS: user.arn }, Resource: '*' };
-    const key = await newKey([{ ...grant, Sid: 'Post', Action: 'kms:*', Condition }]);
-    const { reason, fixes } = await repair(() => encrypt(key, user, { team: 'sales' }), 'resource');
-    expect(reason).toContain('Statement 2 "Post" of the key policy fails on StringEquals');
-    expect(reason).toContain('team "post": the request has "sales"');
-    expect(fixes[0]?.statement).toEqual({ ...grant, Action: 'kms:Encrypt' });
+    const [key, user] = [await newKey(), await newUser(policy('kms:Decrypt', { Condition }))];
+    const { fixes } = await repair(() => encrypt(key, user, { team: 'post' }), 'identity');
+    expect(fixes[0]?.statement.Condition).toEqual(Condition);
+  });
+
+  test('a statement that selects other keys by their alias', async () => {
+    const Condition = { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': 'alias/other' } };
+    const [key, user] = [await newKey(), await newUser(policy('kms:Encrypt', { Condition }))];
+    await repair(() => encrypt(key, user), 'identity');
   });
 
   test('a permissions boundary', async () => {
@@ -253,6 +255,18 @@ describe('the suggested statements allow a request that was denied by', () => {
     const create = () => call('BaldrApiService.CreateCluster', 'cloudhsm', body, user);
     await repair(create, 'identity', 'identity');
   });
+});
+
+test('no statement is suggested that would bypass a condition', async () => {
+  const user = await newUser(policy('kms:*'));
+  const Condition = { StringEquals: { 'kms:EncryptionContext:team': 'post' } };
+  const grant = { Effect: 'Allow', Principal: { AWS: user.arn }, Resource: '*' };
+  const key = await newKey([{ ...grant, Sid: 'Post', Action: 'kms:*', Condition }]);
+  const { reason, fixes, shown } = await denied(() => encrypt(key, user, { team: 'sales' }));
+  expect(reason).toContain('Statement 2 "Post" of the key policy fails on StringEquals');
+  expect(reason).toContain('team "post": the request has "sales"');
+  expect(fixes).toEqual([]);
+  expect(shown).toMatch(/make the request meet the condition, or change the condition\.$/);
 });
 
 describe('no statement can allow a request', () => {

@@ -1,6 +1,10 @@
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DenialExplanation, PolicyFix } from '../../protocol/aws/policy-explanation.js';
+import {
+  escapePolicyText,
+  type DenialExplanation,
+  type PolicyFix,
+} from '../../protocol/aws/policy-explanation.js';
 import {
   describeDenies,
   describeGaps,
@@ -9,6 +13,7 @@ import {
   RESOURCE,
 } from './denial-reasons.js';
 import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
+import { failsOnCondition, findIntendedCondition } from './intended-conditions.js';
 import { cachedPolicy } from './policy-document.js';
 
 /** One permission that a request needs, with the policies that decide it. */
@@ -51,6 +56,9 @@ export function explainDenial(checks: readonly PermissionCheck[]): DenialExplana
     if (gaps.length === 0) continue;
     const reason = describeGaps(request, policies, gaps);
     if (unchangeable && gaps.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
+    if (failsOnCondition(request, policies, gaps)) {
+      return { ...hopeless(reason), failsOnCondition: true };
+    }
     reasons.push(reason);
     fixes.push(...gaps.map((policy) => buildFix(check, policy)));
   }
@@ -98,9 +106,11 @@ function buildFix(check: PermissionCheck, policy: PolicyType): PolicyFix {
   const holder = findPolicyHolder(request, policies);
   const Action = request.action;
   const Resource = check.resourcePattern ?? escapeResource(request.resource);
+  const Condition = findIntendedCondition(request, policies, policy);
+  const kept = Condition && { Condition };
   if (policy !== RESOURCE) {
     const where = locateOwnPolicy(check, policy, holder);
-    return { policy, where, statement: { Effect: 'Allow', Action, Resource } };
+    return { policy, where, statement: { Effect: 'Allow', Action, Resource, ...kept } };
   }
   const name = getResourcePolicyName(request);
   const owner = name === 'bucket policy' ? request.resource.split('/')[0] : request.resource;
@@ -110,6 +120,7 @@ function buildFix(check: PermissionCheck, policy: PolicyType): PolicyFix {
     Action,
     // a key policy calls its key `*`, and a trust policy has no Resource
     ...(name !== 'trust policy' && { Resource: name === 'key policy' ? '*' : Resource }),
+    ...kept,
   } as const;
   return { policy, where: `the ${name} of ${owner}`, statement };
 }
@@ -123,13 +134,13 @@ function locateOwnPolicy(check: PermissionCheck, policy: PolicyType, holder: str
 
 /** Keeps wildcards and variables in a resource's name from matching other resources. */
 const escapeResource = (resource: string): string =>
-  resource.startsWith('arn:') ? resource.replaceAll(/[*?$]/g, (one) => `\${${one}}`) : '*';
+  resource.startsWith('arn:') ? escapePolicyText(resource) : '*';
 
 /** Joins statements for the same policy that differ only in their action. */
 function mergeActions(fixes: readonly PolicyFix[]): PolicyFix[] {
   const merged = new Map<string, PolicyFix>();
   for (const fix of fixes) {
-    const id = `${fix.where}\n${fix.statement.Resource}`;
+    const id = JSON.stringify([fix.where, fix.statement.Resource, fix.statement.Condition]);
     const before = merged.get(id)?.statement.Action ?? [];
     const actions = [...new Set([before, fix.statement.Action].flat())];
     const Action = actions.length > 1 ? actions : fix.statement.Action;

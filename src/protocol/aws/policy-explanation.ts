@@ -52,6 +52,15 @@ export interface ExplainedStatement {
   readonly parts: readonly ExplainedPart[];
 }
 
+/** A statement's `Condition`: the values by operator and condition key. */
+export type PolicyCondition = Readonly<
+  Record<string, Readonly<Record<string, string | readonly string[]>>>
+>;
+
+/** Keeps a name's `*`, `?` and `$` from acting as wildcards or variables in a policy. */
+export const escapePolicyText = (name: string): string =>
+  name.replaceAll(/[*?$]/g, (one) => `\${${one}}`);
+
 /** A statement that a denied request needs, and the policy to add it to. */
 export interface PolicyFix {
   /** resource-based policy, identity-based policy, permissions boundary or session policy */
@@ -63,6 +72,7 @@ export interface PolicyFix {
     readonly Principal?: { readonly AWS: string };
     readonly Action: string | readonly string[];
     readonly Resource?: string;
+    readonly Condition?: PolicyCondition;
   };
 }
 
@@ -71,6 +81,8 @@ export interface DenialExplanation {
   readonly reason: string;
   /** together they allow the request; empty if no statement can */
   readonly fixes: readonly PolicyFix[];
+  /** there are no fixes, because any statement would bypass a condition that the request fails */
+  readonly failsOnCondition?: true;
 }
 
 /** A decision, with all evaluated statements. */

@@ -62,7 +62,7 @@ function isAllowed(scene: Scene, fixes: readonly PolicyFix[]): boolean {
 
 const inVpc = (vpc: string) => ({ StringEquals: { 'aws:SourceVpc': vpc } });
 
-test('the statements allow the request, none is spare, and only a Deny has none', () => {
+test('the statements allow the request and none is spare, unless a Deny or a condition decides', () => {
   const statements = (more: object) => {
     const statement = fc.record({
       Effect: fc.constantFrom('Allow', 'Allow', 'Allow', 'Deny'),
@@ -89,11 +89,12 @@ test('the statements allow the request, none is spare, and only a Deny has none'
     const check = buildCheck(scene);
     const decision = evaluate(check.request, check.policies);
     if (decision.allowed) return;
-    const { fixes, reason } = explainDenial([check]);
+    const { fixes, reason, failsOnCondition = false } = explainDenial([check]);
     counts.add(fixes.length);
     const isExplicit = decision.reason.startsWith('explicit');
     expect(reason.includes('explicitly denies')).toBe(isExplicit);
-    expect(isAllowed(scene, fixes)).toBe(!isExplicit);
+    expect(reason.includes('fails on')).toBe(failsOnCondition);
+    expect(isAllowed(scene, fixes)).toBe(!isExplicit && !failsOnCondition);
     const without = fixes.map((spare) => fixes.filter((one) => one !== spare));
     expect(without.filter((fewer) => isAllowed(scene, fewer))).toEqual([]);
   });

@@ -53,8 +53,10 @@ export function explainPathDenial(
   path: string,
 ): DenialExplanation {
   const policies = { identity: [], session: [policy] };
-  const { reason, fixes } = explainDenial([{ request: toAccessRequest(request), policies }]);
+  const denial = explainDenial([{ request: toAccessRequest(request), policies }]);
+  const { reason, fixes } = denial;
   return {
+    ...denial,
     reason: reason.replaceAll(/(?:caller's )?session policy/g, "path's policy"),
     fixes: fixes.map((fix) => ({ ...fix, policy: 'XKS policy', where: `the policy of ${path}` })),
   };
