@@ -8,7 +8,7 @@ import { Layout } from './layout.js';
  * @returns the variables that it adds to `env`
  */
 export async function installTemporaryClient(
-  { clientPrefix, home }: EphemeralInstallation,
+  { clientPrefix, home }: Pick<EphemeralInstallation, 'clientPrefix' | 'home'>,
   env: Environment,
 ): Promise<Record<string, string>> {
   if (clientPrefix === undefined) return {};

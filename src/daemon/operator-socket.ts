@@ -100,7 +100,10 @@ export const daemonHandlers = (
 ): Pick<OperatorHandlers, 'Status' | 'StartSettings' | 'AuditHead' | 'Shutdown'> => ({
   Status: status,
   StartSettings: async () => config.startedWith,
-  AuditHead: async () => events.auditHead,
+  AuditHead: async () => {
+    await events.flushed();
+    return events.auditHead;
+  },
   Shutdown: async () => {
     setImmediate(() => ending.abort());
     return { pid: process.pid };

@@ -3,12 +3,14 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
+import { readVariable } from '../core/system/environment.js';
 import { findHome, HSM_PID_FILE, newHome, type Home } from '../core/system/home.js';
 import { isHome, removeHome } from './home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
-import { findRunning, readIdentity } from '../core/system/process-identity.js';
+import { findRunning, readIdentity, signalUnlessGone } from '../core/system/process-identity.js';
 import { removeWatchFolder } from '../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { note } from '../terminal/output.js';
 import { readVariables } from './client-variables.js';
 import {
   checkEphemeral,
@@ -20,12 +22,16 @@ import {
   type StartOptions,
 } from './daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from './home/temporary-folder.js';
+import { OUTER_HOME } from './joining.js';
 import { answersForSoftHsm } from './native/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from './softhsm/token-option.js';
 import { wrapSofthsmUtil } from './softhsm/util-wrapper.js';
+
+const UNSEEN =
+  'Warning: the surrounding keyspan command does not see the calls to this separate installation.';
 
 export interface EphemeralOptions extends StartOptions, ProjectOptions {
   /** the earlier name of `cloudhsm` */
@@ -80,6 +86,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     opened = openSeed(given),
   ): Promise<InstallationStatus> {
     using seed = opened;
+    if (readVariable(OUTER_HOME) !== undefined) note(UNSEEN);
     const tokens = parseTokens(given);
     const options = {
       port: 0,
@@ -198,6 +205,6 @@ function killHsms({ hsms }: Home): void {
   if (!existsSync(hsms)) return;
   for (const name of readdirSync(hsms)) {
     const left = findRunning(join(hsms, name, HSM_PID_FILE));
-    if (left) process.kill(left.pid, 'SIGKILL');
+    if (left) signalUnlessGone(left.pid, 'SIGKILL');
   }
 }

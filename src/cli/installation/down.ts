@@ -5,7 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { listUnrelatedEntries, isHome, removeHome } from '../../installation/home/home-contents.js';
 import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
-import { findRunning } from '../../core/system/process-identity.js';
+import { findRunning, signalUnlessGone } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
 import {
   callOperator,
@@ -94,7 +94,7 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<number | 
   // the daemon is starting or already stopping, or its socket was deleted
   const running = findRunning(home.daemonRecord);
   if (running) {
-    process.kill(running.pid, 'SIGTERM');
+    signalUnlessGone(running.pid, 'SIGTERM');
     return running.pid;
   }
   const reason = whyUnreachable(home);

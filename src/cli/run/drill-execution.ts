@@ -39,9 +39,9 @@ export async function drill(
 ): Promise<ExitStatus> {
   const stopping = new AbortController();
   using _signals = holdSignals((name) => stopping.abort(new Interruption(name)));
-  const keepLogs = (home: Home, name: string): string | undefined => {
+  const keepLogs = async (home: Home, name: string): Promise<string | undefined> => {
     const folder = logs === undefined ? undefined : directoryFor(join(logs, name));
-    if (folder !== undefined) copyLogs(home, folder);
+    if (folder !== undefined) await copyLogs(home, folder);
     return folder;
   };
   const { runDrill } = await import('../../faults/drill/drill.js');

@@ -25,6 +25,7 @@ import { holdSignals } from './signals.js';
 import { findProgram } from './program-search.js';
 import { directoryFor, copyLogs } from './kept-logs.js';
 import { RUN_MARK, type Words, type Invocation, prepareLaunch } from './launch.js';
+import { OuterInstallation } from './outer-installation.js';
 import { openVenue, drill } from './drill-execution.js';
 
 /** Signals that end a process without a core dump. */
@@ -34,6 +35,10 @@ const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
   'SIGHUP',
   'SIGKILL',
 ]);
+
+const NESTED =
+  'A check or drill cannot run inside another, which would then miss its calls. ' +
+  'Use keyspan run for the inner command.';
 
 export interface RunOptions extends EphemeralOptions, CheckOptions, DrillOptions, RoutingOptions {
   readonly home?: string;
@@ -59,6 +64,9 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 async function runToEnd(given: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
   const [drilling, others] = takeDrillOptions(given);
   const [checking, options] = takeCheckOptions(others);
+  const needsEveryCall = Boolean(drilling.drill ?? checking.check);
+  const outer = await OuterInstallation.find(options);
+  if (outer && needsEveryCall) throw new KeyspanError('KeyspanUsage', NESTED);
   const {
     command,
     home,
@@ -69,7 +77,7 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     except,
     with: extras,
     ...start
-  } = await addProjectSettings(options, options.home);
+  } = outer?.hasProjectSettings ? options : await addProjectSettings(options, options.home);
   offerCachedUtil();
   const [name = ''] = command;
   // the client's tools will be on the PATH only once it is installed
@@ -84,12 +92,13 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
   // reading a pipe can block, so signals must still end this process
   using seed = openSeed(start);
   using _signals = holdSignals();
-  const invocation = { path, command, keepAws, isForSoftHsm, perService, except, with: extras };
+  const routing = { perService, except, with: extras };
+  const invocation = { path, command, keepAws, isForSoftHsm, needsEveryCall, ...routing };
   if (drilling.drill) {
     const settings = { ...start, ...(seed && { seed: seed.path }), faults: true };
     return await drill(drilling, { command, logs }, () => openVenue(home, settings, invocation));
   }
-  await using installation = await EphemeralInstallation.prepare(home);
+  await using installation = outer ?? (await EphemeralInstallation.prepare(home));
   const ended = await runOn(installation, invocation, async () => {
     await installation.start(start, seed);
     await startCheck(installation.home, checking);
@@ -100,12 +109,12 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
       return reportOnCalls(installation, checking, { ended: status, left });
     })
     .catch(toExitStatus);
-  if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
+  if (ended.code !== 0 && logs !== undefined) await copyLogs(installation.home, logs);
   return ended;
 }
 
 async function runOn(
-  installation: EphemeralInstallation,
+  installation: EphemeralInstallation | OuterInstallation,
   invocation: Invocation,
   start: () => Promise<unknown>,
 ): Promise<ExitStatus> {

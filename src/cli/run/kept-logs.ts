@@ -5,6 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
+import { callOperator } from '../../installation/operator-client.js';
 import { printError } from '../../terminal/output.js';
 
 /**
@@ -24,7 +25,10 @@ export function directoryFor(path: string): string {
 }
 
 /** Copies the logs of the daemon and all HSMs, and the audit logs. */
-export function copyLogs({ logs, audit }: Home, directory: string): void {
+export async function copyLogs(home: Home, directory: string): Promise<void> {
+  const { logs, audit } = home;
+  // the daemon answers once it has written its pending records, unless the command has stopped it
+  await callOperator(home, 'AuditHead').catch(() => undefined);
   try {
     for (const folder of [logs, audit].filter((path) => existsSync(path))) {
       for (const name of readdirSync(folder))

@@ -13,7 +13,8 @@ import {
 } from '../../installation/softhsm/side-effects.js';
 import { note } from '../../terminal/output.js';
 import type { Launch } from '../../faults/drill/command-run.js';
-import { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
+import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
+import { inviteInnerRuns, type OuterInstallation } from './outer-installation.js';
 import { unlessInterrupted } from './signals.js';
 
 /** The command line loads this file before it uses any stream. */
@@ -31,6 +32,8 @@ export interface Invocation extends RoutingOptions {
   readonly keepAws: boolean | undefined;
   /** whether the user has asked for `--softhsm`, and so may expect nothing else to change */
   readonly isForSoftHsm: boolean;
+  /** whether a `keyspan run` inside the command must join this installation */
+  readonly needsEveryCall: boolean;
 }
 
 /**
@@ -38,14 +41,21 @@ export interface Invocation extends RoutingOptions {
  * @returns a function that starts the command with the installation's variables
  */
 export async function prepareLaunch(
-  installation: EphemeralInstallation,
-  { path, command: [argv0, ...args], keepAws, isForSoftHsm, ...routing }: Invocation,
+  installation: EphemeralInstallation | OuterInstallation,
+  {
+    path,
+    command: [argv0, ...args],
+    keepAws,
+    isForSoftHsm,
+    needsEveryCall,
+    ...routing
+  }: Invocation,
   start: () => Promise<unknown>,
 ): Promise<Launch> {
   const starting = start().then(async () => {
     const added = await installation.variables();
     const client = await installTemporaryClient(installation, { ...process.env, ...added });
-    return { ...added, ...client };
+    return { ...added, ...client, ...(needsEveryCall && inviteInnerRuns(installation.home)) };
   });
   const own = environmentWith(await unlessInterrupted(starting), routing);
   const routed = keepAws ? keepAwsVariables(own) : own;

@@ -128,3 +128,12 @@ export function findRunning(path: string): ProcessIdentity | undefined {
   const found = readIdentity(path);
   return found && isRunning(found) ? found : undefined;
 }
+
+/** Sends a signal to a process that was running a moment ago, and may have exited since. */
+export function signalUnlessGone(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
+}

@@ -35,7 +35,7 @@ interface Drill extends DrillOptions {
    * Is told about each failed run, while its installation exists.
    * @returns the folder of that run's logs, if they are kept
    */
-  readonly keepLogs: (home: Home, name: string) => string | undefined;
+  readonly keepLogs: (home: Home, name: string) => Promise<string | undefined>;
   /** stops the drill, which then throws the signal's reason */
   readonly signal: AbortSignal;
 }
@@ -66,7 +66,8 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const givenMs = drillTimeout && drillTimeout * 1_000;
   showProgress('the normal run');
   const normal = await stage.run(undefined, givenMs);
-  if ((normal.code !== 0 || normal.loss) && stage.venue) drill.keepLogs(stage.venue.home, 'normal');
+  if ((normal.code !== 0 || normal.loss) && stage.venue)
+    await drill.keepLogs(stage.venue.home, 'normal');
   const summary = { ...summarizeRun(normal), calls: normal.calls };
   const base = { version: 1, command, passed: false, normal: summary } as const;
   const chosen = drill.drill === true ? undefined : drill.drill;
@@ -92,9 +93,9 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
         showProgress(`${position}, ${FAILURES[name].description}`);
         const run = await stage.run(failure, limitMs);
         const home = stage.venue?.home;
-        if (run.loss && home) drill.keepLogs(home, name);
+        if (run.loss && home) await drill.keepLogs(home, name);
         if (run.loss) return explainLoss(run.loss);
-        add(finishRow(drill, failure, { run, normal, home, hasOthers: runs.length > 1 }));
+        add(await finishRow(drill, failure, { run, normal, home, hasOthers: runs.length > 1 }));
       }
     }
     return undefined;
@@ -127,7 +128,11 @@ interface FinishedRun {
 }
 
 /** Judges a run, and keeps the output and the logs of one that needs attention. */
-function finishRow(drill: Drill, failure: PlannedFailure, finished: FinishedRun): DrillRow {
+async function finishRow(
+  drill: Drill,
+  failure: PlannedFailure,
+  finished: FinishedRun,
+): Promise<DrillRow> {
   const { run, normal, home, hasOthers } = finished;
   const { name } = failure;
   const { strict: isStrict, eachCall, call: wanted } = drill.drillExtras ?? {};
@@ -136,7 +141,7 @@ function finishRow(drill: Drill, failure: PlannedFailure, finished: FinishedRun)
   const row = judgeRun(failure, { run, normal, repeat, isStrict });
   if (!row.run || !(hasFailed(row) || row.unfinished)) return row;
   const label = call && hasOthers ? `${name}-${call.replaceAll(/\W/g, '-')}` : name;
-  const folder = home && hasFailed(row) ? drill.keepLogs(home, label) : undefined;
+  const folder = home && hasFailed(row) ? await drill.keepLogs(home, label) : undefined;
   const { log, firedAtMs, fired } = run;
   const { excerpt, isWhole } = log.select(firedAtMs ?? Infinity, fired?.error);
   const file = `${name}-at-${failure.call.replaceAll(/\W/g, '-')}.txt`;

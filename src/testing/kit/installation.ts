@@ -1,17 +1,13 @@
 // Which installation a kit gets: a surrounding one, that of its run, or one of its own.
 import { resolve } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
-import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { FLAGS } from '../../settings/flags.js';
-import { callLongRunning, findStatus } from '../../installation/operator-client.js';
+import { addSeedAndTokens, listUnmetFlags } from '../../installation/joining.js';
+import { findStatus } from '../../installation/operator-client.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { createTokens } from '../../installation/softhsm/create-tokens.js';
-import { parseTokens } from '../../installation/softhsm/token-option.js';
 import { note } from '../../terminal/output.js';
 import { Keyspan } from '../keyspan.js';
 import { startKeyspan } from '../start.js';
@@ -50,23 +46,11 @@ async function join(
   status: InstallationStatus,
   options: EphemeralOptions,
 ): Promise<Keyspan> {
-  const tokens = parseTokens(options);
-  if (tokens.length > 0 && !status.tokens) {
-    const message =
-      '--token needs the softhsm profile. Add --pkcs11-profile softhsm to the surrounding ' +
-      'keyspan command.';
-    throw new KeyspanError('KeyspanUsage', message);
-  }
-  const unmet = FLAGS.filter(({ name, option, type, default: standard }) => {
-    const value = options[option];
-    const isGiven = value !== undefined && !(type.kind === 'switch' && value === standard);
-    return isGiven && name !== 'seed' && !isDeepStrictEqual(value, status.settings?.[name]);
-  }).map(({ long }) => `--${long}`);
+  const unmet = listUnmetFlags(status, options);
   if (unmet.length > 0) {
     const what = `the tests use the installation of the surrounding keyspan command`;
     note(`Warning: ${what}. Give ${unmet.join(', ')} to that command, or add --separate.`);
   }
-  if (options.seed !== undefined) await callLongRunning(home, 'Seed', { path: options.seed });
-  await createTokens(tokens, home);
+  await addSeedAndTokens(home, status, options);
   return await Keyspan.at(home);
 }

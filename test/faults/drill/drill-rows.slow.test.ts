@@ -9,6 +9,7 @@ import type { DrillReport } from '../../../src/faults/drill/rows.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
+import { curlKms } from '../../support/faults/curl-kms.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -69,15 +70,9 @@ test('a script that repeats its program has finished', async () => {
   expect(stdout).toContain('Drill: 1 passed.');
 });
 
-const request = (action: string, body: string): string =>
-  `curl -sf -o /dev/null "$AWS_ENDPOINT_URL" -H 'X-Amz-Target: TrentService.${action}' ` +
-  `-d '${body}' ` +
-  '-H "Content-Type: application/x-amz-json-1.1" --aws-sigv4 "aws:amz:$AWS_REGION:kms" ' +
-  '-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY"';
-
 test('a failed row shows its own program and the output around the failure', async () => {
-  const script = `seq 100; sleep 0.2; ${request('GenerateRandom', '{"NumberOfBytes":1}')}; code=$?
-    echo "curl said $code"; ${request('ListKeys', '{}')}; seq 200 300; exit $code`;
+  const script = `seq 100; sleep 0.2; ${curlKms('GenerateRandom', '{"NumberOfBytes":1}')}; code=$?
+    echo "curl said $code"; ${curlKms('ListKeys', '{}')}; seq 200 300; exit $code`;
   const { stdout, report } = await drill('--only kms-internal-error', script);
   expect(report).toMatchObject({ rows: [{ result: 'failed', later: [] }], notHit: ['ListKeys'] });
   expect(stdout).toMatch(
