@@ -4,10 +4,16 @@
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include "tables.h"
 
@@ -70,6 +76,8 @@ static void pass_stray_pointers(void) {
   SHOW(C_GetAttributeValue(0, key, NOWHERE, 1));
   SHOW(C_Login(0, 1, NOWHERE, 8));
   SHOW(C_Sign(session, NOWHERE, ~0UL, NULL, &out));
+  SHOW(C_Sign(0, NOWHERE, 1, NOWHERE, NOWHERE));
+  SHOW(C_GetMechanismList(~0UL, NOWHERE, NOWHERE));
   SHOW(C_GetSlotList(1, NULL, NULL));
   SHOW(C_FindObjects(session, NULL, 1, NULL));
   SHOW(C_GetFunctionStatus(session));
@@ -84,6 +92,44 @@ static void close_descriptors(void) {
   printf("%lx\n", encrypt_in(session, &ecb));
   SHOW(C_Logout(session));
   printf("%zd %zd\n", read(pair[0], &byte, 1), read(pair[1], &byte, 1));
+}
+
+static void forbid(unsigned system_call, unsigned action) {
+  struct sock_filter rules[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0),
+                                BPF_JUMP(BPF_JMP | BPF_JEQ, system_call, 0, 1),
+                                BPF_STMT(BPF_RET, action), BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW)};
+  prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+  if (prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){4, rules})) exit(1);
+}
+
+static void clean_up(void) {
+  SHOW(C_CloseSession(session));
+  SHOW(C_Finalize(NULL));
+}
+
+static void stop(int number) { exit(number != SIGSYS); }
+
+/* The filter raises the signal at the worst moment: while the module sends a record. */
+static void exit_from_signal(void) {
+  encrypt_in(session, &ecb);
+  atexit(clean_up);
+  signal(SIGSYS, stop);
+  alarm(30);
+  forbid(SYS_sendmsg, SECCOMP_RET_TRAP);
+  encrypt_in(session, &ecb);
+  exit(0);
+}
+
+/* SoftHSM2 reads neither the size of the IV in bits nor the arguments of a call that it refuses. */
+static void leave_fields_unset(void) {
+  CK_BYTE iv[12] = {1};
+  CK_ULONG *unset = malloc(sizeof(CK_MECHANISM));
+  CK_ULONG gcm[] = {(CK_ULONG)iv, sizeof iv, 0, 0, 0, 128};
+  SHOW(C_Sign(0, iv, 1, iv, unset));
+  SHOW(C_DigestInit(0, (CK_MECHANISM *)unset));
+  gcm[2] = *unset;
+  SHOW(C_EncryptInit(session, &(CK_MECHANISM){CKM_AES_GCM, gcm, sizeof gcm}, key));
+  free(unset);
 }
 
 /* Waits for a line of input in between. */
@@ -106,6 +152,12 @@ int main(int count, char **arguments) {
   if (strcmp(habit, "threads") == 0) use_threads();
   if (strcmp(habit, "pointers") == 0) pass_stray_pointers();
   if (strcmp(habit, "descriptors") == 0) close_descriptors();
+  if (strcmp(habit, "signal") == 0) exit_from_signal();
+  if (strcmp(habit, "unset") == 0) leave_fields_unset();
+  if (strcmp(habit, "seccomp") == 0) {
+    forbid(SYS_process_vm_readv, SECCOMP_RET_KILL_PROCESS);
+    SHOW(C_DigestInit(0, NOWHERE));
+  }
   if (strcmp(habit, "twice") == 0) use_key_twice();
   if (strcmp(habit, "secrets") == 0) {
     rv = encrypt_in(session, &ecb);

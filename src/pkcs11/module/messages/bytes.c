@@ -3,7 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/uio.h>
+#include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 #include "tables.h"
 
@@ -62,6 +63,18 @@ unsigned char *buffer_extend(struct buffer *buffer, size_t count) {
   return at;
 }
 
+#ifdef __linux__
+/*
+ * Has the kernel read a word, by waiting on it for no time. Unlike the calls that are meant for
+ * reading memory, this one passes seccomp filters, because every mutex needs it.
+ */
+static bool is_page_readable(uintptr_t page) {
+  enum { WAIT_PRIVATE = 128, UNLIKELY_VALUE = 0x6b73706e };
+  struct timespec no_time = {0, 0};
+  return syscall(SYS_futex, page, WAIT_PRIVATE, UNLIKELY_VALUE, &no_time) == 0 || errno != EFAULT;
+}
+#endif
+
 bool is_readable(const void *bytes, size_t count) {
   if (count == 0) return true;
   if (bytes == NULL || count > BODY_MAX) return false;
@@ -69,9 +82,7 @@ bool is_readable(const void *bytes, size_t count) {
   uintptr_t first = (uintptr_t)bytes, last = first + count - 1;
   if (last < first) return false;
   for (uintptr_t page = first / 4096; page <= last / 4096; page++) {
-    char byte;
-    struct iovec into = {&byte, 1}, from = {(void *)(page * 4096), 1};
-    if (process_vm_readv(getpid(), &into, 1, &from, 1, 0) < 0) return errno != EFAULT;
+    if (!is_page_readable(page * 4096)) return false;
   }
 #endif
   return true;

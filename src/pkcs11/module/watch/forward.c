@@ -1,12 +1,15 @@
 /* The module's PKCS #11 functions. Each makes the same call of SoftHSM2. */
 #include <errno.h>
 #include <stdatomic.h>
+#include "control.h"
 #include "link.h"
 #include "losses.h"
 #include "record.h"
 #include "sessions.h"
 
 static atomic_bool is_initialized;
+/* whether this thread is in the module's own code, where it may hold a lock */
+static _Thread_local volatile bool is_busy;
 
 static void find_slot(struct watched_call *call) {
   struct session session;
@@ -17,7 +20,9 @@ static void find_slot(struct watched_call *call) {
 
 static void perform(struct watched_call *call) {
   library_enter();
+  is_busy = false;
   call->rv = losses_call(call);
+  is_busy = true;
   int error = errno;
   if (call->rv == CKR_OK && sessions_note(call->id, call->words)) link_note_sessions();
   library_leave();
@@ -53,9 +58,25 @@ static bool may_fail(enum call_id id) {
   return is_initialized != (id == CALL_C_Initialize);
 }
 
+static bool cleans_up(enum call_id id) {
+  return id == CALL_C_Finalize || id == CALL_C_CloseSession || id == CALL_C_CloseAllSessions ||
+         id == CALL_C_Logout || id == CALL_C_DestroyObject || id == CALL_C_GetSessionInfo;
+}
+
+/*
+ * Makes a call from a signal handler that has interrupted the module. Usually the handler has
+ * called exit, and the program is only cleaning up. Any other call counts as lost.
+ */
+static CK_RV pass_unwatched(const struct watched_call *call) {
+  if (!cleans_up(call->id)) control->lost++;
+  return losses_call(call);
+}
+
 static CK_RV forward(struct watched_call *call) {
   if (call->function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
   if (call->id == 0) return losses_call(call);
+  if (is_busy) return pass_unwatched(call);
+  is_busy = true;
   int error = errno;
   unsigned wishes = link_wishes(call->id);
   if (wishes != 0) record_prepare(call);
@@ -66,6 +87,7 @@ static CK_RV forward(struct watched_call *call) {
   if (call->question == 0) error = errno;
   record_finish(call, wishes);
   if (call->id == CALL_C_Finalize && !is_initialized) link_close();
+  is_busy = false;
   errno = error;
   return call->rv;
 }

@@ -39,7 +39,7 @@ void record_prepare(struct watched_call *call) {
   if (output != 0 && call->words[output] != 0) {
     const CK_ULONG *length =
         call->id == CALL_C_FindObjects ? &call->words[2] : find_length(call, output);
-    if (length != NULL) call->capacity = *length;
+    if (is_readable(length, sizeof *length)) call->capacity = *length;
   }
   if (call->id != CALL_C_GetAttributeValue || call->words[3] > ATTRIBUTES_MAX) return;
   const void *template = (const void *)call->words[2];
