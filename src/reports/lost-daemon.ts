@@ -10,4 +10,5 @@ export const explainLostDaemon = (error: unknown): string =>
     : `Keyspan's daemon failed or was restarted: ${readMessage(error).replace(/\.$/, '')}`;
 
 export const UNANSWERED =
-  "Keyspan's daemon did not answer in time, so some calls went on without their injected failures";
+  "Keyspan's daemon could not be reached or did not answer in time, " +
+  'so some calls went on without their injected failures';

@@ -13,13 +13,18 @@ export class ControlFile implements Disposable {
   /** @param path a name that only the holders of the secret know */
   constructor(path: string) {
     this.#file = openSync(path, 'wx+');
-    writeSync(this.#file, new Uint32Array(CONTROL.asked + WATCH_ASKED_WORDS));
+    writeSync(this.#file, new Uint32Array(CONTROL.greetings + 1));
     fchmodSync(this.#file, 0o666);
   }
 
   /** how many questions programs have given up on */
   get unanswered(): number {
     return this.#read('unanswered');
+  }
+
+  /** how many greetings programs have sent */
+  get greetings(): number {
+    return this.#read('greetings');
   }
 
   /**

@@ -1,6 +1,6 @@
 import { timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, writeFileSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -49,6 +49,9 @@ export class Watcher implements RecordSource, Disposable {
   readonly #programs = new Map<Socket, WatchedProgram>();
   /** nothing announces that a trace or a fault has ended, and programs need a sign of life */
   readonly #timer = setInterval(() => this.refresh(), LIMITS.watch_refresh_ms).unref();
+  #greetings = 0;
+  /** the connections that programs have opened, and that were closed unread */
+  #unread = 0;
   #isClosed = false;
 
   constructor(options: WatcherOptions) {
@@ -72,7 +75,14 @@ export class Watcher implements RecordSource, Disposable {
   }
 
   get unanswered(): number {
-    return this.#isClosed ? 0 : this.#control.unanswered;
+    return this.#isClosed ? 0 : this.#control.unanswered + this.#unread + Number(this.#lacksFile);
+  }
+
+  /** If one of these files has been deleted, programs have gone on unwatched. */
+  get #lacksFile(): boolean {
+    const { socket, secret } = this.#options;
+    const others = [secret, WATCH_SECRET_FILE].map((name) => join(dirname(socket), name));
+    return ![socket, ...others].every((path) => existsSync(path));
   }
 
   listPrograms(): Program[] {
@@ -106,13 +116,16 @@ export class Watcher implements RecordSource, Disposable {
    * closed. One turn of the event loop reads more than a socket can hold.
    */
   async settle(): Promise<void> {
-    // if the socket has been deleted, programs have gone on without it
-    const noteUnreachable = ({ code }: NodeJS.ErrnoException): void =>
-      this.#options.tracer.noteUnseen(code === 'ENOENT' ? 1 : 0);
-    const last = createConnection(this.#options.socket).on('error', noteUnreachable);
+    if (this.#isClosed) return;
+    const sent = this.#control.greetings;
+    const last = createConnection(this.#options.socket).on('error', () => undefined);
     await new Promise((resolve) => last.end().resume().once('close', resolve));
     await passTurns(LIMITS.watch_settle_turns);
-    if (!this.#isClosed) this.#options.tracer.noteUnseen(this.#control.takeLost());
+    if (this.#isClosed) return;
+    // Node.js silently closes the connections for which it has no descriptor
+    const unread = Math.max(0, sent - this.#greetings - this.#unread);
+    this.#unread += unread;
+    this.#options.tracer.noteUnseen(this.#control.takeLost() + unread + Number(this.#lacksFile));
   }
 
   [Symbol.dispose](): void {
@@ -169,9 +182,9 @@ export class Watcher implements RecordSource, Disposable {
     const isHello = code === MESSAGE.HELLO && hello.length === this.#hello.length;
     if (!isHello || !timingSafeEqual(hello, this.#hello)) throw new P11WireError('a wrong secret');
     if (this.#programs.size >= LIMITS.watch_programs_max) {
-      this.#options.tracer.noteUnseen(1);
       throw new P11WireError('too many programs');
     }
+    this.#greetings += 1;
     this.#strangers.delete(socket);
     const send = (answer: Buffer): void => void socket.write(answer);
     const reader = new P11Reader(body.subarray(hello.length));

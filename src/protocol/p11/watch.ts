@@ -16,6 +16,7 @@ export const CONTROL = {
   beat: 4,
   stalled: 5,
   asked: 6,
+  greetings: 14,
 } as const;
 /** `asked` has this many, with a bit for each call that must ask. Calls may share a bit. */
 export const WATCH_ASKED_WORDS = 8;

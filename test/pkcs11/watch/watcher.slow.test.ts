@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
+import { packageFile } from '../../../src/core/package-file.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { WATCH } from '../../../src/protocol/p11/watch.js';
@@ -72,7 +73,7 @@ async function lose(verb: 'kill' | 'pause', ...ids: string[]): Promise<void> {
 }
 
 describe("a program gets SoftHSM2's results", () => {
-  test.each(['threads', 'pointers', 'descriptors', 'sessions', 'reload'])(
+  test.each(['threads', 'pointers', 'descriptors', 'sessions', 'reload', 'signal', 'seccomp'])(
     'with the habit "%s", during a check',
     async (habit) => {
       await operate('Pkcs11CheckStart');
@@ -83,6 +84,12 @@ describe("a program gets SoftHSM2's results", () => {
       expect({ isSeen: calls > 5, unseen }).toEqual({ isSeen: true, unseen: 0 });
     },
   );
+
+  test('and stays clean under valgrind with the habit of leaving fields unset', async () => {
+    await operate('Pkcs11CheckStart');
+    const words = ['-q', '--error-exitcode=9', habits, 'unset', LIBRARY];
+    expect(await run(watched, 'valgrind', ...words)).toMatch(/C_EncryptInit.* 0\n/);
+  }, 120_000);
 
   test('while its threads ask before every call', async () => {
     await keyspan.fault({ call: 'C_Encrypt', delay: 1, times: 400 });
@@ -272,6 +279,36 @@ test.each([
   if (settings) writeFileSync(SOFTHSM2_CONF, settings);
   await expect(run({ ...watched, SOFTHSM2_CONF }, habits, 'none', LIBRARY)).rejects.toThrow();
   expect((await operate('Pkcs11Refusals')).calls.at(-1)?.reason).toContain(reason);
+});
+
+describe.each([
+  ['check', 'could not be recorded'],
+  ['drill', 'could not be reached'],
+] as const)('a %s that has missed a program fails', (command, message) => {
+  const LIST = `pkcs11-tool --module ${LIBRARY} --list-slots`;
+  const STATUS = `${process.execPath} ${packageFile('dist/cli/keyspan.cjs')} status`;
+
+  test.each([
+    [
+      'the control file was deleted',
+      `find "$(dirname "\${KEYSPAN_SOFTHSM_SOCKET:?}")" -type f -delete; ${LIST}`,
+    ],
+    [
+      'the daemon was out of descriptors',
+      // the pause makes sure that the program has ended before the daemon turns it away
+      `pid=$(${STATUS} --json | jq .pid); sleep 1
+      free=0; while [ -e /proc/$pid/fd/$free ]; do free=$((free + 1)); done
+      prlimit --pid $pid --nofile=$free:; kill -STOP $pid
+      KEYSPAN_TIMEOUT_FACTOR=0.01 ${LIST}
+      kill -CONT $pid; ${STATUS}; prlimit --pid $pid --nofile=1024:`,
+    ],
+  ])('if %s', async (_, script) => {
+    using own = new RunDirectory(command);
+    const words = ['--hsms', '1', '--', 'sh', '-c', `${LIST}; ${script}`];
+    const { code, stdout, stderr } = await own.run(words, prepareToken(temporaryDirectory()));
+    expect(stdout + stderr).toContain(message);
+    expect(code).not.toBe(0);
+  });
 });
 
 describe('run --softhsm', () => {

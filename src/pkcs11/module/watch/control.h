@@ -16,6 +16,8 @@ struct control {
   /* the daemon counts while it runs; a program notes here, plus 1, where it has got stuck */
   atomic_uint beat, stalled;
   atomic_uint asked[WATCH_ASKED_WORDS];
+  /* how many greetings programs have sent */
+  atomic_uint greetings;
 };
 
 /* All zeros until a file is mapped. */

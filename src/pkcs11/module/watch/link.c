@@ -127,6 +127,7 @@ static bool greet(const struct daemon *daemon) {
   put_life(&hello, &parent);
   bool is_sent = socket_send(descriptor, "", 0, hello.bytes, hello.length, 0) == hello.length;
   buffer_end(&hello);
+  if (is_sent) control->greetings++;
   return is_sent;
 }
 
