@@ -135,7 +135,7 @@ async function showApplications(page, keyspan) {
   const open = (name) => page.locator('main').getByRole('link', { name }).first().click();
   await go('connect');
   await shoot('connect');
-  await go('trace');
+  await go('trace?view=calls');
   await sees('Waiting for calls');
   const application = useToken(keyspan);
   await sees('C_GenerateKey');

@@ -127,9 +127,9 @@ test('a SoftHSM2 user creates a token, sees why a call fails, and finds the obje
   const shell = await openShell();
   const run = (script: string) => shell.run(`${KEYSPAN}\n${script}`, { PIN });
 
-  // a refusal from before the page was opened is shown too
+  // a refusal from before the page was opened is what it shows first
   await run(`! ${tool} --keygen --key-type AES:20`);
-  await tab.go('trace?view=refusals');
+  await tab.go('trace');
   await tab.sees('CKA_VALUE_LEN is 20; AES takes 16, 24 or 32');
   await link(/^Calls/).click();
   await tab.sees('Waiting for calls');
@@ -186,7 +186,7 @@ test('the trace skips what it cannot show, and ends when its page is left', asyn
   const key = await createAes(user, 1);
   const use = [user.session, P11_CALLS.C_EncryptInit.id, CKM.AES_ECB, key] as const;
   const askForDirectUse = () => user.client.call('C_DirectUse', [...use]).catch(() => undefined);
-  await tab.go('trace');
+  await tab.go('trace?view=calls');
   await tab.sees('Waiting for calls');
   expect(await askForDirectUse()).toBeUndefined();
 
@@ -203,6 +203,25 @@ test('the trace skips what it cannot show, and ends when its page is left', asyn
 
   await tab.go('tokens');
   await eventually(askForDirectUse, 'applications may call the HSM directly again');
+});
+
+test('the count of errors leads to the refusals, whose names are shown in full', async () => {
+  const errors = link('Show the errors');
+  await tab.go('cluster');
+  await tab.sees('Errors');
+  const params = { CustomKeyStoreId: 'cks-1234567890abcdef0' };
+  const call = fixture.operate('KmsCall', { action: 'DescribeCustomKeyStores', params });
+  await expect(call).rejects.toMatchObject({ code: 'CustomKeyStoreNotFoundException' });
+  await expect.poll(() => errors.getAttribute('href')).toContain('audit');
+  await errors.click();
+  const cell = tab.page.locator('td.audit-result', { hasText: 'CustomKeyStoreNotFoundException' });
+  expect(await cell.evaluate((td) => td.scrollWidth - td.clientWidth)).toBe(0);
+  await tab.sees('Failed PKCS #11 calls are in');
+
+  await tab.go('cluster');
+  const { token } = await fixture.operate('TokenDefault');
+  await expect(fixture.open(token?.slot ?? 0, 'wrong')).rejects.toThrow('PIN_INCORRECT');
+  await expect.poll(() => errors.getAttribute('href')).toContain('trace?view=refusals');
 });
 
 test("a token's objects appear once an HSM is back", async () => {

@@ -8,7 +8,7 @@ import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, formatTime, plural } from '../state/format.js';
 import { readOrder } from '../state/list-view.js';
-import { params, setParams } from '../state/route.js';
+import { link, params, setParams } from '../state/route.js';
 import { useAuditFeed, type FeedRow } from './audit-feed.js';
 
 export function AuditPage() {
@@ -40,7 +40,8 @@ export function AuditPage() {
       summary={
         <>
           Every request and event, newest first. <code>keyspan audit tail -f</code> follows the same
-          log.
+          log. Failed PKCS #11 calls are in{' '}
+          <a href={link('trace', { view: 'refusals' })}>the trace</a>.
         </>
       }
       actions={

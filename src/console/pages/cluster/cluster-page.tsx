@@ -66,7 +66,7 @@ export function ClusterPage() {
           <a href={link('initialization', { cluster: cluster.id })}>Continue the initialization</a>
         </Notice>
       )}
-      <TrafficSummary traffic={latest.traffic} cluster={cluster} />
+      <TrafficSummary traffic={latest.traffic} requests={latest.requests} cluster={cluster} />
       <Zones cluster={cluster} frame={latest} />
       <Machines frame={latest} />
       <div class="columns wide-first">

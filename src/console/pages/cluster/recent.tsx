@@ -26,7 +26,7 @@ export const RecentChanges = ({ changes }: { changes: readonly StateChange[] }) 
 const COLUMNS: readonly Column<SampledRequest>[] = [
   {
     title: 'Action',
-    class: 'fill',
+    class: 'fill unclipped',
     cell: ({ action, code }) =>
       code ? (
         <Mark tone="bad">

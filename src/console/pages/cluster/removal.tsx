@@ -8,6 +8,7 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
   const isLast = cluster.hsms.length === 1;
   return (
     <ActionButton
+      class="danger"
       action={isLast ? removeLastHsm(cluster, id) : changeHsm('remove', id)}
       label={`Remove ${id}`}
       blocked={isLast && cluster.isForKms && "The cluster's last HSM holds the keys of KMS."}

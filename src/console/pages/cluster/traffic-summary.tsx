@@ -1,11 +1,31 @@
 import type { ComponentChildren } from 'preact';
-import type { LiveCluster, Traffic } from '../../../protocol/keyspan/console-frames.js';
+import type {
+  LiveCluster,
+  SampledRequest,
+  Traffic,
+} from '../../../protocol/keyspan/console-frames.js';
 import { formatCount, formatMs } from '../state/format.js';
+import { link } from '../state/route.js';
 import { Sparkline } from './sparkline.js';
 
 const SINCE = 'Requests of all clusters since the console was opened';
 
-export function TrafficSummary({ traffic, cluster }: { traffic: Traffic; cluster: LiveCluster }) {
+interface Props {
+  readonly traffic: Traffic;
+  /** newest first */
+  readonly requests: readonly SampledRequest[];
+  readonly cluster: LiveCluster;
+}
+
+/** Failed PKCS #11 calls are in the trace, and all other failures are in the audit log. */
+function linkToErrors(requests: readonly SampledRequest[]): string {
+  const latest = requests.find(({ code }) => code !== undefined) ?? requests[0];
+  return latest?.action.startsWith('C_')
+    ? link('trace', { view: 'refusals' })
+    : link('audit', { errors: 'only', load: 'shown' });
+}
+
+export function TrafficSummary({ traffic, requests, cluster }: Props) {
   const { rate, latency, failedOver, failed } = traffic;
   const active = cluster.hsms.filter(({ state }) => state === 'ACTIVE').length;
   return (
@@ -25,7 +45,12 @@ export function TrafficSummary({ traffic, cluster }: { traffic: Traffic; cluster
         {formatCount(failedOver)}
       </Figure>
       <Figure name="Errors" title={SINCE}>
-        {formatCount(failed)}
+        {formatCount(failed)}{' '}
+        {failed > 0 && (
+          <small>
+            <a href={linkToErrors(requests)}>Show the errors</a>
+          </small>
+        )}
       </Figure>
     </dl>
   );

@@ -126,12 +126,18 @@ function HsmButtons({ hsm: { id, state } }: { hsm: LiveHsm }) {
     'the keys from the others.';
   return (
     <>
-      <ActionButton {...(isDown ? button('start', 'Start') : button('kill', 'Kill'))} />
+      <ActionButton
+        {...(isDown ? button('start', 'Start') : { ...button('kill', 'Kill'), class: 'danger' })}
+      />
       <ActionButton
         {...(state === 'PAUSED' ? button('resume', 'Resume') : button('pause', 'Pause'))}
         blocked={isDown && 'The HSM is not running.'}
       />
-      <ActionButton {...button('wipe', 'Wipe')} confirm={[`Wipe ${id}?`, consequence]} />
+      <ActionButton
+        class="danger"
+        {...button('wipe', 'Wipe')}
+        confirm={[`Wipe ${id}?`, consequence]}
+      />
     </>
   );
 }

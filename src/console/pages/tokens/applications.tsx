@@ -35,7 +35,9 @@ const COLUMNS: readonly Column<ConnectedApplication>[] = [
     title: 'Application',
     value: nameApplication,
     cell: (one) => (
-      <a href={link('trace', { 'calls.filter': nameApplication(one) })}>{nameApplication(one)}</a>
+      <a href={link('trace', { view: 'calls', 'calls.filter': nameApplication(one) })}>
+        {nameApplication(one)}
+      </a>
     ),
   },
   { title: 'Tokens', class: 'fill wrap', cell: (one) => <Uses {...one} /> },

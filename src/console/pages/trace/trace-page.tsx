@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { ErrorNotice, Page, Tabs } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { call } from '../state/api.js';
@@ -10,18 +10,20 @@ import { Findings } from './findings.js';
 import { useTraceFeed, type TraceFeed } from './trace-feed.js';
 
 export function TracePage() {
-  const { view, fips } = params.value;
+  const { fips } = params.value;
   const [live, clearLists] = useTraceFeed(fips ? 'cloudhsm-fips' : 'cloudhsm');
   // the trace goes on while the lists stand still
   const [paused, setPaused] = useState<TraceFeed>();
   const { calls, refusals } = paused ?? live;
   const { report } = live;
+  const firstView = useFirstView(live);
+  const { view = firstView } = params.value;
   const clear = (): void => {
     setPaused(undefined);
     clearLists();
     void call('TraceClear', {}).catch(() => undefined);
   };
-  const tab = (title: string, count: number, name?: string) =>
+  const tab = (title: string, count: number, name: string) =>
     [
       `${title} (${formatCount(count)})`,
       link('trace', { ...params.value, view: name }),
@@ -52,7 +54,7 @@ export function TracePage() {
       <Tabs
         label="Views of the trace"
         tabs={[
-          tab('Calls', calls.length),
+          tab('Calls', calls.length, 'calls'),
           tab('Refusals', refusals.length, 'refusals'),
           tab('CloudHSM check', findings, 'check'),
         ]}
@@ -71,6 +73,13 @@ export function TracePage() {
       )}
     </Page>
   );
+}
+
+/** The page opens on the refusals if there are any. A later refusal does not switch the view. */
+function useFirstView({ report, refusals }: TraceFeed): string {
+  const first = useRef<string | undefined>(undefined);
+  if (report) first.current ??= refusals.length > 0 ? 'refusals' : 'calls';
+  return first.current ?? 'calls';
 }
 
 function FeedState({ feed, isPaused }: { feed: TraceFeed; isPaused: boolean }) {
