@@ -229,7 +229,7 @@ test('a home of 0.5.0 keeps its ML-KEM key, its VPC endpoint and the tags of a b
   await using daemon = unpackHome(join(VECTORS, 'home-0.5.0/home.tar.gz'));
   const endpoint = (await daemon.up({ port: 0, xksPort: 0 })).endpoints.aws;
   await daemon.allActive();
-  const endpoints = await query(endpoint, 'ec2', 'DescribeVpcEndpoints', { Version: '2016-11-15' });
+  const endpoints = await query(endpoint, 'ec2', 'DescribeVpcEndpoints', {});
   expect(endpoints.all('vpcEndpointId')).toEqual([saved.network.endpoint]);
   const s3 = new S3({ endpoint, region: 'us-east-1', credentials: ROOT });
   expect((await s3.getBucketTagging({ Bucket: 'drafts' })).TagSet).toMatchObject([

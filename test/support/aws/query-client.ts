@@ -1,7 +1,7 @@
 import { wire } from './aws-request.js';
 import { signedHeaders, type SigningOptions } from './sigv4-signer.js';
 
-const VERSIONS = { iam: '2010-05-08', sts: '2011-06-15' } as const;
+const VERSIONS = { iam: '2010-05-08', sts: '2011-06-15', ec2: '2016-11-15' } as const;
 
 type Value = string | number | boolean | readonly (string | Readonly<Record<string, string>>)[];
 export type QueryParams = Readonly<Record<string, Value>>;
