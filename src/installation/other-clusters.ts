@@ -17,6 +17,6 @@ export async function suggestOtherClusters(
   if (others.length === 0) return undefined;
   const choices = others.map(({ id }) => `${option} ${id}`).join(' or ');
   return status?.cluster
-    ? `This used the default cluster, ${status.cluster.id}. For another, add ${choices}.`
+    ? `This used the default cluster, ${status.cluster.id}. If you meant another, add ${choices}.`
     : `There is no default cluster, so add ${choices}.`;
 }

@@ -12,7 +12,8 @@ export const formatCall = (call: TracedCall): string =>
 export function formatOutcome({ rv, reason, results, hsm, fault }: TracedCall): string {
   const details = reason === undefined ? ` ${formatFields(results)}`.trimEnd() : `: ${reason}`;
   const mark = fault === undefined || reason?.startsWith('injected') ? '' : ` (${fault})`;
-  return printable(`${rv}${details}${mark}${hsm === undefined ? '' : ` [${hsm}]`}`);
+  const place = hsm === undefined || reason?.includes(hsm) ? '' : ` [${hsm}]`;
+  return printable(`${rv}${details}${mark}${place}`);
 }
 
 /** Names the program as syslog does, or else its connection. */

@@ -125,7 +125,9 @@ test('a command that falls back to the default cluster names the others', async 
   const [own, other] = await json('cluster list');
   const { stdout, stderr } = await run(activate);
   expect(JSON.parse(stdout).data).toBe('Cluster has already been activated');
-  expect(stderr).toContain(`cluster, ${own.id}. For another, add --cluster-id ${other.id}.`);
+  expect(stderr).toContain(
+    `cluster, ${own.id}. If you meant another, add --cluster-id ${other.id}.`,
+  );
   expect((await run(`${activate} --cluster-id ${own.id}`)).stderr).toBe('');
   expect((await run('hsm add')).stderr).toContain(`add --cluster ${other.id}`);
 });

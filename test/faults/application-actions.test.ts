@@ -28,7 +28,7 @@ test("the SDK's own retries run, and the list and the audit log count the faults
   const { $metadata } = await new sdk.KMSClient(keyspan.aws).send(random());
   expect($metadata.attempts).toBe(3);
   expect((await fault('list')).stdout.toString()).toMatch(
-    /^application \d+: ThrottlingException before kms:GenerateRandom .* 2 seen, 2 fired\n$/,
+    /^Fault \d+, for kms:GenerateRandom\n.*ThrottlingException.\n.*so far: 2. Times fired: 2.\n$/,
   );
   const log = await eventually(async () => {
     const { stdout } = await run(['audit', 'tail', '--json'], { home: keyspan.home });
@@ -125,7 +125,7 @@ test('SERVICE:* hits every action of that service alone, and a delay may have a 
   await expect(once.send(random())).rejects.toMatchObject({ name: 'ThrottlingException' });
   await expect(countKeys()).rejects.toMatchObject({ name: 'ThrottlingException' });
   expect((await fault('list')).stdout.toString()).toContain(
-    'delay 2000 ms before s3:* number 1, once, 0 seen',
+    'for s3:*\n  It fires once, at the next call, and delays it by 2000 ms.',
   );
 });
 

@@ -4,14 +4,15 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
+import type { DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
 import { callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';
 import { checked, each, integer } from '../../terminal/option-values.js';
-import { EXIT, print, printJson, table, printResult } from '../../terminal/output.js';
-import { advise, nameLostKey } from './check-advice.js';
+import { EXIT, print, printJson, printResult } from '../../terminal/output.js';
+import { nameLostKey } from './check-advice.js';
+import { formatCheck } from './check-text.js';
 import { printClusters } from './cluster-list.js';
 
 export function define(program: Command): void {
@@ -81,7 +82,7 @@ async function checkCluster(
   const check = await callLongRunning(findHome(options.home), 'ClusterCheck', params);
   // `buried` and `scarce` are the older names, which scripts may still read
   if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
-  else print(checkText(check, options.cluster));
+  else print(formatCheck(check, options.cluster));
   return check.clean ? EXIT.ok : EXIT.failed;
 }
 
@@ -112,47 +113,4 @@ function discardedText({ discarded, unasked }: DiscardedCopies): string {
   if (lines.length === 0) lines.push('No active HSM has an unknown copy.');
   lines.push(...unasked.map((hsm) => line`skipped ${hsm}, which is not active`));
   return lines.join('\n');
-}
-
-const COLUMNS = [
-  'HSM',
-  'STATE',
-  'HELD',
-  'MISSING',
-  'DAMAGED',
-  'SUPERSEDED',
-  'AHEAD',
-  'CONFLICTING',
-  'UNKNOWN',
-  'TO GO',
-];
-
-function checkText(check: ClusterCheck, cluster: string | undefined): string {
-  const rows = check.hsms.map((hsm) => {
-    const counts = [
-      hsm.held,
-      hsm.missing,
-      hsm.damaged,
-      hsm.superseded,
-      hsm.ahead,
-      hsm.conflicting,
-      hsm.unknown,
-      hsm.toDiscard,
-    ];
-    return [hsm.id, hsm.state, ...counts.map((count) => (hsm.answered ? String(count) : '?'))];
-  });
-  const { live, intents, buried, scarce, lost, clean } = check;
-  return [
-    table(COLUMNS, rows),
-    '',
-    `${live} live keys, ${scarce} on too few HSMs, ${lost} on no HSM that responded`,
-    `${intents} keys being created, ${buried} destroyed keys still in the ledger`,
-    ...check.hsms.flatMap((hsm) =>
-      hsm.unknownKeys.map((key) => line`unknown on ${hsm.id}: ${key}`),
-    ),
-    ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
-      tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
-    ),
-    ...(clean ? ['All HSMs match the ledger.'] : advise(check, cluster)),
-  ].join('\n');
 }

@@ -7,8 +7,18 @@ import { withAdmin, withPasswordFile } from '../users/password-options.js';
 
 const loadVerbs = () => import('./key-store-verbs.js');
 
+const HSM_KEYS = `
+Each KMS key is backed by an HSM key whose label is the KMS key's ARN. To see
+those keys, take the user kmsuser over from KMS, and then give it back:
+  keyspan key-store disconnect STORE
+  keyspan user change-password kmsuser --cluster CLUSTER
+  CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN=kmsuser:PASSWORD \\
+    keyspan cloudhsm-cli key list --cluster-id CLUSTER
+  keyspan key-store connect STORE --reset-password`;
+
 export function define(program: Command): void {
   const group = program.add('key-store', 'custom key stores, on a cluster or behind an XKS proxy');
+  group.addHelpText('after', HSM_KEYS);
   const addVerb = (verb: string, description: string): Command =>
     group.add(verb, description).argument('<store>', 'its name or id, in any account and region');
   group

@@ -78,13 +78,14 @@ async function addFault(options: FaultOptions): Promise<number> {
 }
 
 function formatFault(fault: PlacedFault | ApplicationFault): string {
-  const { id, hsm, operation, when, nth, times, seen, action } = fault;
-  const error = 'ckr' in action ? action.ckr : 'code' in action ? action.code : undefined;
-  const what = 'ms' in action ? `delay ${action.ms} ms` : (error ?? action.do);
-  const at = `${when} ${operation} number ${nth}`;
-  const count = times === 1 ? 'once' : `${times} times`;
-  const fired = 'fired' in fault ? `, ${fault.fired} fired` : '';
-  return line`${hsm} ${id}: ${what} ${at}, ${count}, ${seen} seen${fired}`;
+  const { id, hsm, operation, seen } = fault;
+  const place = hsm === APPLICATION ? '' : ` on ${hsm}`;
+  const fired = 'fired' in fault ? ` Times fired: ${fault.fired}.` : '';
+  return [
+    line`Fault ${id}, for ${operation}${place}`,
+    line`  It ${describeFault(fault)}.`,
+    line`  Matching calls so far: ${seen}.${fired}`,
+  ].join('\n');
 }
 
 async function listFaults(options: SharedOptions): Promise<number> {

@@ -66,6 +66,8 @@ async function runInteractive(
   }
 }
 
+const WRONG_LOGIN = 'Check the user name and the password. Each cluster has its own users. ';
+
 /** Prints a failure as CloudHSM's CLI does, with a hint if another cluster may be meant. */
 async function printFailure(
   error: unknown,
@@ -78,7 +80,8 @@ async function printFailure(
     words.some((word) => word.startsWith('--cluster-id'));
   const isFromCluster = error instanceof ServiceError || isKeyspanError(error, 'HsmKeyNotFound');
   const hint = isFromCluster && !isNamed && (await transport.suggestOtherClusters?.());
-  if (hint) note(`Hint: ${hint}`);
+  const isLogin = error instanceof ServiceError && error.code === 'HsmCredentialsRefused';
+  if (hint) note(`Hint: ${isLogin ? WRONG_LOGIN : ''}${hint}`);
   return code;
 }
 

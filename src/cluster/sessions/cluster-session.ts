@@ -363,4 +363,7 @@ export class ClusterSession extends SessionLogins {
 }
 
 const sessionKeysLost = (id: HsmId): KeyspanError =>
-  new KeyspanError('VaultKeyMissing', `the session keys were lost with ${id}`);
+  new KeyspanError(
+    'VaultKeyMissing',
+    `a session key lives on only one HSM, and ${id} is gone; create it again, or use a token key`,
+  );

@@ -2,10 +2,12 @@ import type { ApplicationAction } from './application-faults.js';
 import type { FaultAction, FaultRule } from './fault-rules.js';
 
 /** Says what a fault will do, as the rest of a sentence that begins with "It". */
-export function describeFault(rule: FaultRule<FaultAction | ApplicationAction>): string {
-  const { action, when, nth, times } = rule;
+export function describeFault(
+  rule: FaultRule<FaultAction | ApplicationAction> & { readonly seen?: number },
+): string {
+  const { action, when, nth, times, seen } = rule;
   const count = times === 1 ? 'once' : `${times} times`;
-  const first = nth === 1 ? 'the next call' : `call number ${nth}`;
+  const first = nth === 1 && !seen ? 'the next call' : `call number ${nth}`;
   const start = `${times === 1 ? 'at' : 'from'} ${first}`;
   const moment = when === 'after' ? ', after the work is done' : '';
   return `fires ${count}, ${start}, and ${describeAction(action)}${moment}`;

@@ -115,7 +115,8 @@ export function checkUse(session: Session, record: KeyRecord, use: KeyUse): Refu
     return { refuse: 'HsmKeyNotFound' };
   }
   if (!allows(record, use)) {
-    return { refuse: 'HsmUsageRefused', message: `the key's attribute ${use} is not true` };
+    const message = `the key may not ${use}; set its attribute ${use} to true, or use another key`;
+    return { refuse: 'HsmUsageRefused', message };
   }
   if (isUser || record.object?.class === 'public-key') return undefined;
   return { refuse: 'HsmRoleRefused' };
@@ -169,7 +170,8 @@ export function checkDelete(session: Session, record: KeyRecord): Refusal | unde
   if (refusal) return refusal;
   const object = getKeyObject(record);
   if (object && hasFlag(object.flags, 'destroyable')) return undefined;
-  return { refuse: 'HsmUsageRefused', message: "the key's attribute destroyable is not true" };
+  const message = 'the key cannot be deleted, because its attribute destroyable is false';
+  return { refuse: 'HsmUsageRefused', message };
 }
 
 /** Refuses what FIPS 140 does not allow. */

@@ -96,7 +96,7 @@ export function listSections({ accepted, setup, notes }: Verdict): Section[] {
       lines: uncertain.map(advise),
     },
     {
-      title: 'Refused, but most programs expect that, so it never fails the check',
+      title: 'Harmless errors, which programs usually ignore and which never fail the check',
       findings: tolerated,
       lines: [joinSubjects(tolerated)],
     },

@@ -33,8 +33,8 @@ describe('a healthy cluster', () => {
 
   test('passes cluster check', async () => {
     const shown = await text('cluster check');
-    expect(shown).toMatch(/^HSM +STATE +HELD +MISSING +DAMAGED +SUPERSEDED +AHEAD +CONFLICTING/m);
-    expect(shown).toMatch(new RegExp(`^${await onlyHsm()} +ACTIVE +1 +0 +0 +0 +0 +0 +0 +0$`, 'm'));
+    expect(shown).toMatch(/^HSM +STATE +KEYS +PROBLEMS$/m);
+    expect(shown).toMatch(new RegExp(`^${await onlyHsm()} +ACTIVE +1 +none$`, 'm'));
     expect(shown).toContain('1 live keys, 0 on too few HSMs, 0 on no HSM that responded\n');
     expect(shown).toMatch(/All HSMs match the ledger\.$/);
     const check = await callOperator(daemon.home, 'ClusterCheck');
@@ -52,10 +52,14 @@ describe('a healthy cluster', () => {
     afterEach(() => text('fault clear'));
 
     test.each([
-      ['--crash', { do: 'crash' }, 'crash'],
-      ['--drop', { do: 'drop' }, 'drop'],
-      ['--delay 250', { do: 'delay', ms: 250 }, 'delay 250 ms'],
-      ['--error CKR_DEVICE_ERROR', { do: 'error', ckr: 'CKR_DEVICE_ERROR' }, 'CKR_DEVICE_ERROR'],
+      ['--crash', { do: 'crash' }, 'kills the process'],
+      ['--drop', { do: 'drop' }, 'drops its reply'],
+      ['--delay 250', { do: 'delay', ms: 250 }, 'delays it by 250 ms'],
+      [
+        '--error CKR_DEVICE_ERROR',
+        { do: 'error', ckr: 'CKR_DEVICE_ERROR' },
+        'fails it with CKR_DEVICE_ERROR',
+      ],
     ])('add %s, list and clear', async (options, action, shown) => {
       const hsm = await onlyHsm();
       const when = '--operation insert --when after --nth 3 --times 2';
@@ -63,7 +67,9 @@ describe('a healthy cluster', () => {
       const rule = { operation: 'insert', when: 'after', nth: 3, times: 2, action };
       expect(await json('fault list')).toEqual([{ ...rule, id, hsm, seen: 0 }]);
       expect(await text('fault list')).toBe(
-        `${hsm} ${id}: ${shown} after insert number 3, 2 times, 0 seen`,
+        `Fault ${id}, for insert on ${hsm}\n` +
+          `  It fires 2 times, from call number 3, and ${shown}, after the work is done.\n` +
+          '  Matching calls so far: 0.',
       );
       await text('fault clear');
       expect(await json('fault list')).toEqual([]);
@@ -140,8 +146,8 @@ describe('a damaged cluster', () => {
     const outcome = await run('cluster', 'check', '--repair');
     expect(outcome.code).toBe(1);
     const text = outcome.stdout.toString();
-    expect(text).toMatch(new RegExp(`^${ID} +ACTIVE +7 +2 +0 +0 +0 +0 +0 +0$`, 'm'));
-    expect(text).toMatch(/^hsm-b +KILLED +\? +\? +\? +\? +\? +\? +\? +\?$/m);
+    expect(text).toMatch(new RegExp(`^${ID} +ACTIVE +7 +2 missing$`, 'm'));
+    expect(text).toMatch(/^hsm-b +KILLED +\? +did not respond$/m);
     expect(text).toContain('7 live keys, 2 on too few HSMs');
     expect(text).toContain('1 destroyed keys still in the ledger');
     expect(text).toContain(`unknown on ${ID}: ${'a'.repeat(32)}\n`);

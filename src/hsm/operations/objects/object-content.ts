@@ -44,9 +44,9 @@ import {
 } from './object-creation.js';
 import { getKeyKind, proveSecret, proveCopy } from '../../state/proofs.js';
 import type { KeyRecord } from '../../authority/records.js';
+import { matchesPublicKeyInfo } from './public-key-info.js';
 
-/** Converts bytes to keys, certificates and data objects, and back. */ import { matchesPublicKeyInfo } from './public-key-info.js';
-
+/** Converts bytes to keys, certificates and data objects, and back. */
 type Content = HsmFields<'object-create'>['content'];
 
 const NOTHING = new Uint8Array(0);

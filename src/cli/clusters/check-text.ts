@@ -1,0 +1,46 @@
+// What `keyspan cluster check` prints.
+import { line } from '../../core/text/printable-text.js';
+import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/check-actions.js';
+import { table } from '../../terminal/output.js';
+import { advise } from './check-advice.js';
+
+/** Each text follows a number of keys. */
+const PROBLEMS = [
+  ['missing', 'missing'],
+  ['damaged', 'damaged'],
+  ['superseded', 'with outdated attributes'],
+  ['ahead', "with attributes newer than the store's"],
+  ['conflicting', "different from the store's record"],
+  ['unknown', 'unknown to the store'],
+  ['toDiscard', 'waiting to be destroyed'],
+] as const;
+
+function describeProblems(hsm: HsmCheck): string {
+  if (!hsm.answered) return 'did not respond';
+  const found = PROBLEMS.filter(([kind]) => hsm[kind] > 0);
+  const texts = found.map(([kind, text]) => `${hsm[kind]} ${text}`);
+  return [...texts, ...(hsm.tokenDamage ? ['a damaged token'] : [])].join(', ') || 'none';
+}
+
+export function formatCheck(check: ClusterCheck, cluster: string | undefined): string {
+  const rows = check.hsms.map((hsm) => [
+    hsm.id,
+    hsm.state,
+    hsm.answered ? String(hsm.held) : '?',
+    describeProblems(hsm),
+  ]);
+  const { live, intents, buried, scarce, lost, clean } = check;
+  return [
+    table(['HSM', 'STATE', 'KEYS', 'PROBLEMS'], rows),
+    '',
+    `${live} live keys, ${scarce} on too few HSMs, ${lost} on no HSM that responded`,
+    `${intents} keys being created, ${buried} destroyed keys still in the ledger`,
+    ...check.hsms.flatMap((hsm) =>
+      hsm.unknownKeys.map((key) => line`unknown on ${hsm.id}: ${key}`),
+    ),
+    ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
+      tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
+    ),
+    ...(clean ? ['All HSMs match the ledger.'] : advise(check, cluster)),
+  ].join('\n');
+}
