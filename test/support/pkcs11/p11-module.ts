@@ -20,7 +20,11 @@ import {
 import { buildArtifact } from '../../../src/installation/native/build.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
-const SANITIZED = ['-g', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
+const sanitize = (sanitizer = 'address'): string[] => [
+  '-g',
+  `-fsanitize=${sanitizer},undefined`,
+  '-fno-sanitize-recover=all',
+];
 const STRICT = ['-std=c11', '-Wall', '-Wextra', '-Werror', '-pthread'];
 
 /** A program's exit code and output. */
@@ -138,19 +142,33 @@ export class ModulePrograms implements Disposable {
 
   /** Builds the module with AddressSanitizer, UndefinedBehaviorSanitizer and any extra flags. */
   sanitizedModule(flags: readonly string[] = []): Promise<string> {
-    return this.module(['-Werror', '-O1', '-U_FORTIFY_SOURCE', ...SANITIZED, ...flags]);
+    return this.withSanitizer(ARTIFACTS.module, 'address', flags);
+  }
+
+  withSanitizer(
+    artifact: Artifact,
+    sanitizer: string,
+    flags: readonly string[] = [],
+  ): Promise<string> {
+    return buildWith(artifact, [
+      '-Werror',
+      '-O1',
+      '-U_FORTIFY_SOURCE',
+      ...sanitize(sanitizer),
+      ...flags,
+    ]);
   }
 
   /** Builds a program in test/pkcs11/module, optionally with source files of the module. */
   program(
     name: string,
-    options: { files?: readonly string[]; isSanitized?: boolean } = {},
+    options: { files?: readonly string[]; isSanitized?: boolean; sanitizer?: string } = {},
   ): Promise<string> {
-    const { files = [], isSanitized = true } = options;
+    const { files = [], isSanitized = true, sanitizer } = options;
     const own = [name, ...files.filter((file) => !file.startsWith('/'))];
     const sources = own.map((file) => join(SOURCES, `${file}.c`));
     const given = files.filter((file) => file.startsWith('/'));
-    const flags = [...STRICT, ...(isSanitized ? SANITIZED : []), `-I${MODULE_SOURCES}`];
+    const flags = [...STRICT, ...(isSanitized ? sanitize(sanitizer) : []), `-I${MODULE_SOURCES}`];
     const words = [...flags, ...sources, ...given, '-ldl'];
     return builtOnce(words, name, (folder) => {
       execFileSync('cc', [...words, '-o', join(folder, name)]);
