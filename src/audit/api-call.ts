@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Attempt } from '../core/call.js';
+import type { Attempt, RuleBreach } from '../core/call.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
@@ -74,6 +74,8 @@ export interface ApiCallEvent {
   readonly note?: string | undefined;
   /** why access was denied, and the statements that would allow it */
   readonly denial?: unknown;
+  /** the rules of AWS that the request breaks, if Keyspan has accepted it */
+  readonly breaches?: readonly RuleBreach[] | undefined;
   /** the enclave for which the response is encrypted */
   readonly recipient?: Fields | undefined;
   /** the HSM that served the request */
@@ -243,6 +245,14 @@ function formatError({ code, message }: ApiCallEvent): string {
   return `${formatFields({ errorCode, errorMessage: getLoggedMessage(code, message) })},`;
 }
 
+function listRefusals(breaches: readonly RuleBreach[]): object[] | undefined {
+  const refusals = breaches
+    .filter(({ isUncertain }) => !isUncertain)
+    .slice(0, LIMITS.aws_check_audited_breaches_max)
+    .map(({ rule, subject }) => ({ rule, subject }));
+  return refusals.length > 0 ? refusals : undefined;
+}
+
 function formatAdditionalData(event: ApiCallEvent): string {
   const { reason, answer } = event;
   const from = answer?.['SourceKeyMaterialId'];
@@ -251,6 +261,7 @@ function formatAdditionalData(event: ApiCallEvent): string {
     reason: reason && cut(reason),
     note: event.note,
     denial: event.denial,
+    awsWouldRefuse: event.breaches && listRefusals(event.breaches),
     recipient: event.recipient,
     keyMaterialId: answer?.['KeyMaterialId'],
     // both or neither

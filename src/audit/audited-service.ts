@@ -72,6 +72,9 @@ const FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
   'KMSInternalException',
 ]);
 
+/** This error tells the caller that the request would have succeeded. */
+const DRY_RUN: ErrorCode = 'DryRunOperationException';
+
 /**
  * Validates, authorizes and runs the requests of an AWS service. Writes one audit line for each
  * request, even if it fails.
@@ -183,6 +186,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       message: isKeyspanError(error) ? error.message : undefined,
       reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,
       denial,
+      breaches: code === undefined || code === DRY_RUN ? call.breaches : undefined,
       hsm,
       entry: call.entry,
       latencyMs,

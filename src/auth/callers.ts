@@ -2,10 +2,11 @@ import { StoredAccessKeys, type AccessKeyPair } from './callers/access-keys.js';
 import { PermissiveKeys, CallerKeys } from './callers/caller-keys.js';
 import { Directory } from './directory/directory.js';
 import { Sessions } from './callers/sessions.js';
+import { listEnforcedKinds, type EnforcementSettings } from './rules/enforcement.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 
-export interface CallersOptions {
+export interface CallersOptions extends EnforcementSettings {
   readonly store: Store;
   readonly sealer: Sealer;
   /** the account whose root initially has an access key */
@@ -51,7 +52,7 @@ export class Callers implements AsyncDisposable {
     const { store, sealer, account, accessKey: configured } = options;
     const keys = await StoredAccessKeys.open({ store, sealer, account, configured });
     try {
-      return new Callers(await Directory.open(store, keys), options);
+      return new Callers(await Directory.open(store, keys, listEnforcedKinds(options)), options);
     } catch (error) {
       await keys[Symbol.asyncDispose]();
       throw error;

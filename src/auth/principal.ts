@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { parseArn, rootArn } from '../core/arn.js';
+import { localizeArn, parseArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 
 declare const brand: unique symbol;
@@ -49,13 +49,14 @@ const SESSION = new RegExp(`^assumed-role/(${NAME})/(${NAME})$`);
 /** IAM's limit for ARNs */
 const ARN_MAX_CHARS = 2048;
 
-/** Parses a principal's ARN; `undefined` if invalid. */
-export function readPrincipal(text: string): Principal | undefined {
+/** Parses a principal's ARN, in which `arn:aws:` stands for the installation's partition. */
+export function readPrincipal(given: string): Principal | undefined {
+  const text = localizeArn(given);
   if (text.length > ARN_MAX_CHARS) return undefined;
   const arn = parseArn(text);
   if (!arn || arn.account === 'aws' || arn.account === '' || arn.region !== '') return undefined;
   const { partition, account, resource } = arn;
-  const root = partition === 'aws' ? rootArn(account) : `arn:${partition}:iam::${account}:root`;
+  const root = `arn:${partition}:iam::${account}:root`;
   const common = { arn: text as PrincipalArn, partition, account, root };
   if (arn.service === 'iam') {
     if (resource === 'root') return { ...common, type: 'Account', names: [text] };

@@ -30,11 +30,45 @@ export const isAccount = (text: string): boolean => ACCOUNT.test(text);
 export const isFreeAccount = (text: string): boolean => /^\d{1,20}$/.test(text) && !isAccount(text);
 export const isRegion = (text: string): boolean => REGION.test(text);
 
+export const PARTITIONS = ['aws', 'aws-us-gov', 'aws-cn'] as const;
+export type Partition = (typeof PARTITIONS)[number];
+
+export function findPartition(region: string): Partition {
+  if (region.startsWith('us-gov-')) return 'aws-us-gov';
+  return region.startsWith('cn-') ? 'aws-cn' : 'aws';
+}
+
+/** An installation is in one AWS partition for life, and a daemon serves one installation. */
+let ownPartition: Partition = 'aws';
+
+export const getPartition = (): Partition => ownPartition;
+
+/** A daemon calls this once, before it reads a record that has an ARN. */
+export function setPartition(partition: Partition): void {
+  ownPartition = partition;
+}
+
+/** Moves an ARN that begins with `arn:aws:` to the installation's partition. */
+export const localizeArn = (text: string): string =>
+  ownPartition === 'aws' ? text : text.replace(/^arn:aws:/, `arn:${ownPartition}:`);
+
+/** Whether an ARN is in another partition than the installation. A wildcard is in all. */
+export const isForeignArn = (text: string): boolean =>
+  (/^arn:([a-z-]+):/.exec(text)?.[1] ?? ownPartition) !== ownPartition;
+
+/** Formats an ARN in the installation's partition. */
+export const formatArn = (
+  service: string,
+  region: string,
+  account: string,
+  resource: string,
+): string => `arn:${ownPartition}:${service}:${region}:${account}:${resource}`;
+
 /** `arn:aws:iam::ACCOUNT:root` */
-export const rootArn = (account: string): string => `arn:aws:iam::${account}:root`;
+export const rootArn = (account: string): string => formatArn('iam', '', account, 'root');
 /** `arn:aws:kms:REGION:ACCOUNT:key/ID` */
 export const keyArn = (region: string, account: string, id: string): string =>
-  `arn:aws:kms:${region}:${account}:key/${id}`;
+  formatArn('kms', region, account, `key/${id}`);
 /** `arn:aws:kms:REGION:ACCOUNT:alias/NAME`; `name` begins with `alias/` */
 export const aliasArn = (region: string, account: string, name: string): string =>
-  `arn:aws:kms:${region}:${account}:${name}`;
+  formatArn('kms', region, account, name);

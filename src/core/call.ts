@@ -25,6 +25,16 @@ export interface CallPurpose {
     | undefined;
 }
 
+/** How a request breaks one of the rules in src/protocol/aws/rules.ts. */
+export interface RuleBreach {
+  readonly rule: string;
+  /** baselines match it, so its spelling must not change */
+  readonly subject: string;
+  /** present if it is more precise than the rule's */
+  readonly advice?: string;
+  readonly isUncertain?: boolean;
+}
+
 /** The context of one request while the daemon handles it. */
 export interface Call {
   /** appears in logs, audit lines and errors */
@@ -47,6 +57,8 @@ export interface Call {
   hsmMs?: number;
   /** recorded from the first failed attempt on, so that other requests pay nothing for it */
   attempts?: Attempt[];
+  /** why AWS would refuse the request, although Keyspan does not */
+  breaches?: RuleBreach[];
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;
   /** a follower has only this of such a request, and passes it on to the leader */

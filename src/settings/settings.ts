@@ -242,12 +242,20 @@ export const SETTINGS = {
    */
   trustServiceHeader: { type: types.boolean, default: false },
 
+  /** See [Differences from AWS](docs/aws-differences.md). */
+  enforce: {
+    type: types.boolean,
+    default: false,
+    flag: '--enforce',
+    help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
+  },
+
   // KMS
   checkPrincipals: {
     type: types.boolean,
     default: false,
     flag: '--check-principals',
-    help: 'refuse key policies with unknown users or roles',
+    help: 'like --enforce, but only for the rules about users and roles',
   },
   /**
    * How long a new grant takes to work without its token, and a retired or revoked one to stop

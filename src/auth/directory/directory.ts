@@ -9,6 +9,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
+import type { AwsRuleKind } from '../../protocol/aws/rules.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
 import type { Identities, IamIdentity, LinkedService } from '../policies/identities.js';
@@ -57,6 +58,7 @@ const DENY_ALL = JSON.stringify({
  */
 export class Directory implements Identities, AsyncDisposable {
   readonly keys: StoredAccessKeys;
+  readonly enforced: readonly AwsRuleKind[];
   readonly #store: Store;
   readonly #cache: WatchCache<DirectoryEntry>;
   /**
@@ -74,11 +76,13 @@ export class Directory implements Identities, AsyncDisposable {
 
   private constructor(parts: {
     keys: StoredAccessKeys;
+    enforced: readonly AwsRuleKind[];
     store: Store;
     snapshot: WatchCache<DirectoryEntry>;
     changes: { count: number };
   }) {
     this.keys = parts.keys;
+    this.enforced = parts.enforced;
     this.#store = parts.store;
     this.#cache = parts.snapshot;
     this.#changes = parts.changes;
@@ -87,14 +91,18 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   /** @throws StoreClosed, StoreFailed */
-  static async open(store: Store, keys: StoredAccessKeys): Promise<Directory> {
+  static async open(
+    store: Store,
+    keys: StoredAccessKeys,
+    enforced: readonly AwsRuleKind[] = [],
+  ): Promise<Directory> {
     const changes = { count: 0 };
     const cache = await WatchCache.open(store, KEYSPACE.iam, decodeIamRecord, {
       onChange: () => {
         changes.count += 1;
       },
     });
-    return new Directory({ keys, store, snapshot: cache, changes });
+    return new Directory({ keys, enforced, store, snapshot: cache, changes });
   }
 
   /**
@@ -110,6 +118,11 @@ export class Directory implements Identities, AsyncDisposable {
    */
   findId(principal: Principal): string | undefined {
     return this.#lookUp(principal).id;
+  }
+
+  hasPrincipals(account: string): boolean {
+    const hasRoles = this.roles(account).some(({ linkedService }) => linkedService === undefined);
+    return hasRoles || this.users(account).length > 0;
   }
 
   organization(account: string): Organization | undefined {

@@ -1,4 +1,4 @@
-import { isAccount } from '../../core/arn.js';
+import { formatArn, isAccount } from '../../core/arn.js';
 import type { Compare, Put } from '../../core/commit.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -18,12 +18,15 @@ import type { Entry } from '../../store/store.js';
 import { pickFields, decodeValue, encodeValue } from '../../store/value.js';
 import type { Organization } from '../organization.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
+import { principalIdsSchema } from '../policies/principal-ids.js';
 
 /**
  * The stored records of users, groups, roles, managed policies and instance profiles, and their
  * parsed versions in the cache.
  */
 const VERSION = 1;
+/** The record version for roles whose trust policy is bound to unique ids. */
+const BOUND_VERSION = 2;
 
 const account = id<string>((value): value is string => isAccount(value));
 const word = text({ max: 1_024 });
@@ -67,8 +70,10 @@ const userSchema = object({
 const groupSchema = object({ ...named, ...policyLists });
 const roleSchema = object({
   ...withPolicies,
+  v: oneOf(VERSION, BOUND_VERSION),
   /** its trust policy */
   trust: content,
+  principalIds: principalIdsSchema,
   description: optional(content),
   maxSessionSeconds: int({ min: 1 }),
   /** for a service-linked role, the service that owns it */
@@ -138,7 +143,7 @@ export type DirectoryEntry =
 export const iamArn = (
   kind: StoredIamRecord['kind'],
   { account: owner, path, name }: { account: string; path: string; name: string },
-): string => `arn:aws:iam::${owner}:${kind}${path}${name}`;
+): string => formatArn('iam', '', owner, kind + path + name);
 
 /** @throws StoreCorrupt */
 export function decodeIamRecord(entry: Entry): DirectoryEntry {
@@ -188,21 +193,21 @@ export const unchanged = ({ key, modRevision }: StoredIamRecord): Compare => ({ 
 /** Requires that no record with this name exists. */
 export const absent = ({ key }: Put): Compare => ({ key, modRevision: null });
 
-type RecordName = Pick<UserRecord, 'account' | 'name'>;
+type AnyRecord = Pick<RoleRecord, 'account' | 'name' | 'principalIds'>;
 
 /**
  * Creates the write function for one kind of record. Only `fields` are stored, because parsed
  * records have additional ones.
  */
 const putter =
-  <T extends RecordName>(
+  <T extends AnyRecord>(
     toStoreKey: (account: string, name: string) => string,
     fields: readonly (keyof T & string)[],
   ) =>
   (record: T): Put => ({
     op: 'put',
     key: toStoreKey(record.account, record.name),
-    value: encodeValue(VERSION, pickFields(record, fields)),
+    value: encodeValue(record.principalIds ? BOUND_VERSION : VERSION, pickFields(record, fields)),
   });
 
 const NAMED = ['id', 'account', 'name', 'path', 'createdAt'] as const;
@@ -218,6 +223,7 @@ export const putGroup = putter<GroupRecord>(KEYSPACE.iamGroup, [...NAMED, 'polic
 export const putRole = putter<RoleRecord>(KEYSPACE.iamRole, [
   ...WITH_POLICIES,
   'trust',
+  'principalIds',
   'description',
   'maxSessionSeconds',
   'linkedService',

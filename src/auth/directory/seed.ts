@@ -1,4 +1,4 @@
-import { rootArn } from '../../core/arn.js';
+import { localizeArn, rootArn } from '../../core/arn.js';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newGroupId, newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
@@ -160,7 +160,7 @@ function requirePolicies(
     awsManagedPolicy(arn) !== undefined ||
     directory.managed(arn)?.account === account;
   const absent = [...attached, ...(boundary === undefined ? [] : [boundary])].find(
-    (arn) => !exists(arn),
+    (arn) => !exists(localizeArn(arn)),
   );
   if (absent === undefined) return;
   const message = `${whose}: Policy ${absent} does not exist or is not attachable.`;
@@ -300,8 +300,8 @@ function principalRecord(given: SeededPrincipal) {
     ...nameAndPath(given),
     tags,
     policies: policies.map(({ name, text }) => ({ name, text })),
-    attached,
-    ...(boundary !== undefined && { boundary }),
+    attached: attached.map(localizeArn),
+    ...(boundary !== undefined && { boundary: localizeArn(boundary) }),
   };
 }
 

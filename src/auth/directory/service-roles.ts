@@ -1,35 +1,38 @@
 import { newRoleId } from '../../core/ids.js';
-import type { LinkedService } from '../policies/identities.js';
-import type { RoleRecord } from './principal-records.js';
+import { formatArn } from '../../core/arn.js';
+import { iamArn, type RoleRecord } from './principal-records.js';
+import { SERVICE_ROLE_NAMES } from './service-role-names.js';
 
-/** The name and the policy that AWS prescribes for the role of each service. */
-const TEMPLATES: Readonly<Record<LinkedService, { name: string; policy: string }>> = {
-  'cloudhsm.amazonaws.com': {
-    name: 'AWSServiceRoleForCloudHSM',
-    policy: 'CloudHSMServiceRolePolicy',
-  },
-  'cks.kms.amazonaws.com': {
-    name: 'AWSServiceRoleForKeyManagementServiceCustomKeyStores',
-    policy: 'AWSKeyManagementServiceCustomKeyStoresServiceRolePolicy',
-  },
+/** The roles of other services have no policy here, because nothing ever acts as them. */
+const POLICIES: Readonly<Record<string, readonly string[]>> = {
+  'cloudhsm.amazonaws.com': ['CloudHSMServiceRolePolicy'],
+  'cks.kms.amazonaws.com': ['AWSKeyManagementServiceCustomKeyStoresServiceRolePolicy'],
 };
 
-/** The path of the policies that only service-linked roles can have. */
-export const SERVICE_ROLE_POLICIES = 'arn:aws:iam::aws:policy/aws-service-role/';
+/** The beginning of the ARNs of the policies that only service-linked roles can have. */
+export const servicePolicyPrefix = (): string =>
+  formatArn('iam', '', 'aws', 'policy/aws-service-role/');
 
-export const LINKED_SERVICES: readonly string[] = Object.keys(TEMPLATES);
+export const isLinkedService = (service: string): boolean => SERVICE_ROLE_NAMES.has(service);
 
-export const isLinkedService = (service: string): service is LinkedService =>
-  LINKED_SERVICES.includes(service);
+export const allowsSuffix = (service: string): boolean =>
+  /^(?:autoscaling|connect|lexv2)\.amazonaws\.com$/.test(service);
 
 export const serviceRolePath = (service: string): string => `/aws-service-role/${service}/`;
 
-export const serviceRoleName = (service: LinkedService): string => TEMPLATES[service].name;
+/** @returns `*` for a service that has no role */
+export function serviceRoleName(service: string, suffix?: string): string {
+  const name = SERVICE_ROLE_NAMES.get(service) ?? '*';
+  return suffix === undefined ? name : `${name}_${suffix}`;
+}
+
+export const serviceRoleArn = (account: string, service: string): string =>
+  iamArn('role', { account, path: serviceRolePath(service), name: serviceRoleName(service) });
 
 /** @param createdAt simulated time in seconds since 1970 */
 export const newServiceRole = (
   account: string,
-  service: LinkedService,
+  service: string,
   createdAt: number,
 ): RoleRecord => ({
   id: newRoleId(),
@@ -39,7 +42,7 @@ export const newServiceRole = (
   createdAt,
   tags: [],
   policies: [],
-  attached: [SERVICE_ROLE_POLICIES + TEMPLATES[service].policy],
+  attached: (POLICIES[service] ?? []).map((name) => servicePolicyPrefix() + name),
   trust: JSON.stringify({
     Version: '2012-10-17',
     Statement: [{ Effect: 'Allow', Principal: { Service: service }, Action: 'sts:AssumeRole' }],

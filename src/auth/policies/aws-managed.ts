@@ -1,18 +1,20 @@
+import { formatArn, localizeArn } from '../../core/arn.js';
 import { AWS_MANAGED_STATEMENTS } from './aws-managed-statements.js';
 import { parsePolicy, type PolicyDocument } from './policy-document.js';
 
-const PREFIX = 'arn:aws:iam::aws:policy/';
+const toArn = (name: string): string => formatArn('iam', '', 'aws', `policy/${name}`);
 const documents = new Map<string, PolicyDocument>();
 
-export const AWS_MANAGED_POLICIES: readonly string[] = Object.keys(AWS_MANAGED_STATEMENTS).map(
-  (name) => PREFIX + name,
-);
+export const listAwsManagedPolicies = (): string[] =>
+  Object.keys(AWS_MANAGED_STATEMENTS).map(toArn);
 
 /** The text of an AWS managed policy. */
 export function awsManagedPolicy(arn: string): string | undefined {
-  const name = arn.startsWith(PREFIX) ? arn.slice(PREFIX.length) : '';
+  const prefix = toArn('');
+  const name = arn.startsWith(prefix) ? arn.slice(prefix.length) : '';
   if (!Object.hasOwn(AWS_MANAGED_STATEMENTS, name)) return undefined;
-  return JSON.stringify({ Version: '2012-10-17', Statement: AWS_MANAGED_STATEMENTS[name] });
+  const text = JSON.stringify({ Version: '2012-10-17', Statement: AWS_MANAGED_STATEMENTS[name] });
+  return text.replaceAll('arn:aws:', localizeArn);
 }
 
 /** The parsed policy, cached. */

@@ -1,3 +1,4 @@
+import { localizeArn } from '../../core/arn.js';
 import { OPERATORS, type Test } from './condition-operators.js';
 import type { ConditionContext } from './policy-variables.js';
 
@@ -51,9 +52,11 @@ export function readCondition(
   }
   const known = OPERATORS.get(word);
   if (!known) return undefined;
-  const tests = values.map((value) => known.read(value, options.variables));
+  // a value may be an ARN of this installation, or the user's own text
+  const spellings = [...new Set([...values, ...values.map(localizeArn)])];
+  const tests = spellings.map((value) => known.read(value, options.variables));
   const readable = tests.filter((test) => test !== undefined);
-  const isReadable = readable.length === values.length;
+  const isReadable = readable.length === tests.length;
   return { ...common, negated: known.negated, tests: readable, isReadable };
 }
 

@@ -1,4 +1,5 @@
 import { tryOr } from '../../core/fallback.js';
+import type { AwsRuleKind } from '../../protocol/aws/rules.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { Organization } from '../organization.js';
 import type { Principal } from '../principal.js';
@@ -37,15 +38,22 @@ export function findUserId(identities: Identities, principal: Principal): string
   return tryOr(() => identities.of(principal).userId, undefined);
 }
 
-/** The services that have a service-linked role. */
-export type LinkedService = 'cloudhsm.amazonaws.com' | 'cks.kms.amazonaws.com';
+/** The services whose service-linked role Keyspan creates when it is first needed. */
+export type LinkedService =
+  | 'cloudhsm.amazonaws.com'
+  | 'cks.kms.amazonaws.com'
+  | 'mrk.kms.amazonaws.com';
 
 /** What other services need from IAM. */
 export interface Identities {
+  /** the kinds of AWS's rules that refuse a request; the others only report it */
+  readonly enforced?: readonly AwsRuleKind[];
   /**
    * An unknown principal has no policies. This runs for every request, so it must not do I/O.
    */
   of(principal: Principal): IamIdentity;
+  /** Whether someone has created users or roles in an account. */
+  hasPrincipals?(account: string): boolean;
   /** The organization of an account, if it has one. Like `of`, this does no I/O. */
   organization?(account: string): Organization | undefined;
   /**

@@ -1,4 +1,4 @@
-import { isAccount, rootArn } from '../../core/arn.js';
+import { isAccount, localizeArn, rootArn } from '../../core/arn.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import { LIMITS } from '../../core/limits.js';
@@ -245,7 +245,7 @@ function readResources(
   const texts = strings(given, 'Resource');
   const wrong = texts.find((text) => !RESOURCE.test(text));
   if (wrong !== undefined) throw malformed(`Resource ${wrong} must be in ARN format or "*".`);
-  return buildPatternMatch(texts, texts.map(completeArn), { negated, variables });
+  return buildPatternMatch(texts, texts.map(localizeArn).map(completeArn), { negated, variables });
 }
 
 /** Missing parts of an ARN match anything (IAM JSON policy elements: Resource). */
@@ -325,8 +325,8 @@ function addPrincipal(name: string, arns: Set<string>, roots: Set<string>): bool
   // valid, but matches nobody: federated users are not supported
   if (isFederatedUser(name)) return true;
   const principal = /[*?]/.test(name) ? undefined : readPrincipal(name);
-  if (principal?.type === 'Account') roots.add(name);
-  else if (principal) arns.add(name);
+  if (principal?.type === 'Account') roots.add(principal.arn);
+  else if (principal) arns.add(principal.arn);
   return principal !== undefined;
 }
 
@@ -373,5 +373,6 @@ export const malformed = (message: string): KeyspanError =>
   new KeyspanError('MalformedPolicyDocumentException', message);
 const invalidField = (field: string): KeyspanError =>
   malformed(`A statement has an invalid ${field}.`);
-export const invalidPrincipals = (): KeyspanError =>
-  malformed('Policy contains a statement with one or more invalid principals.');
+export const INVALID_PRINCIPALS =
+  'Policy contains a statement with one or more invalid principals.';
+const invalidPrincipals = (): KeyspanError => malformed(INVALID_PRINCIPALS);

@@ -4,7 +4,7 @@ import {
   type Tag,
 } from '../../auth/policies/action-conditions.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
-import { authorize, type Permission } from '../endpoint/account-access.js';
+import { authorize, type Permission } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { CloudHsmParts } from './operation.js';
 import { isOwnResource } from './tags.js';

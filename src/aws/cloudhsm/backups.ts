@@ -15,7 +15,7 @@ import {
   type PolicyDocument,
 } from '../../auth/policies/policy-document.js';
 import { firstPage } from '../codecs/pagination.js';
-import { accessRequest, accountPolicies } from '../endpoint/account-access.js';
+import { accessRequest, accountPolicies } from '../../auth/policies/account-access.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import * as field from '../../protocol/aws/cloudhsm.js';
 import {

@@ -1,5 +1,11 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import type { Call } from '../../core/call.js';
+import {
+  noteEc2Permissions,
+  requireClusterPermission,
+} from '../../auth/rules/dependent-permissions.js';
+import { localizeParams } from '../../auth/rules/partitions.js';
 import { getPlan, parseStructure } from '../codecs/parser.js';
 import { publicError } from '../endpoint/response.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
@@ -28,6 +34,7 @@ interface ParsedRequest extends CloudHsmAction {
 interface Request extends ServiceRequest {
   readonly parsed: ParsedRequest;
   readonly caller: AwsCaller;
+  readonly call: Call;
 }
 
 const isKnown = (action: string): boolean => Object.hasOwn(CLOUDHSM_ACTIONS, action);
@@ -48,19 +55,29 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
       door: 'cloudhsm',
       isKnown,
       findResultFields: (action) => CLOUDHSM_ACTIONS[action]?.response,
-      parse: ({ action, caller }, given) => {
-        const parsed = parseCloudHsmRequest(action, given);
+      parse: ({ action, caller, call }, given) => {
+        const { params, ...declared } = parseCloudHsmRequest(action, given);
+        const parsed = { ...declared, params: localizeParams(options.identities, call, params) };
         const resource = getResourceArn(parsed.params, caller);
         const named = resource === '*' ? undefined : resource;
-        return { parsed, params: parsed.params, resource: named, caller };
+        return { parsed, params: parsed.params, resource: named, caller, call };
       },
-      authorize: ({ parsed, caller }) => authorizeRequest(options, parsed, caller),
+      authorize: (request) => authorize(options, request),
       run: ({ parsed, caller }) => parsed.run(options, parsed.params, caller),
       publicError: cloudHsmError,
       reason: (error, { parsed }) => parsed.reason?.(error, parsed.params),
     },
     options,
   );
+
+async function authorize(parts: CloudHsmParts, { parsed, caller, call }: Request): Promise<void> {
+  await authorizeRequest(parts, parsed, caller);
+  const { action } = parsed;
+  if (action === 'CreateCluster') requireClusterPermission(parts, { action, caller, call });
+  if (action === 'CreateCluster' || action === 'CreateHsm') {
+    noteEc2Permissions(parts, { action, caller, call });
+  }
+}
 
 /**
  * Converts an error for the caller. KeyspanRefused is an internal code, but its message is passed

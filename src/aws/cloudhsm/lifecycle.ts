@@ -42,9 +42,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
     access: { ...on.backup(...TAGS), tagging: 'TagResource' },
     reason: (error, { HsmType }) => explainRefusedType(error, HsmType),
     run: async (parts, params, caller) => {
-      // the first cluster of an account creates CloudHSM's service-linked role
       const { account } = caller.principal;
-      await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
       const tags = params.TagList && readTags(params.TagList);
       const { SourceBackupId } = params;
       const source =
@@ -59,6 +57,8 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
         source,
         networkType: params.NetworkType ?? 'IPV4',
       });
+      // the first cluster of an account creates CloudHSM's service-linked role
+      await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
       if (tags) await parts.tags.add(cluster.id, tags);
       return {
         Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED),

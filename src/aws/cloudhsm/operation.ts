@@ -6,7 +6,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
 import { readToken } from '../codecs/pagination.js';
-import type { AccessParts } from '../endpoint/account-access.js';
+import type { AccessParts } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 
 /** The dependencies of CloudHSM's operations. */

@@ -3,7 +3,7 @@ import type { ValueOf } from '../../protocol/aws/shapes.js';
 import { findKind } from '../../cluster/vpc/kinds.js';
 import type { Network } from '../../cluster/vpc/network.js';
 import type { Tag } from '../../cluster/vpc/records.js';
-import type { Permission } from '../endpoint/account-access.js';
+import type { Permission } from '../../auth/policies/account-access.js';
 import { formatArn, type Ec2Action } from './action.js';
 import type { TAGS } from './tags.js';
 

@@ -7,7 +7,7 @@ import type { QueryParameters } from '../codecs/query.js';
 import { BOOLEAN, type ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Network, Scope } from '../../cluster/vpc/network.js';
 import type { Networks } from '../../cluster/vpc/networks.js';
-import { authorize, type AccessParts } from '../endpoint/account-access.js';
+import { authorize, type AccessParts } from '../../auth/policies/account-access.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
 import { isReadOnly, listPermissions, listSubjects, type AccessRequest } from './access.js';

@@ -1,12 +1,14 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
+import { localizeParams } from '../../auth/rules/partitions.js';
 import { missingAction } from '../codecs/missing-action.js';
 import { parseStructure, getPlan } from '../codecs/parser.js';
 import { queryFields, type QueryParameters } from '../codecs/query.js';
 import type { XmlValue } from '../codecs/xml.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
-import { authorize, type Permission } from './account-access.js';
+import type { Call } from '../../core/call.js';
+import { authorize, type Permission } from '../../auth/policies/account-access.js';
 import { auditedOperations, type AuditOptions, type OperationSteps } from './audited-operations.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
@@ -17,6 +19,7 @@ type Run<Parts, P> = (
   parts: Parts,
   params: P,
   caller: AwsCaller,
+  call: Call,
 ) => QueryResult | Promise<QueryResult>;
 
 /** An action of IAM or STS: its request fields, its permission and its handler. */
@@ -62,6 +65,7 @@ interface Request<Parts> extends ServiceRequest {
   readonly found: QueryAction<Parts>;
   readonly permissions: readonly Permission[];
   readonly caller: AwsCaller;
+  readonly call: Call;
 }
 
 /** Creates a Query protocol service. Its operations expect QueryParameters as params. */
@@ -75,12 +79,13 @@ export function queryService<Parts>(options: QueryServiceOptions<Parts>): AwsOpe
     service,
     door: 'aws',
     isKnown: (name) => find(name) !== undefined,
-    parse: ({ action: name, caller }, parameters) => {
+    parse: ({ action: name, caller, call }, parameters) => {
       const found = find(name);
       if (!found) throw missingAction(name);
       admit?.(caller);
       const given = queryFields(found.fields, parameters as QueryParameters);
-      const params = parseStructure(getPlan(found.fields), given, 'json', { isQuoting });
+      const parsed = parseStructure(getPlan(found.fields), given, 'json', { isQuoting });
+      const params = localizeParams(options.identities, call, parsed);
       const permissions = access(name, params, caller);
       const [{ resource }] = permissions;
       return {
@@ -89,13 +94,15 @@ export function queryService<Parts>(options: QueryServiceOptions<Parts>): AwsOpe
         permissions,
         resource: resource === '*' ? undefined : resource,
         caller,
+        call,
       };
     },
     authorize: ({ found, permissions, caller }) => {
       if (!found.access.isOpen) authorize(options, permissions, caller);
     },
     // the cast is safe, because the parameters were parsed with this action's fields
-    run: async ({ found, params, caller }) => await found.run(parts, params as never, caller),
+    run: async ({ found, params, caller, call }) =>
+      await found.run(parts, params as never, caller, call),
   };
   return auditedOperations(steps, options);
 }

@@ -4,23 +4,20 @@ import {
 } from '../../auth/policies/action-conditions.js';
 import type { Directory } from '../../auth/directory/directory.js';
 import { iamArn, type StoredIamRecord } from '../../auth/directory/principal-records.js';
-import {
-  isLinkedService,
-  serviceRoleName,
-  serviceRolePath,
-} from '../../auth/directory/service-roles.js';
+import { serviceRoleName, serviceRolePath } from '../../auth/directory/service-roles.js';
 import type { Principal } from '../../auth/principal.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { RequestTags } from './fields.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { IamParts } from './entities.js';
 import { parseTaskId } from './service-roles.js';
-import type { Permission } from '../endpoint/account-access.js';
-import { lastPart } from '../../core/arn.js';
+import type { Permission } from '../../auth/policies/account-access.js';
+import { formatArn, lastPart } from '../../core/arn.js';
 
 /** The fields of IAM requests that authorization reads. */
 interface AccessFields {
   readonly AWSServiceName?: string;
+  readonly CustomSuffix?: string;
   readonly DeletionTaskId?: string;
   readonly GroupName?: string;
   readonly InstanceProfileName?: string;
@@ -89,7 +86,7 @@ function resolveResource(
     default:
       return { arn: '*' };
   }
-  if (isList) return { arn: `arn:aws:iam::${account}:${resource}${named.PathPrefix ?? '/'}` };
+  if (isList) return { arn: formatArn('iam', '', account, resource + (named.PathPrefix ?? '/')) };
   if (resource === 'policy' && named.PolicyArn !== undefined) {
     const record = directory.managed(named.PolicyArn);
     return { arn: named.PolicyArn, record: record?.account === account ? record : undefined };
@@ -106,12 +103,12 @@ function resolveResource(
 /** The requests about service-linked roles that name the role only indirectly. */
 function findServiceRoleName({
   AWSServiceName: service,
+  CustomSuffix: suffix,
   DeletionTaskId: task,
 }: AccessFields): { readonly path: string; readonly name: string } | undefined {
   if (task !== undefined) return parseTaskId(task) ?? { path: '/', name: '*' };
   if (service === undefined) return undefined;
-  const name = isLinkedService(service) ? serviceRoleName(service) : '*';
-  return { path: serviceRolePath(service), name };
+  return { path: serviceRolePath(service), name: serviceRoleName(service, suffix) };
 }
 
 /** A request without a user name applies to the caller. */
@@ -158,6 +155,6 @@ function collectAttributes(
     boundary: PermissionsBoundary ?? (record && 'boundary' in record ? record.boundary : undefined),
     policyArn: PolicyArn,
     linkedService: named.AWSServiceName,
-    passedTo: { service: EC2, resource: `arn:aws:ec2:*:${account}:instance/*` },
+    passedTo: { service: EC2, resource: formatArn('ec2', '*', account, 'instance/*') },
   };
 }

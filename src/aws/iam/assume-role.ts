@@ -1,6 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { lastPart } from '../../core/arn.js';
+import { formatArn, lastPart } from '../../core/arn.js';
+import type { Call } from '../../core/call.js';
 import {
   getActionConditions,
   type Conditions,
@@ -9,11 +10,23 @@ import {
 import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
 import { formatDenial } from '../../auth/policies/denial.js';
 import { evaluate, ownPolicies, type Policies } from '../../auth/policies/evaluate.js';
-import { cachedPolicy, parsePolicy } from '../../auth/policies/policy-document.js';
+import { cachedPolicy } from '../../auth/policies/policy-document.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
-import { parsePrincipal, readPrincipal, type PrincipalSession } from '../../auth/principal.js';
+import {
+  parsePrincipal,
+  readPrincipal,
+  type Principal,
+  type PrincipalSession,
+} from '../../auth/principal.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
+import {
+  noteRecreated,
+  reliesOnPredecessor,
+  selectPolicy,
+} from '../../auth/rules/recreated-principals.js';
+import type { RuledRequest } from '../../auth/rules/enforcement.js';
+import { localizeParams } from '../../auth/rules/partitions.js';
 import {
   integer,
   list,
@@ -23,9 +36,15 @@ import {
   structure,
   type ParamsOf,
 } from '../../protocol/aws/shapes.js';
-import { accessRequest } from '../endpoint/account-access.js';
+import { accessRequest } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
-import { requirePolicy, isPolicyArn, tagProblem, type IamParts } from './entities.js';
+import {
+  isPolicyArn,
+  parseIdentityPolicy,
+  requirePolicy,
+  tagProblem,
+  type IamParts,
+} from './entities.js';
 import type { QueryResult } from '../endpoint/query-service.js';
 import * as field from './fields.js';
 
@@ -83,14 +102,16 @@ export async function assumeRole(
   parts: StsParts,
   params: Params,
   caller: AwsCaller,
+  call: Call,
 ): Promise<QueryResult> {
   const { RoleArn, RoleSessionName, DurationSeconds = HOUR_SECONDS } = params;
   refuseMfa(params);
   const attributes = computeSessionAttributes(params, caller.principal.session);
-  const role = authorized(parts, params, caller, { role: roleAt(parts, RoleArn), attributes });
+  const request = { caller, call };
+  const role = authorized(parts, params, request, { role: roleAt(parts, RoleArn), attributes });
   checkDuration(DurationSeconds, role, caller);
-  const policyArns = sessionPolicies(parts, params, role);
-  const arn = `arn:aws:sts::${role.account}:assumed-role/${role.name}/${RoleSessionName}`;
+  const policyArns = sessionPolicies(parts, params, request, role);
+  const arn = formatArn('sts', '', role.account, `assumed-role/${role.name}/${RoleSessionName}`);
   const { tags, transitive, sourceIdentity } = attributes;
   const credentials = parts.sessions.issue({
     principal: parsePrincipal(arn),
@@ -205,7 +226,7 @@ interface SessionRequest {
 function authorized(
   parts: StsParts,
   params: Params,
-  caller: AwsCaller,
+  { caller, call }: { readonly caller: AwsCaller; readonly call: Call },
   wanted: SessionRequest,
 ): StoredRole {
   const { principal } = caller;
@@ -226,7 +247,7 @@ function authorized(
     const message = formatDenial(refused, 'no resource-based policy');
     throw new DeniedError('AccessDeniedException', message, `There is no role ${resource}.`);
   }
-  const policies = { ...ownPolicies(identity), resource: getTrustPolicy(role) };
+  const policies = { ...ownPolicies(identity), resource: getTrustPolicy(parts, role, principal) };
   const checks = actions.map((action) => ({
     request: accessRequest(access, { action, resource, conditions }, caller),
     policies,
@@ -236,6 +257,9 @@ function authorized(
     if (decision.allowed) continue;
     const message = formatDenial(request, decision.reason);
     throw new DeniedError('AccessDeniedException', message, explainDenial(checks));
+  }
+  if (checks.some((check) => reliesOnPredecessor(parts.directory, role.principalIds, check))) {
+    noteRecreated(parts.directory, { caller, call }, 'trust policy');
   }
   return role;
 }
@@ -253,10 +277,14 @@ const conditionsFor = (
     transitiveTagKeys: attributes.transitive,
   });
 
-const getTrustPolicy = ({ trust, account }: StoredRole): Policies['resource'] => ({
-  document: cachedPolicy(trust, 'trust'),
-  account,
-});
+function getTrustPolicy(
+  { directory }: IamParts,
+  { trust, principalIds, account }: StoredRole,
+  caller: Principal,
+): Policies['resource'] {
+  const bound = { document: cachedPolicy(trust, 'trust'), principalIds };
+  return { document: selectPolicy(directory, bound, caller), account };
+}
 
 /** @throws ValidationException */
 function checkDuration(seconds: number, role: StoredRole, { principal }: AwsCaller): void {
@@ -276,8 +304,16 @@ function checkDuration(seconds: number, role: StoredRole, { principal }: AwsCall
  * @returns the ARNs of the managed policies
  * @throws ValidationException, NoSuchEntity, MalformedPolicyDocumentException
  */
-function sessionPolicies(parts: StsParts, params: Params, role: StoredRole): string[] {
-  const arns = (params.PolicyArns ?? []).flatMap(({ arn }) => (arn === undefined ? [] : [arn]));
+function sessionPolicies(
+  parts: StsParts,
+  params: Params,
+  request: RuledRequest,
+  role: StoredRole,
+): string[] {
+  const arns = (params.PolicyArns ?? []).flatMap(
+    ({ arn: PolicyArn }) =>
+      localizeParams(parts.directory, request.call, { PolicyArn }).PolicyArn ?? [],
+  );
   const max = LIMITS.iam_attached_policies_max;
   if (arns.length > max) {
     throw new KeyspanError('ValidationException', `A session can have at most ${max} PolicyArns.`);
@@ -287,7 +323,7 @@ function sessionPolicies(parts: StsParts, params: Params, role: StoredRole): str
       throw new KeyspanError('ValidationException', `ARN ${arn} is not valid.`);
     requirePolicy(parts, role.account, arn);
   }
-  if (params.Policy !== undefined) parsePolicy(params.Policy, 'identity');
+  if (params.Policy !== undefined) parseIdentityPolicy(parts, request, params.Policy);
   return arns;
 }
 

@@ -2,11 +2,11 @@ import type { Compare, CommitPart, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
+import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { Tag } from '../../auth/policies/action-conditions.js';
 import { awsManagedDocument } from '../../auth/policies/aws-managed.js';
 import type { Directory } from '../../auth/directory/directory.js';
-import { SERVICE_ROLE_POLICIES } from '../../auth/directory/service-roles.js';
-import type { LinkedService } from '../../auth/policies/identities.js';
+import { servicePolicyPrefix } from '../../auth/directory/service-roles.js';
 import { parsePolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
 import {
   putManaged,
@@ -19,6 +19,8 @@ import {
   type StoredRole,
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
+import { checkConditions, checkResources } from '../../auth/rules/partitions.js';
+import type { RuledRequest } from '../../auth/rules/enforcement.js';
 import type { QueryActions } from '../endpoint/query-service.js';
 import type { RequestTags } from './fields.js';
 import type { AwsCaller } from '../endpoint/service.js';
@@ -29,7 +31,7 @@ export interface IamParts {
   /** simulated time in milliseconds since 1970 */
   readonly simulated: () => number;
   /** lists the ARNs of the resources that keep a service-linked role from being deleted */
-  readonly findServiceResources?: (account: string, service: LinkedService) => readonly string[];
+  readonly findServiceResources?: (account: string, service: string) => readonly string[];
 }
 export type IamActions = QueryActions<IamParts>;
 
@@ -116,7 +118,7 @@ export function requireNoPolicies({ policies, attached }: PolicyHolder): void {
  * PolicyNotAttachable
  */
 export function requirePolicy({ directory }: IamParts, account: string, arn: string): CommitPart {
-  if (awsManagedDocument(arn) && arn.startsWith(SERVICE_ROLE_POLICIES)) {
+  if (awsManagedDocument(arn) && arn.startsWith(servicePolicyPrefix())) {
     const message = 'Cannot attach a Service Role Policy to a Customer Role.';
     throw new KeyspanError('PolicyNotAttachable', message);
   }
@@ -157,14 +159,29 @@ export const part = (compares: Compare[], ...writes: Write[]): CommitPart => ({ 
 /** A policy's length as quotas count it, excluding whitespace. */
 export const policyLength = (text: string): number => text.replaceAll(/\s/g, '').length;
 
+/** @throws MalformedPolicyDocumentException */
+export function parseIdentityPolicy(
+  { directory }: IamParts,
+  request: RuledRequest,
+  text: string,
+): PolicyDocument {
+  const policy = parsePolicy(text, 'identity');
+  checkResources(directory, request, policy, (reason, arn) => {
+    const message = `Partition "${arn.split(':')[1]}" is not valid for resource "${arn}".`;
+    return new ExplainedError('MalformedPolicyDocumentException', reason, message);
+  });
+  checkConditions(request, policy);
+  return policy;
+}
+
 /**
  * Validates an identity-based policy.
  * @throws MalformedPolicyDocumentException
  */
-export function checkPolicy(text: string): PolicyDocument {
-  const policy = parsePolicy(text, 'identity');
+export function checkPolicy(parts: IamParts, request: RuledRequest, text: string): void {
+  const policy = parseIdentityPolicy(parts, request, text);
   // unlike resource policies, these allow only alphanumeric statement ids
-  if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return policy;
+  if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return;
   const message =
     'Statement IDs (SID) must be alpha-numeric. Check that your input satisfies the regular ' +
     'expression [0-9A-Za-z]*';

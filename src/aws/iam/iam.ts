@@ -1,5 +1,6 @@
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
+import { getPartition } from '../../core/arn.js';
 import { INVALID_TOKEN } from '../../auth/callers/credentials.js';
 import { on, type ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { AuditOptions } from '../endpoint/audited-operations.js';
@@ -36,10 +37,10 @@ export function findAccess(permission: string): ActionAccess {
 }
 
 /**
- * IAM's one endpoint is in this region. CloudTrail and aws:RequestedRegion name it, whichever
- * region the client is set to.
+ * IAM has one endpoint in each partition. CloudTrail and aws:RequestedRegion name its region,
+ * whichever region the client is set to.
  */
-const GLOBAL_REGION = 'us-east-1';
+const GLOBAL_REGIONS = { aws: 'us-east-1', 'aws-us-gov': 'us-gov-west-1', 'aws-cn': 'cn-north-1' };
 
 /** AWS Identity and Access Management (2010-05-08): users, groups, roles and their policies. */
 export function iamService(parts: IamParts, options: AuditOptions): AwsOperations {
@@ -53,9 +54,10 @@ export function iamService(parts: IamParts, options: AuditOptions): AwsOperation
     simulated: parts.simulated,
     admit: refuseSessionToken,
   });
+  const region = GLOBAL_REGIONS[getPartition()];
   return {
     perform: (action, params, caller, ...rest) =>
-      service.perform(action, params, { ...caller, region: GLOBAL_REGION }, ...rest),
+      service.perform(action, params, { ...caller, region }, ...rest),
   };
 }
 

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { newPolicyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
-import { AWS_MANAGED_POLICIES, awsManagedPolicy } from '../../auth/policies/aws-managed.js';
+import { awsManagedPolicy, listAwsManagedPolicies } from '../../auth/policies/aws-managed.js';
 import {
   absent,
   defaultVersion,
@@ -14,6 +14,7 @@ import {
   type PolicyHolder,
 } from '../../auth/directory/principal-records.js';
 import { on, TAGS, UNTAGGED } from '../../auth/policies/service-authorization.js';
+import type { RuledRequest } from '../../auth/rules/enforcement.js';
 import { BOOLEAN, oneOf, required, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
@@ -58,7 +59,8 @@ export const MANAGED_ACTIONS: IamActions = {
       Tags: field.TAGS,
     },
     { ...on.policy(...TAGS), isNew: true, tagging: 'TagPolicy' },
-    async (parts, params, { principal: { account } }) => {
+    async (parts, params, caller, call) => {
+      const { account } = caller.principal;
       const { directory } = parts;
       const {
         PolicyName: name,
@@ -67,7 +69,7 @@ export const MANAGED_ACTIONS: IamActions = {
         Description,
         Tags = [],
       } = params;
-      checkManagedPolicy(text);
+      checkManagedPolicy(parts, { caller, call }, text);
       const createdAt = simulatedSeconds(parts);
       const record: ManagedRecord = {
         id: newPolicyId(),
@@ -133,7 +135,7 @@ export const MANAGED_ACTIONS: IamActions = {
     (parts, params, { principal: { account } }) => {
       const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
       const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
-      const all = Scope === 'Local' ? own : [...own, ...AWS_MANAGED_POLICIES];
+      const all = Scope === 'Local' ? own : [...own, ...listAwsManagedPolicies()];
       const wanted = all
         .filter((arn) => getPolicyPath(arn).startsWith(PathPrefix))
         .filter(
@@ -165,9 +167,9 @@ export const MANAGED_ACTIONS: IamActions = {
   CreatePolicyVersion: action(
     { ...field.managed, ...field.document, SetAsDefault: BOOLEAN },
     on.policy(),
-    async (parts, params, caller) => {
+    async (parts, params, caller, call) => {
       const { PolicyDocument: text, SetAsDefault: isDefault = false } = params;
-      checkManagedPolicy(text);
+      checkManagedPolicy(parts, { caller, call }, text);
       const createdAt = simulatedSeconds(parts);
       let created: Version | undefined;
       await changeVersions(parts, params, caller, (policy) => {
@@ -331,8 +333,8 @@ const describeAwsManaged = (parts: IamParts, arn: string, account: string): Quer
 });
 
 /** @throws MalformedPolicyDocumentException, LimitExceededException */
-function checkManagedPolicy(text: string): void {
-  checkPolicy(text);
+function checkManagedPolicy(parts: IamParts, request: RuledRequest, text: string): void {
+  checkPolicy(parts, request, text);
   const max = LIMITS.iam_managed_policy_max_chars;
   if (policyLength(text) > max) throw limitExceeded(`Cannot exceed quota for PolicySize: ${max}`);
 }

@@ -110,9 +110,9 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
     [`Put${title}Policy`]: action(
       { ...named, ...field.inline, ...field.document },
       onBounded(title),
-      (parts, params, caller) => {
+      (parts, params, caller, call) => {
         const { PolicyName: name, PolicyDocument: text } = params;
-        checkPolicy(text);
+        checkPolicy(parts, { caller, call }, text);
         return change(parts, params, caller, (found) => {
           const others = found.policies.filter((one) => one.name !== name);
           const policies = sortedByName([...others, { name, text }], (one) => one.name);

@@ -165,16 +165,16 @@ function requireProfile(
 }
 
 /** Builds the API's InstanceProfile object (IAM API, InstanceProfile). */
-function describeProfile({ directory }: IamParts, profile: ProfileRecord): QueryResult {
+function describeProfile(parts: IamParts, profile: ProfileRecord): QueryResult {
   const { account, path, name, id, createdAt, tags } = profile;
-  const role = profile.role === undefined ? undefined : directory.role(account, profile.role);
+  const role = profile.role === undefined ? undefined : parts.directory.role(account, profile.role);
   return {
     Path: path,
     InstanceProfileName: name,
     InstanceProfileId: id,
     Arn: iamArn('instance-profile', profile),
     CreateDate: toDate(createdAt),
-    Roles: role ? [describeRole(role)] : [],
+    Roles: role ? [describeRole(parts, role)] : [],
     ...(tags.length > 0 && { Tags: describeTags(tags) }),
   };
 }

@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { newRoleId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { ExplainedError } from '../../core/errors/explained-error.js';
 import {
   absent,
   iamArn,
@@ -12,6 +13,11 @@ import {
 } from '../../auth/directory/principal-records.js';
 import { malformed, parsePolicy } from '../../auth/policies/policy-document.js';
 import { BOUNDARY, on, TAGS } from '../../auth/policies/service-authorization.js';
+import { bindPrincipals, type PrincipalIds } from '../../auth/policies/principal-ids.js';
+import { checkPrincipals, listPrincipals } from '../../auth/rules/named-principals.js';
+import { showPolicy } from '../../auth/rules/recreated-principals.js';
+import { checkConditions } from '../../auth/rules/partitions.js';
+import type { RuledRequest } from '../../auth/rules/enforcement.js';
 import { required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
@@ -40,21 +46,21 @@ import { action, type QueryResult } from '../endpoint/query-service.js';
 const SESSION_SECONDS = 3_600;
 
 /** Builds the API's Role object (IAM API, Role). */
-export const describeRole = (role: RoleRecord): QueryResult => ({
+export const describeRole = ({ directory }: IamParts, role: RoleRecord): QueryResult => ({
   Path: role.path,
   RoleName: role.name,
   RoleId: role.id,
   Arn: iamArn('role', role),
   CreateDate: toDate(role.createdAt),
-  AssumeRolePolicyDocument: encodePolicy(role.trust),
+  AssumeRolePolicyDocument: encodePolicy(showPolicy(directory, role.principalIds, role.trust)),
   Description: role.description,
   MaxSessionDuration: role.maxSessionSeconds,
   PermissionsBoundary: describeBoundary(role.boundary),
 });
 
 /** Like `describeRole`, plus the fields that only GetRole returns. */
-const describeRoleFully = (role: RoleRecord): QueryResult => ({
-  ...describeRole(role),
+const describeRoleFully = (parts: IamParts, role: RoleRecord): QueryResult => ({
+  ...describeRole(parts, role),
   RoleLastUsed: {},
   ...(role.tags.length > 0 && { Tags: describeTags(role.tags) }),
 });
@@ -75,10 +81,11 @@ export const ROLE_ACTIONS: IamActions = {
       Tags: field.TAGS,
     },
     { ...on.role(...TAGS, BOUNDARY), isNew: true, tagging: 'TagRole' },
-    async (parts, params, { principal: { account } }) => {
+    async (parts, params, caller, call) => {
       const { directory } = parts;
+      const { account } = caller.principal;
       const { RoleName: name, Description, PermissionsBoundary: boundary } = params;
-      checkTrust(params.AssumeRolePolicyDocument);
+      const principalIds = checkTrust(parts, { caller, call }, params.AssumeRolePolicyDocument);
       const record: RoleRecord = {
         id: newRoleId(),
         account,
@@ -89,6 +96,7 @@ export const ROLE_ACTIONS: IamActions = {
         policies: [],
         attached: [],
         trust: params.AssumeRolePolicyDocument,
+        principalIds,
         maxSessionSeconds: params.MaxSessionDuration ?? SESSION_SECONDS,
         ...(Description !== undefined && { description: Description }),
         ...(boundary !== undefined && { boundary }),
@@ -105,11 +113,11 @@ export const ROLE_ACTIONS: IamActions = {
         return part([...held.compares, absent(put)], ...held.writes, put);
       });
       const tags = record.tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
-      return { Role: { ...describeRole(record), ...tags } };
+      return { Role: { ...describeRole(parts, record), ...tags } };
     },
   ),
   GetRole: action(field.role, on.role(BOUNDARY), (parts, { RoleName }, { principal }) => ({
-    Role: describeRoleFully(requireRole(parts, principal.account, RoleName)),
+    Role: describeRoleFully(parts, requireRole(parts, principal.account, RoleName)),
   })),
   DeleteRole: action(field.role, on.role(BOUNDARY), deleteRole),
   ListRoles: action(
@@ -117,15 +125,15 @@ export const ROLE_ACTIONS: IamActions = {
     on.list('role'),
     (parts, params, { principal }) => {
       const { items, fields } = pageUnderPath(parts.directory.roles(principal.account), params);
-      return { Roles: items.map(describeRole), ...fields };
+      return { Roles: items.map((role) => describeRole(parts, role)), ...fields };
     },
   ),
   UpdateAssumeRolePolicy: action(
     { ...field.role, ...field.document },
     on.role(BOUNDARY),
-    async (parts, { RoleName, PolicyDocument: trust }, { principal }) => {
-      checkTrust(trust);
-      await changeRole(parts, principal.account, RoleName, { trust });
+    async (parts, { RoleName, PolicyDocument: trust }, caller, call) => {
+      const principalIds = checkTrust(parts, { caller, call }, trust);
+      await changeRole(parts, caller.principal.account, RoleName, { trust, principalIds });
       return {};
     },
   ),
@@ -150,7 +158,7 @@ export const ROLE_ACTIONS: IamActions = {
     on.role(BOUNDARY),
     async (parts, { RoleName, Description: description }, { principal: { account } }) => {
       await changeRole(parts, account, RoleName, { description });
-      return { Role: describeRole(requireRole(parts, account, RoleName)) };
+      return { Role: describeRole(parts, requireRole(parts, account, RoleName)) };
     },
   ),
 };
@@ -161,17 +169,33 @@ export const ROLE_ACTIONS: IamActions = {
 const TRUST_ACTION =
   /^sts:(?:AssumeRole(?:With(?:SAML|WebIdentity))?|SetContext|SetSourceIdentity|TagSession)$/i;
 
-/** @throws MalformedPolicyDocumentException, LimitExceededException */
-function checkTrust(text: string): void {
+/**
+ * @returns the unique ids that the policy is bound to
+ * @throws MalformedPolicyDocumentException, LimitExceededException
+ */
+function checkTrust(
+  { directory }: IamParts,
+  request: RuledRequest,
+  text: string,
+): PrincipalIds | undefined {
   if (!isJson(text)) throw malformed('This policy contains invalid Json');
-  const { statements } = parsePolicy(text, 'trust');
-  for (const { actions } of statements) {
+  const document = parsePolicy(text, 'trust');
+  for (const { actions } of document.statements) {
     if (!actions.negated && actions.texts.every((one) => TRUST_ACTION.test(one))) continue;
     throw malformed('AssumeRole policy may only specify STS AssumeRole actions.');
   }
   const max = LIMITS.iam_trust_policy_max_chars;
   if (policyLength(text) > max)
     throw limitExceeded(`Cannot exceed quota for ACLSizePerRole: ${max}`);
+  const names = listPrincipals(document);
+  checkPrincipals(directory, request, { place: 'trust policy', names, refuse: invalidPrincipal });
+  checkConditions(request, document);
+  return bindPrincipals(directory, names);
+}
+
+function invalidPrincipal(reason: string, name: string): ExplainedError {
+  const message = `Invalid principal in policy: "AWS":"${name}"`;
+  return new ExplainedError('MalformedPolicyDocumentException', reason, message);
 }
 
 const isJson = (text: string): boolean => tryOr(() => JSON.parse(text) !== undefined, false);

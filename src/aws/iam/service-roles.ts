@@ -9,9 +9,10 @@ import {
   unchanged,
 } from '../../auth/directory/principal-records.js';
 import {
+  allowsSuffix,
   isLinkedService,
-  LINKED_SERVICES,
   newServiceRole,
+  serviceRoleName,
 } from '../../auth/directory/service-roles.js';
 import { on } from '../../auth/policies/service-authorization.js';
 import { required, string } from '../../protocol/aws/shapes.js';
@@ -19,6 +20,8 @@ import { action, type QueryResult } from '../endpoint/query-service.js';
 import { noSuchEntity, part, requireRole, simulatedSeconds, type IamActions } from './entities.js';
 import * as field from './fields.js';
 import { describeRole } from './roles.js';
+
+const ROLE_NAME_MAX_CHARS = 64;
 
 /** The actions on service-linked roles. Those on other roles read, tag and describe them. */
 export const SERVICE_ROLE_ACTIONS: IamActions = {
@@ -37,16 +40,21 @@ export const SERVICE_ROLE_ACTIONS: IamActions = {
       if (!isLinkedService(service)) {
         const message =
           `Cannot find Service Linked Role template for ${service}. ` +
-          `Keyspan has those for ${LINKED_SERVICES.join(' and ')}.`;
+          'If AWS has one, declare the role with its path in a seed.';
         throw new KeyspanError('AccessDeniedException', message);
       }
-      if (CustomSuffix !== undefined) {
+      if (CustomSuffix !== undefined && !allowsSuffix(service)) {
         throw new KeyspanError('InvalidInput', `Custom suffix is not allowed for ${service}`);
       }
       const record = {
         ...newServiceRole(account, service, simulatedSeconds(parts)),
+        name: serviceRoleName(service, CustomSuffix),
         ...(Description !== undefined && { description: Description }),
       };
+      if (record.name.length > ROLE_NAME_MAX_CHARS) {
+        const message = `The role name ${record.name} exceeds ${ROLE_NAME_MAX_CHARS} characters.`;
+        throw new KeyspanError('InvalidInput', message);
+      }
       // as on AWS, these roles may exceed the quota of roles
       await parts.directory.change(() => {
         if (parts.directory.role(account, record.name)) {
@@ -56,7 +64,7 @@ export const SERVICE_ROLE_ACTIONS: IamActions = {
         const put = putRole(record);
         return part([absent(put)], put);
       });
-      return { Role: describeRole(record) };
+      return { Role: describeRole(parts, record) };
     },
   ),
   /** The task is finished when this returns. It has failed if the service still uses the role. */

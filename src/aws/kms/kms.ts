@@ -14,6 +14,7 @@ import type { Encoding } from '../codecs/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../../auth/principal.js';
 import { principalArn, findUserId, type Identities } from '../../auth/policies/identities.js';
+import { localizeParams } from '../../auth/rules/partitions.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Entry, Store } from '../../store/store.js';
@@ -168,7 +169,6 @@ export class Kms implements AsyncDisposable {
       events,
       step,
     });
-    const checksPrincipals = settings?.checkPrincipals ?? false;
     const parts = {
       records,
       usage,
@@ -181,7 +181,6 @@ export class Kms implements AsyncDisposable {
       importTokens: new ImportTokens(sealer),
       wrappingKeys: new WrappingKeyRecords(store),
       grantDelayMs,
-      checksPrincipals,
       step,
       faults: dependencies.faults,
       attestationRoots,
@@ -294,7 +293,7 @@ export class Kms implements AsyncDisposable {
     const request: KmsRequest = {
       action: parsed.action,
       rules: getDeclaration(parsed.action),
-      params: parsed.params,
+      params: localizeParams(this.#parts.identities, call, parsed.params),
       customMaterial: custom?.material,
       caller,
       call,
@@ -368,7 +367,9 @@ export class Kms implements AsyncDisposable {
   #recordRelated({ request, answer: response }: RelatedCall, arrival: KmsArrival): void {
     const { action, caller: relatedCaller } = request;
     const caller = { ...relatedCaller, origin: { ...relatedCaller.origin, viaService: 'kms' } };
-    this.#service.answered({ ...arrival, action, caller, request }, response);
+    // the caller sent one request, whose own record has the breaches
+    const call = { ...arrival.call, breaches: [] };
+    this.#service.answered({ ...arrival, action, caller, call, request }, response);
   }
 
   /** Records the use for GetKeyLastUsage, which returns the id of the audit record. */

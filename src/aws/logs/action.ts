@@ -6,7 +6,11 @@ import { LIMITS } from '../../core/limits.js';
 import { missingAction } from '../codecs/missing-action.js';
 import { getPlan, parseStructure } from '../codecs/parser.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
-import { authorize, type AccessParts, type Permission } from '../endpoint/account-access.js';
+import {
+  authorize,
+  type AccessParts,
+  type Permission,
+} from '../../auth/policies/account-access.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
 import type { LogHosts } from './log-host.js';

@@ -2,7 +2,7 @@
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { pattern, string } from '../../protocol/aws/shapes.js';
-import type { Permission } from '../endpoint/account-access.js';
+import type { Permission } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import type { LogParts } from './action.js';
 import type { StreamSummary } from './hsm-log.js';

@@ -34,7 +34,7 @@ const BUCKET_ACTIONS = [
   /^(?:Get|Put)(?:BucketAbac|BucketCORS|BucketLogging|LifecycleConfiguration)$/,
   /^(?:DeleteBucketPolicy|(?:Get|Put)EncryptionConfiguration|(?:Tag|Untag|ListTagsFor)Resource)$/,
 ];
-const RESOURCE = /^(?:s3:\/\/|arn:aws:s3:::)([^/]+)(?:\/(.+)?)?$/s;
+const RESOURCE = /^(?:s3:\/\/|arn:aws[a-z-]*:s3:::)([^/]+)(?:\/(.+)?)?$/s;
 
 const invalid = (message: string): KeyspanError => new KeyspanError('ValidationException', message);
 

@@ -1,6 +1,7 @@
 import type { CredentialAttributes } from '../../audit/api-call.js';
 import type { Principal } from '../../auth/principal.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
+import type { Call } from '../../core/call.js';
 import { invalidArgument } from './errors.js';
 
 export interface S3Caller {
@@ -48,6 +49,7 @@ export interface S3Request {
   readonly headers: ReadonlyMap<string, string>;
   readonly body: RequestBody;
   readonly caller: S3Caller;
+  readonly call: Pick<Call, 'breaches'>;
 }
 
 /** Decrypted data. It keeps files open until it is disposed of. */

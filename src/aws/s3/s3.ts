@@ -151,6 +151,7 @@ export class S3 implements AsyncDisposable {
       principalId: caller.signature && findUserId(identities, caller.principal),
       ...describeCall(action, request, response),
       note: response?.note,
+      breaches: response && request.call.breaches,
       code: error?.code,
       message: error?.message,
       reason: error?.options.reason,

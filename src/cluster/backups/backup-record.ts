@@ -1,4 +1,5 @@
 import type { BackupId, ClusterId } from '../../core/ids.js';
+import { getPartition } from '../../core/arn.js';
 import type { CloudHsmBackup } from '../../protocol/aws/cloudhsm.js';
 import {
   flag,
@@ -140,7 +141,7 @@ export function excess(
 /** @param partition the caller's partition: `aws`, `aws-us-gov` */
 export const backupArn = (
   { account, region, id }: Pick<BackupRecord, 'account' | 'region' | 'id'>,
-  partition = 'aws',
+  partition: string = getPartition(),
 ): string => `arn:${partition}:cloudhsm:${region}:${account}:backup/${id}`;
 
 /**

@@ -11,7 +11,7 @@ type Search = Infer<typeof CONSOLE_VIEWS.AuditSearch>;
 type AuditRecord = AuditPage['records'][number];
 
 const SEQUENCE = '"sequence":';
-const KEY_ARNS = /arn:aws:kms:[\w-]+:\d{12}:key\/[\w-]+/g;
+const KEY_ARNS = /arn:aws[a-z-]*:kms:[\w-]+:\d{12}:key\/[\w-]+/g;
 
 /**
  * Searches the audit log backward from its end. It stops when it has enough records or has read

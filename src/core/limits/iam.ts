@@ -29,4 +29,10 @@ export const IAM_LIMITS = {
   session_cache_max: 1_024,
   /** unknown access keys that were accepted with `--auth any` */
   unknown_access_keys_max: 1_024,
+  /** the users and roles that one policy is bound to; more do not fit into a key policy */
+  policy_principal_ids_max: 1_024,
+  /** what a finding about an AWS request quotes from it */
+  aws_check_subject_max_chars: 400,
+  /** the broken rules that one audit record lists */
+  aws_check_audited_breaches_max: 5,
 } as const;

@@ -1,5 +1,5 @@
-import type { LinkedService } from '../../auth/policies/identities.js';
 import type { Kms } from '../../aws/kms/kms.js';
+import { formatArn } from '../../core/arn.js';
 import type { HsmServices } from '../clusters/startup.js';
 
 /**
@@ -9,16 +9,17 @@ import type { HsmServices } from '../clusters/startup.js';
 export function findServiceResources(
   { hsms, kms }: { readonly hsms: HsmServices; readonly kms: Kms },
   account: string,
-  service: LinkedService,
+  service: string,
 ): string[] {
   if (service === 'cks.kms.amazonaws.com') {
     return kms
       .listKeyStores()
       .filter((store) => store.account === account && store.place.type === 'AWS_CLOUDHSM')
-      .map(({ region, id }) => `arn:aws:kms:${region}:${account}:custom-key-store/${id}`);
+      .map(({ region, id }) => formatArn('kms', region, account, `custom-key-store/${id}`));
   }
+  if (service !== 'cloudhsm.amazonaws.com') return [];
   return hsms.control
     .present()
     .filter(({ record }) => record.account === account && record.origin === 'caller')
-    .map(({ record, id }) => `arn:aws:cloudhsm:${record.region}:${account}:cluster/${id}`);
+    .map(({ record, id }) => formatArn('cloudhsm', record.region, account, `cluster/${id}`));
 }

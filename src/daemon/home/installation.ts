@@ -8,7 +8,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { rootArn } from '../../core/arn.js';
+import {
+  findPartition,
+  getPartition,
+  PARTITIONS,
+  rootArn,
+  type Partition,
+} from '../../core/arn.js';
 import { joinParts } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { createExclusively } from '../../core/system/exclusive-file.js';
@@ -25,7 +31,7 @@ import {
   type KeyAndCertificate,
 } from '../../cluster/trust/certificates.js';
 import { killLeftover } from '../../hsm/supervision/process.js';
-import { accept, int, object, oneOf, text } from '../../protocol/schema.js';
+import { accept, int, object, oneOf, orElse, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
@@ -36,6 +42,8 @@ import type { DaemonConfig } from '../config.js';
  * directories.
  */
 const VERSION = 1;
+/** The record version for installations in GovCloud or China. */
+const PARTITION_VERSION = 2;
 const addresses = object({ mode: oneOf('addresses'), prefix: text({ max: 64 }) });
 const ports = object({
   mode: oneOf('ports'),
@@ -43,7 +51,8 @@ const ports = object({
   firstPort: int({ min: 0, max: 65_535 }),
 });
 const schema = object({
-  v: oneOf(VERSION),
+  v: oneOf(VERSION, PARTITION_VERSION),
+  partition: orElse(oneOf(...PARTITIONS), 'aws'),
   block: (value: unknown): Block => accept(addresses, value) ?? ports(value),
 });
 
@@ -149,6 +158,12 @@ function prepareRuntime(home: Home): void {
   }
 }
 
+/** The region of the first start decides an installation's AWS partition. */
+export async function readPartition(store: Store, region: string): Promise<Partition> {
+  const entry = await store.get(KEYSPACE.installation);
+  return entry ? decodeValue(entry.value, schema).partition : findPartition(region);
+}
+
 export async function readAddressBlock(store: Store): Promise<Block | undefined> {
   const entry = await store.get(KEYSPACE.installation);
   return entry && decodeValue(entry.value, schema).block;
@@ -167,9 +182,14 @@ export async function loadAddressBlock(
   }
   const { home, eniMode: mode, bind, hsms } = config;
   const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
+  const partition = getPartition();
+  const value =
+    partition === 'aws'
+      ? encodeValue(VERSION, { block })
+      : encodeValue(PARTITION_VERSION, { block, partition });
   await store.commit({
     compares: [{ key: KEYSPACE.installation, modRevision: null }],
-    writes: [{ op: 'put', key: KEYSPACE.installation, value: encodeValue(VERSION, { block }) }],
+    writes: [{ op: 'put', key: KEYSPACE.installation, value }],
   });
   return block;
 }

@@ -59,7 +59,7 @@ export async function openKms(
     log,
     vaults: external.directory(vaults),
     identities: callers.directory,
-    settings: { ...config.kms, checkPrincipals: config.checkPrincipals },
+    settings: config.kms,
     grantDelayMs: config.grantDelayMs,
     attestationRoots: () => readAttestationRoots(config.attestationRoots),
     keyStores: {

@@ -39,6 +39,7 @@ const COMMON_SETTINGS = [
   'auth',
   'checkPrincipals',
   'clustersPerRegion',
+  'enforce',
   'grantDelayMs',
   'hsmsPerRegion',
   'keyStoreAddresses',

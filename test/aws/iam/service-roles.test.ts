@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
-  AWS_MANAGED_POLICIES,
+  listAwsManagedPolicies,
   awsManagedDocument,
 } from '../../../src/auth/policies/aws-managed.js';
 import {
@@ -82,7 +82,7 @@ describe('a service-linked role', () => {
   });
 
   test.each([
-    ['CreateServiceLinkedRole', { AWSServiceName: 'es.amazonaws.com' }, /Cannot find Service Link/],
+    ['CreateServiceLinkedRole', { AWSServiceName: 'sqs.amazonaws.com' }, /Cannot find Service Link/],
     ['CreateServiceLinkedRole', { ...service, CustomSuffix: 'a' }, /^InvalidInput: Custom suffix/],
     ['DeleteServiceLinkedRole', { RoleName: 'app' }, /^InvalidInput: .* not a service-linked/],
     ['AttachRolePolicy', { RoleName: 'app', PolicyArn }, /^PolicyNotAttachable/],
@@ -95,7 +95,7 @@ describe('a service-linked role', () => {
 
 describe('AWS managed policies', () => {
   test('are all valid', () => {
-    for (const arn of AWS_MANAGED_POLICIES) expect(awsManagedDocument(arn)).toBeDefined();
+    for (const arn of listAwsManagedPolicies()) expect(awsManagedDocument(arn)).toBeDefined();
   });
 
   test('have their path, one version and no tags', async () => {

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { formatArn, localizeArn } from '../../../core/arn.js';
 import { noIpv6 } from '../../codecs/ec2-query.js';
 import {
   BOOLEAN,
@@ -65,10 +66,11 @@ function changeLoadBalancers(
   if (arns.length === 0 || arns.length > max) {
     throw invalidParameter(`A service must have 1 to ${max} Network Load Balancers.`);
   }
-  const start = `arn:aws:elasticloadbalancing:${network.region}:${network.account}:`;
+  const start = formatArn('elasticloadbalancing', network.region, network.account, '');
   const others = network.list('vpc-endpoint-service').filter(({ id }) => id !== service.id);
   for (const arn of arns) {
-    if (!arn.startsWith(start) || !LOAD_BALANCER.test(arn.slice(start.length))) {
+    const local = localizeArn(arn);
+    if (!local.startsWith(start) || !LOAD_BALANCER.test(local.slice(start.length))) {
       const example = `${start}loadbalancer/net/NAME/0123456789abcdef`;
       throw invalidParameter(`${arn} is not the ARN of a load balancer, such as ${example}.`);
     }

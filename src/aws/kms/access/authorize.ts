@@ -14,6 +14,13 @@ import {
   type DenyReason,
   type Policies,
 } from '../../../auth/policies/evaluate.js';
+import type { AccessParts } from '../../../auth/policies/account-access.js';
+import {
+  matchesById,
+  noteRecreated,
+  reliesOnPredecessor,
+  selectPolicy,
+} from '../../../auth/rules/recreated-principals.js';
 import type { KmsAction } from '../../../protocol/aws/kms.js';
 import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
@@ -72,7 +79,9 @@ export function authorizeKey<A extends KmsAction>(
   kms.faults?.keys?.useKey(request.action, key);
   const tokens = readTokens(kms, request);
   const decision = evaluate(toAccessRequest(access, key.arn), policiesOn(access));
-  if (decision.allowed || isGranted(access, decision, tokens)) return;
+  if (decision.allowed) return notePredecessor(request, access, tokens);
+  if (isGranted(access, decision, tokens, BY_ID)) return;
+  if (isGranted(access, decision, tokens)) return noteRecreated(kms.identities, request, 'grant');
   const later = next && {
     ...access,
     ...next,
@@ -85,6 +94,23 @@ export function authorizeKey<A extends KmsAction>(
     )
     .map((one) => ({ access: one, resource: one.key.arn }));
   throw denied(denialMessage(access, key.arn, decision.reason), checks);
+}
+
+const BY_ID = { isById: true };
+const NOT_NAMED: Decision = { allowed: false, reason: 'no resource-based policy' };
+
+/** Notes if the key policy has allowed an access only by the name of a deleted principal. */
+function notePredecessor(
+  request: Pick<KmsRequest, 'caller' | 'call'>,
+  access: Access,
+  tokens?: ReadonlySet<string>,
+): void {
+  const { kms, key } = access;
+  if (!key?.principalIds) return;
+  const check = { request: toAccessRequest(access, key.arn), policies: policiesOn(access) };
+  if (!reliesOnPredecessor(kms.identities, key.principalIds, check)) return;
+  if (isGranted({ ...access, key }, NOT_NAMED, tokens, BY_ID)) return;
+  noteRecreated(kms.identities, request, 'key policy');
 }
 
 /**
@@ -146,6 +172,7 @@ export function authorizeAlias(
     const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
     if (!decision.allowed)
       throw denied(denialMessage(access, resource, decision.reason), questions);
+    notePredecessor(request, access);
   }
 }
 
@@ -204,6 +231,7 @@ export function isGranted(
   access: Access & { readonly key: StoredKey },
   decision: Decision,
   tokens?: ReadonlySet<string>,
+  { isById } = { isById: matchesById(access.kms.identities) },
 ): boolean {
   if (decision.allowed || decision.reason.startsWith('explicit deny')) return false;
   const { kms, caller, key, action, details } = access;
@@ -214,6 +242,7 @@ export function isGranted(
     encryptionContext: details.encryptionContext,
     terms: details.grant,
     tokens,
+    isById,
     isDelegated: () => evaluate(toAccessRequest(access, key.arn), callerPolicies(access)).allowed,
     isWithinLimits: () => isWithinLimits(toAccessRequest(access, key.arn), callerPolicies(access)),
   });
@@ -240,9 +269,18 @@ export function toAccessRequest(access: Access, resource: string): AccessRequest
 export function policiesOn({ kms, caller, key }: Access): Policies {
   const { policies: identity, boundary, session, names } = kms.identities.of(caller.principal);
   // no object spread: it would cost more than the decision
-  const resource = key && { document: key.document, account: key.account };
+  const resource = key && {
+    document: selectPolicy(kms.identities, key, caller.principal),
+    account: key.account,
+  };
   return { resource, identity, boundary, session, names };
 }
+
+/** For the permissions that KMS needs in other services. */
+export const toAccessParts = ({ identities, clock }: KmsContext): AccessParts => ({
+  identities,
+  simulated: () => clock.simulated(),
+});
 
 const callerPolicies = ({ kms, caller }: Access): Policies =>
   ownPolicies(kms.identities.of(caller.principal));

@@ -50,7 +50,10 @@ function withKeyPolicy(checks: AccessCheck[], policy: string | undefined): Acces
   if (policy === undefined) return checks;
   const document = parsePolicy(policy, 'key');
   return checks.map(({ access, resource }) => ({
-    access: { ...access, key: access.key && { ...access.key, policy, document } },
+    access: {
+      ...access,
+      key: access.key && { ...access.key, policy, document, principalIds: undefined },
+    },
     resource,
   }));
 }

@@ -1,5 +1,7 @@
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { isRecreated } from '../../../auth/policies/principal-ids.js';
 import type { Principal } from '../../../auth/principal.js';
+import { matchesById, noteRecreated } from '../../../auth/rules/recreated-principals.js';
 import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import {
   comparableRequest,
@@ -23,6 +25,8 @@ export interface GrantCheck {
   readonly terms?: GrantTerms | undefined;
   /** the store paths of the grants whose tokens are in the request */
   readonly tokens?: ReadonlySet<string> | undefined;
+  /** whether to skip the grants to a deleted principal whose name the caller has */
+  readonly isById: boolean;
   /**
    * Whether the caller's own policies allow the operation. Grants to a whole account require this.
    */
@@ -46,8 +50,11 @@ export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
     (operation !== 'CreateGrant' ||
       (question.terms !== undefined && isWithin(question.terms, grant))) &&
     (tokens?.has(grant.path) === true || !kms.faults?.keys?.hidesGrant(operation, grant.id));
+  const isLost = ({ principalIds }: StoredGrant): boolean =>
+    question.isById && isRecreated(kms.identities, principalIds, principal);
   const isGranted = (grantee: string): boolean => {
     for (const grant of grants.forUse(key, comparablePrincipal(grantee), request)) {
+      if (grantee !== principal.root && isLost(grant)) continue;
       // the index has role ARNs without paths
       if ((names === undefined || grant.grantee === grantee) && allows(grant)) return true;
     }
@@ -114,15 +121,18 @@ export type IdentityVerdict = 'allowed' | 'not allowed' | 'denied';
  */
 export function requireRetirable(
   kms: Pick<KmsContext, 'identities'>,
-  caller: KmsCaller,
+  request: Pick<KmsRequest, 'caller' | 'call'>,
   grant: StoredGrant,
   { verdict, explain }: { verdict: IdentityVerdict; explain: () => DenialExplanation },
 ): void {
-  const { principal } = caller;
-  if (verdict !== 'denied') {
-    if (isNamed(kms, principal, grant.retiring)) return;
-    if (grant.operations.includes('RetireGrant') && isNamed(kms, principal, grant.grantee)) return;
-    if (verdict === 'allowed' && isInvolvedAccount(principal, grant)) return;
+  const { principal } = request.caller;
+  if (verdict === 'allowed' && isInvolvedAccount(principal, grant)) return;
+  const mayRetire =
+    isNamed(kms, principal, grant.retiring) ||
+    (grant.operations.includes('RetireGrant') && isNamed(kms, principal, grant.grantee));
+  if (verdict !== 'denied' && mayRetire) {
+    if (!isRecreated(kms.identities, grant.principalIds, principal)) return;
+    if (!matchesById(kms.identities)) return noteRecreated(kms.identities, request, 'grant');
   }
   const who = `User: ${principal.arn} is not authorized to perform: kms:RetireGrant`;
   const why =

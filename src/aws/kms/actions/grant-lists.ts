@@ -1,6 +1,7 @@
 import { parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { showPrincipal } from '../../../auth/rules/recreated-principals.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
 import type { StoredGrant } from '../records/grant-records.js';
 import { describeConstraints } from '../grants/grant-constraints.js';
@@ -36,7 +37,7 @@ async function listGrants(
       ? findKeyGrants(kms, key, { grantee, after, limit: Limit + 1 })
       : grantById(kms, key, GrantId).filter((grant) => isGrantee(kms, grant, grantee));
   const { items, fields } = paginate(found, Limit, (grant) => grant.id);
-  return { Grants: items.map(toListEntry), ...fields };
+  return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
 
 /** @throws InvalidGrantIdException */
@@ -123,7 +124,7 @@ async function listRetirableGrants(
   const here = (grant: StoredGrant): boolean => grant.region === caller.region;
   const found = firstMatching(kms, paths, Limit + 1, here);
   const { items, fields } = paginate(found, Limit, (grant) => grant.path);
-  return { Grants: items.map(toListEntry), ...fields };
+  return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
 
 const servicesOnly = (field: string): KeyspanError =>
@@ -133,10 +134,12 @@ const servicesOnly = (field: string): KeyspanError =>
   );
 
 /** KMS API, GrantListEntry */
-function toListEntry(grant: StoredGrant): KmsResponse {
+function toListEntry({ identities }: KmsContext, grant: StoredGrant): KmsResponse {
   const constraints = describeConstraints(grant.constraints);
-  const grantee = grant.grantee ?? grant.granteeService;
-  const retiring = grant.retiring ?? grant.retiringService;
+  const show = (arn: string | undefined): string | undefined =>
+    arn && showPrincipal(identities, grant.principalIds, arn);
+  const grantee = show(grant.grantee) ?? grant.granteeService;
+  const retiring = show(grant.retiring) ?? grant.retiringService;
   return {
     KeyId: grant.keyArn,
     GrantId: grant.id,

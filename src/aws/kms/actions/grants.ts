@@ -6,6 +6,8 @@ import { LIMITS } from '../../../core/limits.js';
 import { lastPart } from '../../../core/arn.js';
 import { requireQuota, type QuotaItem } from '../../../store/quotas.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
+import { bindPrincipals, findOrphanedId } from '../../../auth/policies/principal-ids.js';
+import { checkPrincipals } from '../../../auth/rules/named-principals.js';
 import {
   authorizeKey,
   findAuthorized,
@@ -18,14 +20,16 @@ import {
   addGrant,
   digestGrantTerms,
   endGrant,
+  rebindGrant,
   removeGrant,
-  type StoredGrant,
   type GrantTerms,
+  type StoredGrant,
 } from '../records/grant-records.js';
 import {
   conditionKeys,
   constraintType,
   getConstraintContext,
+  invalidGrantPrincipal,
   readTerms,
   requireGrantable,
 } from '../grants/grant-terms.js';
@@ -45,8 +49,8 @@ export const GRANT_ACTIONS = {
     replay: (kms, _request, kept) => grantResponse(kms, String(kept['path'])),
     run: createGrant,
   },
-  RevokeGrant: { scope: 'any key', states: 'any', quota: 30, run: revokeGrant },
-  RetireGrant: { scope: 'any key', states: 'any', quota: 30, run: retireGrant },
+  RevokeGrant: { scope: 'any key', states: 'any', quota: 50, run: revokeGrant },
+  RetireGrant: { scope: 'any key', states: 'any', quota: 50, run: retireGrant },
 } satisfies KmsActions;
 
 /** Returns the existing grant if one has the same name and terms. */
@@ -62,19 +66,48 @@ async function createGrant(
   authorizeKey(kms, request, key, { encryptionContext, keys, grant: terms });
   requireState(key, request.rules);
   requireGrantable(key, terms);
+  const names = [params.GranteePrincipal ?? [], params.RetiringPrincipal ?? []].flat();
+  checkPrincipals(kms.identities, request, {
+    place: 'grant',
+    names,
+    refuse: invalidGrantPrincipal,
+  });
   const known = findDuplicate(kms, key, terms);
   const id = newGrantId();
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id);
   const counted = grantQuota(kms, key, path);
   if (!known) requireQuota(counted);
   if (params.DryRun) throw dryRun();
-  if (known) return grantResponse(kms, known.path);
+  if (known) return await repeatGrant(kms, call, known, names);
+  const principalIds = bindPrincipals(kms.identities, names);
   const createdAt = simulatedSeconds(kms.clock);
-  const grant = { ...terms, id, key: key.id, issuer: caller.principal.root, createdAt };
+  const grant = {
+    ...terms,
+    id,
+    key: key.id,
+    issuer: caller.principal.root,
+    principalIds,
+    createdAt,
+  };
   const part = joinParts(addGrant(key, grant), ...endedGrantRemovals(kms, key), keyUnchanged(key));
   await kms.records.quotas.add(counted, (turn) =>
     kms.records.change(call, joinParts(part, turn), { path }),
   );
+  return grantResponse(kms, path);
+}
+
+/** Creating a grant again gives a recreated principal its access back. */
+async function repeatGrant(
+  kms: KmsContext,
+  call: Call,
+  grant: StoredGrant,
+  names: readonly string[],
+): Promise<KmsResponse> {
+  const { identities, records } = kms;
+  const { path, principalIds } = grant;
+  if (names.some((name) => findOrphanedId(identities, principalIds, name))) {
+    await records.change(call, rebindGrant(grant, bindPrincipals(identities, names)), { path });
+  }
   return grantResponse(kms, path);
 }
 
@@ -149,7 +182,7 @@ async function retireGrant(
   const encryptionContext = getConstraintContext(grant);
   const details = { encryptionContext, keys: () => constraintType(grant) };
   const access = { kms, caller, action: 'kms:RetireGrant', key, details };
-  requireRetirable(kms, caller, grant, {
+  requireRetirable(kms, request, grant, {
     verdict: identityVerdict(access),
     explain: () => explainIdentityVerdict(access),
   });

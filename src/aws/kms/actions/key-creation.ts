@@ -18,8 +18,9 @@ import { KeyedQueue } from '../../../core/tasks/keyed-queue.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { requireQuota, type QuotaItem } from '../../../store/quotas.js';
+import { requireMultiRegionPermission } from '../../../auth/rules/dependent-permissions.js';
 import type { AccessDetails } from '../access/access-context.js';
-import { authorizeAccount, authorizeTags } from '../access/authorize.js';
+import { authorizeAccount, authorizeTags, toAccessParts } from '../access/authorize.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import { ID_TAG, readCustomId, readCustomMaterial } from '../formats/custom-tags.js';
 import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
@@ -69,6 +70,10 @@ async function storeKey(
   request: KmsRequest<'CreateKey'>,
   key: KeyRecord,
 ): Promise<KmsResponse> {
+  if (key.multiRegion) {
+    requireMultiRegionPermission(toAccessParts(kms), request);
+    await kms.identities.linkService?.(key.account, 'mrk.kms.amazonaws.com', kms.clock.simulated());
+  }
   const { customMaterial } = request;
   if (customMaterial === undefined) return await commitKey(kms, request, key);
   const given = readCustomMaterial(customMaterial, { ...key, spec: toVaultKeyKind(key).spec });
@@ -152,13 +157,14 @@ export function newKey(
   const details = newKeyDetails(params, options);
   authorizeAccount(kms, request, '*', details);
   if (params.Tags && params.Tags.length > 0) authorizeTags(kms, request, arn, details);
-  const key = requestedKey(request, { id, createdAt: simulatedSeconds(kms.clock) });
-  checkPolicy(kms, key.policy, caller, {
+  const requested = requestedKey(request, { id, createdAt: simulatedSeconds(kms.clock) });
+  const principalIds = checkPolicy(kms, requested.policy, request, {
     details: { keys: () => keyKindConditions(params, options) },
     keyArn: arn,
     bypassLockoutCheck: params.BypassPolicyLockoutSafetyCheck,
     isSeeded,
   });
+  const key = { ...requested, principalIds };
   requireQuota(keyQuota(kms.records, key));
   request.resource = arn;
   const isShared = key.multiRegion && key.origin === 'AWS_KMS';

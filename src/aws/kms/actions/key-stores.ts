@@ -6,7 +6,8 @@ import type { KeyStoreCheck, KeyStoreLocation } from '../../../core/key-stores/c
 import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { QuotaItem } from '../../../store/quotas.js';
-import { authorizeAccount } from '../access/authorize.js';
+import { requireKeyStorePermissions } from '../../../auth/rules/dependent-permissions.js';
+import { authorizeAccount, toAccessParts } from '../access/authorize.js';
 import { invalid } from '../formats/key-spec.js';
 import { simulatedSeconds } from '../records/records.js';
 import type {
@@ -77,6 +78,8 @@ async function createCustomKeyStore(
   authorizeAccount(kms, request);
   const given = readLocation(request.params);
   try {
+    if (given.place.type === 'AWS_CLOUDHSM')
+      requireKeyStorePermissions(toAccessParts(kms), request);
     return await kms.connections.runExclusive(() => create(kms, request, given));
   } finally {
     wipe(given.secret);

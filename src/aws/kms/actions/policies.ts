@@ -1,14 +1,18 @@
+import { isDeepStrictEqual } from 'node:util';
 import { rootArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { evaluate } from '../../../auth/policies/evaluate.js';
-import { readPrincipal } from '../../../auth/principal.js';
 import {
-  invalidPrincipals,
+  INVALID_PRINCIPALS,
   parsePolicy,
   parseSeededPolicy,
-  type PolicyDocument,
 } from '../../../auth/policies/policy-document.js';
+import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
+import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
+import { checkConditions } from '../../../auth/rules/partitions.js';
+import { showPolicy } from '../../../auth/rules/recreated-principals.js';
 import { AccessContext, type AccessDetails } from '../access/access-context.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKey } from '../keys/key-change.js';
@@ -17,13 +21,7 @@ import { invalid } from '../formats/key-spec.js';
 import { pageByName } from '../keys/pagination.js';
 import { formatPolicy, rewritePolicy } from '../formats/policy-text.js';
 import type { StoredKey } from '../records/records.js';
-import type {
-  KmsActions,
-  KmsResponse,
-  KmsCaller,
-  KmsContext,
-  KmsRequest,
-} from '../requests/request.js';
+import type { KmsActions, KmsContext, KmsRequest, KmsResponse } from '../requests/request.js';
 
 export const POLICY_ACTIONS = {
   GetKeyPolicy: { scope: 'own key', states: 'any', quota: 1_000, run: getKeyPolicy },
@@ -61,13 +59,14 @@ export const defaultPolicy = (account: string): string =>
 
 /**
  * Validates a new key policy.
+ * @returns the unique ids that the policy is bound to
  * @throws MalformedPolicyDocumentException if the policy is invalid, or would lock the caller out
  * and the lockout check is not bypassed; LimitExceededException
  */
 export function checkPolicy(
   kms: KmsContext,
   text: string,
-  caller: KmsCaller,
+  request: Pick<KmsRequest, 'caller' | 'call'>,
   options: {
     /** the existing key; for a new key, pass `details` instead */
     readonly key?: StoredKey;
@@ -76,15 +75,22 @@ export function checkPolicy(
     readonly bypassLockoutCheck: boolean | undefined;
     readonly isSeeded?: boolean;
   },
-): void {
+): PrincipalIds | undefined {
   if (Buffer.byteLength(text) > LIMITS.kms_policy_max_bytes) {
     const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
     throw new KeyspanError('LimitExceededException', message);
   }
   const document = (options.isSeeded ? parseSeededPolicy : parsePolicy)(text, 'key');
-  if (kms.checksPrincipals && !options.isSeeded) requirePrincipals(kms, document);
-  if (options.bypassLockoutCheck) return;
+  const { caller } = request;
   const { key } = options;
+  const names = listPrincipals(document);
+  if (!options.isSeeded) {
+    const named = { names, formerIds: key?.principalIds, refuse: invalidPrincipals };
+    checkPrincipals(kms.identities, request, { place: 'key policy', ...named });
+    checkConditions(request, document);
+  }
+  const ids = bindPrincipals(kms.identities, names);
+  if (options.bypassLockoutCheck) return ids;
   const action = 'kms:PutKeyPolicy';
   const details = { keys: () => [...(options.details?.keys?.() ?? []), policyNameCondition()] };
   const decision = evaluate(
@@ -97,27 +103,15 @@ export function checkPolicy(
     { resource: { document, account: caller.principal.account }, identity: [] },
   );
   // if the policy leaves the decision to IAM, the account can still authorize the caller
-  if (decision.allowed || decision.reason === 'no identity-based policy') return;
+  if (decision.allowed || decision.reason === 'no identity-based policy') return ids;
   throw new KeyspanError(
     'MalformedPolicyDocumentException',
     'The new key policy will not allow you to update the key policy in the future.',
   );
 }
 
-/**
- * Requires that the principals of a policy exist. Account roots always exist, and a session exists
- * if its role does.
- * @throws MalformedPolicyDocumentException for an unknown user or role
- */
-function requirePrincipals({ identities }: KmsContext, { statements }: PolicyDocument): void {
-  const exists = (arn: string): boolean => {
-    const principal = readPrincipal(arn);
-    return !principal || principal.type === 'Account' || identities.of(principal).arn !== undefined;
-  };
-  for (const { principals } of statements) {
-    for (const arn of principals?.arns ?? []) if (!exists(arn)) throw invalidPrincipals();
-  }
-}
+const invalidPrincipals = (reason: string): ExplainedError =>
+  new ExplainedError('MalformedPolicyDocumentException', reason, INVALID_PRINCIPALS);
 
 async function getKeyPolicy(
   kms: KmsContext,
@@ -126,7 +120,10 @@ async function getKeyPolicy(
   const { PolicyName = POLICY_NAME } = request.params;
   const key = findAuthorized(kms, request, { keys: () => [policyNameCondition(PolicyName)] });
   requirePolicyName(PolicyName);
-  return { Policy: rewritePolicy(key.policy), PolicyName };
+  return {
+    Policy: rewritePolicy(showPolicy(kms.identities, key.principalIds, key.policy)),
+    PolicyName,
+  };
 }
 
 /**
@@ -143,7 +140,7 @@ async function putKeyPolicy(
   kms: KmsContext,
   request: KmsRequest<'PutKeyPolicy'>,
 ): Promise<KmsResponse> {
-  const { caller, params } = request;
+  const { params } = request;
   const key = findKeyById(kms.records, request, params.KeyId);
   const bypassLockoutCheck = params.BypassPolicyLockoutSafetyCheck;
   authorizeKey(kms, request, key, {
@@ -153,9 +150,13 @@ async function putKeyPolicy(
     throw invalid('The AWS_RAM policy can only be managed by the RAM service.');
   }
   requirePolicyName(params.PolicyName);
-  checkPolicy(kms, params.Policy, caller, { key, keyArn: key.arn, bypassLockoutCheck });
-  if (params.Policy !== key.policy) {
-    await changeKey(kms, request, key, { policy: params.Policy });
+  const principalIds = checkPolicy(kms, params.Policy, request, {
+    key,
+    keyArn: key.arn,
+    bypassLockoutCheck,
+  });
+  if (params.Policy !== key.policy || !isDeepStrictEqual(principalIds, key.principalIds)) {
+    await changeKey(kms, request, key, { policy: params.Policy, principalIds });
   }
   return {};
 }

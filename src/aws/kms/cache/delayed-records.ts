@@ -30,6 +30,6 @@ export function inForce(key: StoredKey, delay: ConsistencyDelay<Entry>): StoredK
   const former = decodeRecord(entry);
   if (former.kind !== 'key') return key;
   const transition = isReplica(former) === isReplica(key) ? undefined : 'Updating';
-  if (!transition && former.policy === key.policy) return key;
-  return { ...key, document: former.document, transition };
+  if (!transition && former.policy === key.policy && !former.principalIds) return key;
+  return { ...key, document: former.document, principalIds: former.principalIds, transition };
 }

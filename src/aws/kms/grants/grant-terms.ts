@@ -1,5 +1,7 @@
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { localizeArn } from '../../../core/arn.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isFederatedUser, readPrincipal, withoutPath } from '../../../auth/principal.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import {
@@ -82,10 +84,16 @@ export function readTerms(given: GrantParams): GrantTerms {
  * @throws InvalidArnException
  */
 export function readGrantPrincipal(arn: string): string {
-  if (readPrincipal(arn) || isFederatedUser(arn) || SERVICE.test(arn)) return arn;
-  const message = `ARN does not refer to a valid principal: ${arn}`;
-  throw new KeyspanError('InvalidArnException', message);
+  if (readPrincipal(arn) || isFederatedUser(arn) || SERVICE.test(arn)) return localizeArn(arn);
+  throw invalidGrantPrincipal('write the ARN of a user, a role or an account root', arn);
 }
+
+export const invalidGrantPrincipal = (reason: string, arn: string): KeyspanError =>
+  new ExplainedError(
+    'InvalidArnException',
+    reason,
+    `ARN does not refer to a valid principal: ${arn}`,
+  );
 
 /**
  * Indexes use role ARNs without paths, because a session does not know its role's path. If the role

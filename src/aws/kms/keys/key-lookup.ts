@@ -1,4 +1,4 @@
-import { aliasArn, isAccount, keyArn, parseArn } from '../../../core/arn.js';
+import { aliasArn, getPartition, isAccount, keyArn, parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { KmsKeyId } from '../../../core/ids.js';
@@ -72,7 +72,7 @@ const undisclosed = ({ caller, action }: LookupContext, reason: string): Keyspan
   );
 
 /** An ARN whose account does not have twelve digits. */
-const FREE_ARN = /^arn:aws:kms:([^:]+):(?!\d{12}:)(\d+):(?:key\/(.+)|(alias\/.+))$/;
+const FREE_ARN = /^arn:aws[a-z-]*:kms:([^:]+):(?!\d{12}:)(\d+):(?:key\/(.+)|(alias\/.+))$/;
 
 /** Only a key that was seeded with such an account is found under it. */
 function findByFreeArn(
@@ -91,7 +91,8 @@ function findByFreeArn(
 
 function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
   const arn = parseArn(given);
-  const isOurs = arn?.partition === 'aws' && arn.service === 'kms' && isAccount(arn.account);
+  const isOurs =
+    arn?.partition === getPartition() && arn.service === 'kms' && isAccount(arn.account);
   if (!isOurs || !/^(key|alias)\//.test(arn.resource)) throw invalidKeyId(given);
   if (arn.region !== caller.region) {
     throw new KeyspanError('NotFoundException', `Invalid arn ${arn.region}`);

@@ -19,9 +19,12 @@ import { GRANT_OPERATIONS } from '../../../protocol/aws/kms-fields.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue, encodeValue, pickFields } from '../../../store/value.js';
+import { principalIdsSchema, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
 
 /** The stored records of grants, and their parsed versions in the cache. */
 const GRANT_VERSION = 1;
+/** The record version for grants that are bound to the unique ids of principals. */
+const BOUND_VERSION = 2;
 const NAME_VERSION = 1;
 
 const principal = text({ max: 256 });
@@ -39,7 +42,7 @@ const constraints = object({
 const time = number;
 
 const grantFields = {
-  v: oneOf(GRANT_VERSION),
+  v: oneOf(GRANT_VERSION, BOUND_VERSION),
   id: id<GrantId>(isGrantId),
   key: id<KmsKeyId>(isStoredKeyId),
   name: optional(text({ max: 256 })),
@@ -51,6 +54,7 @@ const grantFields = {
   granteeService: optional(principal),
   retiring: optional(principal),
   retiringService: optional(principal),
+  principalIds: principalIdsSchema,
   /** unique, in AWS's order */
   operations: list(oneOf(...GRANT_OPERATIONS), { min: 1, max: GRANT_OPERATIONS.length }),
   constraints,
@@ -65,7 +69,10 @@ const GRANT_FIELDS = Object.keys(grantFields).filter((field) => field !== 'v');
 export type GrantRecord = Omit<Infer<typeof grantRecord>, 'v'>;
 
 /** What a grant allows, without its issuer and times. */
-export type GrantTerms = Omit<GrantRecord, 'id' | 'key' | 'issuer' | 'createdAt' | 'endedAt'>;
+export type GrantTerms = Omit<
+  GrantRecord,
+  'id' | 'key' | 'issuer' | 'principalIds' | 'createdAt' | 'endedAt'
+>;
 
 export interface StoredGrant extends GrantRecord {
   readonly kind: 'grant';
@@ -80,8 +87,9 @@ export interface StoredGrant extends GrantRecord {
 /** Omits fields that are not part of the stored record. */
 export function encodeGrant(grant: GrantRecord): Uint8Array {
   const record = pickFields(grant, GRANT_FIELDS);
-  grantRecord({ v: GRANT_VERSION, ...record });
-  return encodeValue(GRANT_VERSION, record);
+  const version = grant.principalIds ? BOUND_VERSION : GRANT_VERSION;
+  grantRecord({ v: version, ...record });
+  return encodeValue(version, record);
 }
 
 /** @throws StoreCorrupt */
@@ -150,6 +158,12 @@ export function addGrant(at: KeyOfGrant, grant: GrantRecord): CommitPart {
     writes: [...part.writes, { op: 'put', key: name, value }],
   };
 }
+
+/** The part of a commit that binds a grant to other unique ids. */
+export const rebindGrant = (grant: StoredGrant, principalIds?: PrincipalIds): CommitPart => ({
+  compares: [{ key: grant.path, modRevision: grant.modRevision }],
+  writes: [{ op: 'put', key: grant.path, value: encodeGrant({ ...grant, principalIds }) }],
+});
 
 /** The part of a commit that deletes a grant: one compare, at most two writes. */
 export function removeGrant(grant: StoredGrant): CommitPart {

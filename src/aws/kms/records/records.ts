@@ -10,6 +10,7 @@ import {
 } from '../../../core/ids.js';
 import type { HsmKeyId, KeyStoreId, KmsKeyId, MaterialId } from '../../../core/ids.js';
 import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
+import { principalIdsSchema } from '../../../auth/policies/principal-ids.js';
 import {
   bytes,
   flag,
@@ -43,6 +44,8 @@ const LARGER_KEY_VERSION = 2;
 const KEY_STORE_VERSION = 3;
 /** The record version for seeded keys whose id or ARN is not in AWS's form. */
 const FREE_NAME_VERSION = 4;
+/** The record version for keys whose policy is bound to the unique ids of principals. */
+const BOUND_VERSION = 5;
 const MATERIAL_VERSION = 1;
 /** The record version for materials of key pairs, which have a public key. */
 const PAIR_VERSION = 2;
@@ -80,7 +83,7 @@ const importedMaterials = object({
 });
 
 const keyFields = {
-  v: oneOf(KEY_VERSION, LARGER_KEY_VERSION, KEY_STORE_VERSION, FREE_NAME_VERSION),
+  v: oneOf(KEY_VERSION, LARGER_KEY_VERSION, KEY_STORE_VERSION, FREE_NAME_VERSION, BOUND_VERSION),
   id: keyId,
   account,
   /** for a key from a seed of local-kms: what its ARN has in place of the account */
@@ -93,6 +96,7 @@ const keyFields = {
   state: oneOf('Enabled', 'Disabled', 'PendingImport', 'PendingDeletion', 'PendingReplicaDeletion'),
   createdAt: time,
   policy: content,
+  principalIds: principalIdsSchema,
   multiRegion: flag,
   /** for a multi-Region key: the region of the primary key */
   primaryRegion: optional(region),
@@ -272,6 +276,7 @@ export function encodeKey(key: KeyRecord): Uint8Array {
 
 function getKeyVersion(key: KeyRecord): number {
   const { origin, multiRegion, keyStore } = key;
+  if (key.principalIds) return BOUND_VERSION;
   if (key.arnAccount !== undefined || !isKmsKeyId(key.id)) return FREE_NAME_VERSION;
   if (keyStore !== undefined) return KEY_STORE_VERSION;
   return origin === 'EXTERNAL' || multiRegion ? LARGER_KEY_VERSION : KEY_VERSION;
@@ -331,6 +336,7 @@ function decodeKey(entry: Entry): StoredKey {
     state: key.state,
     createdAt: key.createdAt,
     policy: key.policy,
+    principalIds: key.principalIds,
     multiRegion: key.multiRegion,
     primaryRegion: key.primaryRegion,
     replicaRegions: key.replicaRegions,

@@ -35,8 +35,6 @@ export interface KmsSettings {
   /** delay until a changed policy or alias takes effect */
   readonly consistencyDelayMs?: number | undefined;
   readonly requestQuotas?: QuotaSettings | undefined;
-  /** key policies may only name existing users and roles */
-  readonly checkPrincipals?: boolean | undefined;
 }
 
 /** Points right after each step of KMS's work, where faults can be injected. */
@@ -74,8 +72,6 @@ export interface KmsContext {
    * immediately
    */
   readonly grantDelayMs: number;
-  /** new key policies may only name existing users and roles */
-  readonly checksPrincipals: boolean;
   /** called after each step, for fault injection */
   readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
   /** a drill can hide keys and grants, and make key stores unavailable */

@@ -7,6 +7,11 @@ import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy
 import { indexStatements } from '../../../auth/policies/policy-index.js';
 import { RequestContext, withConditions } from '../../../auth/policies/request-context.js';
 import type { Principal, PrincipalArn } from '../../../auth/principal.js';
+import {
+  noteRecreated,
+  reliesOnPredecessor,
+  selectPolicy,
+} from '../../../auth/rules/recreated-principals.js';
 import { S3Error } from '../errors.js';
 import { bucketArn, objectArn, type Bucket } from '../records/buckets.js';
 import type { S3Caller, S3Request } from '../request.js';
@@ -71,7 +76,7 @@ export function buildCheck(
   };
   const resource = key === undefined ? bucketArn(name) : objectArn(name, key);
   const policy = bucket && {
-    document: findPolicy(bucket, principal, action),
+    document: findPolicy(identities, bucket, principal, action),
     account: bucket.account,
     isOptional: true,
   };
@@ -79,14 +84,20 @@ export function buildCheck(
   return { request, policies: { ...ownPolicies(identity), resource: policy } };
 }
 
-function findPolicy(bucket: Bucket, principal: Principal, action: string): PolicyDocument {
+function findPolicy(
+  identities: Identities,
+  bucket: Bucket,
+  principal: Principal,
+  action: string,
+): PolicyDocument {
   if (bucket.policy === undefined) return NO_POLICY;
   const document = cachedPolicy(bucket.policy, 'bucket');
   const isIgnored =
     bucket.account === principal.account
       ? principal.type === 'Account' && POLICY_ACTION.test(action)
       : bucket.publicAccessBlock?.RestrictPublicBuckets && isPublic(document);
-  return isIgnored ? NO_POLICY : document;
+  if (isIgnored) return NO_POLICY;
+  return selectPolicy(identities, { document, principalIds: bucket.principalIds }, principal);
 }
 
 const checkFor = (s3: AccessParts, request: S3Request, permission: Permission): PermissionCheck =>
@@ -106,7 +117,13 @@ export function authorize(s3: AccessParts, request: S3Request, permission: Permi
   const check = checkFor(s3, request, permission);
   if (!check.policies.resource && !request.caller.signature) throw new S3Error('AccessDenied');
   const decision = evaluate(check.request, check.policies);
-  if (decision.allowed) return;
+  if (decision.allowed) {
+    const ids = typeof permission.bucket === 'string' ? undefined : permission.bucket.principalIds;
+    if (reliesOnPredecessor(s3.identities, ids, check)) {
+      noteRecreated(s3.identities, request, 'bucket policy');
+    }
+    return;
+  }
   const { resource } = check.policies;
   // AWS tells other accounts nothing about the policies
   const isOwn = !resource || resource.account === request.caller.principal.account;

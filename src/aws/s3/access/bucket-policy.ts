@@ -1,15 +1,26 @@
 import { findFileName } from '../../../audit/file-names.js';
 import { isKeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { isForeignArn, localizeArn } from '../../../core/arn.js';
 import type { Condition } from '../../../auth/policies/condition.js';
 import { parsePolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
 import type { Statement } from '../../../auth/policies/statement.js';
 import { matchesPattern, readPattern } from '../../../auth/policies/wildcard.js';
+import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
+import type { Identities } from '../../../auth/policies/identities.js';
+import type { RuledRequest } from '../../../auth/rules/enforcement.js';
+import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
+import { checkConditions, checkResources } from '../../../auth/rules/partitions.js';
 import { S3Error } from '../errors.js';
-import { bucketArn } from '../records/buckets.js';
 import { COMMON_KEYS, POLICY_ACTIONS, type PolicyAction } from './permissions.js';
 
 const malformed = (message: string): S3Error => new S3Error('MalformedPolicy', message);
+const INVALID_RESOURCE = 'Policy has invalid resource';
+/** It allows any partition, because a seed is read before the installation's is known. */
+const BUCKET_OF_RESOURCE = /^arn:aws[a-z-]*:s3:::([^/]+)/;
+
+const listResources = ({ statements }: PolicyDocument): string[] =>
+  statements.flatMap(({ resources }) => resources.texts);
 
 /**
  * Validates a new bucket policy as AWS does.
@@ -17,8 +28,30 @@ const malformed = (message: string): S3Error => new S3Error('MalformedPolicy', m
  */
 export function parseBucketPolicy(text: string, bucket: string): PolicyDocument {
   const document = readBucketPolicy(text, bucket);
-  for (const statement of document.statements) checkActions(statement, bucketArn(bucket));
+  if (listResources(document).map(localizeArn).some(isForeignArn))
+    throw malformed(INVALID_RESOURCE);
+  for (const statement of document.statements) checkActions(statement);
   return document;
+}
+
+/**
+ * Applies AWS's rules about principals and partitions to a valid policy.
+ * @returns the unique ids that the policy is bound to
+ * @throws MalformedPolicy
+ */
+export function bindBucketPolicy(
+  identities: Identities,
+  request: RuledRequest,
+  document: PolicyDocument,
+): PrincipalIds | undefined {
+  const refusal = (message: string) => (reason: string) =>
+    new S3Error('MalformedPolicy', message, { reason });
+  const names = listPrincipals(document);
+  const refuse = refusal('Invalid principal in policy');
+  checkPrincipals(identities, request, { place: 'bucket policy', names, refuse });
+  checkResources(identities, request, document, refusal(INVALID_RESOURCE));
+  checkConditions(request, document);
+  return bindPrincipals(identities, names);
 }
 
 /**
@@ -35,10 +68,8 @@ export function readBucketPolicy(text: string, bucket: string): PolicyDocument {
   if (Buffer.byteLength(normalizePolicy(text)) > max) {
     throw malformed(`Normalized policy document exceeds the maximum allowed size of ${max} bytes`);
   }
-  const arn = bucketArn(bucket);
-  const named = document.statements.flatMap(({ resources }) => resources.texts);
-  if (!named.every((resource) => resource === arn || resource.startsWith(`${arn}/`))) {
-    throw malformed('Policy has invalid resource');
+  if (!listResources(document).every((arn) => BUCKET_OF_RESOURCE.exec(arn)?.[1] === bucket)) {
+    throw malformed(INVALID_RESOURCE);
   }
   return document;
 }
@@ -54,11 +85,11 @@ function parse(text: string): PolicyDocument {
   }
 }
 
-function checkActions({ actions, resources, conditions }: Statement, arn: string): void {
+function checkActions({ actions, resources, conditions }: Statement): void {
   const named = actions.texts.map((text) => ({ text, matches: findActions(text) }));
   const specific = conditions.filter(isActionSpecific);
   if (actions.negated) return;
-  const types = new Set(resources.texts.map((one) => (one === arn ? 'bucket' : 'object')));
+  const types = new Set(resources.texts.map((one) => (one.includes('/') ? 'object' : 'bucket')));
   for (const { text, matches } of named) {
     const applicable = matches.filter(({ resource }) => resources.negated || types.has(resource));
     if (applicable.length === 0) {

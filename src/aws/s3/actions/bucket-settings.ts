@@ -1,6 +1,6 @@
 import { action, BODY_PARTS, type S3Actions } from '../action.js';
 import { blocked } from '../access/authorize.js';
-import { normalizePolicy, parseBucketPolicy } from '../access/bucket-policy.js';
+import { bindBucketPolicy, normalizePolicy, parseBucketPolicy } from '../access/bucket-policy.js';
 import { isPublic } from '../access/public-policy.js';
 import type { Operation, S3Context } from '../context.js';
 import { invalidArgument, s3Error, unsupported } from '../errors.js';
@@ -10,6 +10,7 @@ import { formatResult } from '../formats/xml-writer.js';
 import { bucketArn, DEFAULT_ENCRYPTION, type Bucket } from '../records/buckets.js';
 import type { BucketRecord } from '../records/schemas.js';
 import { NO_CONTENT, type S3Request } from '../request.js';
+import { showPolicy } from '../../../auth/rules/recreated-principals.js';
 import { accessBucket } from './lookup.js';
 
 /** The operation that resets a setting. */
@@ -103,9 +104,10 @@ export const SETTING_ACTIONS: S3Actions = {
       const bucket = await accessPolicy(s3, request, 'PutBucketPolicy');
       const text = (await readSmallBody(request)).toString('utf8');
       const document = parseBucketPolicy(text, bucket.name);
+      const principalIds = bindBucketPolicy(s3.identities, request, document);
       await s3.buckets.update(bucket, ({ publicAccessBlock }) => {
         if (!publicAccessBlock?.BlockPublicPolicy || !isPublic(document)) {
-          return { policy: normalizePolicy(text) };
+          return { policy: normalizePolicy(text), principalIds };
         }
         const why =
           'public policies are blocked by the BlockPublicPolicy block public access setting.';
@@ -115,13 +117,14 @@ export const SETTING_ACTIONS: S3Actions = {
     },
   ),
   GetBucketPolicy: action('GET bucket?policy', [], async (s3, request) => {
-    const { name, policy } = await accessPolicy(s3, request, 'GetBucketPolicy');
+    const { name, policy, principalIds } = await accessPolicy(s3, request, 'GetBucketPolicy');
     if (policy === undefined) throw s3Error('NoSuchBucketPolicy', { BucketName: name });
-    return { headers: { 'Content-Type': 'application/json' }, body: policy };
+    const body = showPolicy(s3.identities, principalIds, policy);
+    return { headers: { 'Content-Type': 'application/json' }, body };
   }),
   DeleteBucketPolicy: action('DELETE bucket?policy', [], async (s3, request) => {
     const bucket = await accessPolicy(s3, request, 'DeleteBucketPolicy');
-    await s3.buckets.update(bucket, () => ({ policy: undefined }));
+    await s3.buckets.update(bucket, () => ({ policy: undefined, principalIds: undefined }));
     return NO_CONTENT;
   }),
   PutBucketVersioning: action(

@@ -19,7 +19,7 @@ export interface Address {
   readonly headers: ReadonlyMap<string, string>;
 }
 
-const CONTROL_TAGS = /^\/v20180820\/tags\/arn:aws:s3:::([^/]+)$/;
+const CONTROL_TAGS = /^\/v20180820\/tags\/arn:aws[a-z-]*:s3:::([^/]+)$/;
 
 /**
  * @param names this endpoint's own host names, in lower case

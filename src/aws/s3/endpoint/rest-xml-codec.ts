@@ -32,7 +32,7 @@ export const restXmlCodec = (
     const body = openBody(exchange, address.headers, signed?.chunks);
     const scheme = caller.origin.isSecure ? 'https' : 'http';
     const url = `${scheme}://${address.headers.get('host')}${address.path}`;
-    return { ...address, id: exchange.requestId, method: head.method, url, caller, body };
+    return { ...address, id: exchange.requestId, method: head.method, url, caller, call: {}, body };
   },
   perform: async (request) => encodeResponse(await s3.perform(request), request.id),
   readAction({ head }) {

@@ -1,6 +1,7 @@
 import type { CommitPart } from '../../../core/commit.js';
 import { LIMITS } from '../../../core/limits.js';
 import { KeyedQueue } from '../../../core/tasks/keyed-queue.js';
+import { formatArn } from '../../../core/arn.js';
 import { retryOnConflict } from '../../../store/change.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { scan } from '../../../store/scan.js';
@@ -17,7 +18,7 @@ export interface Bucket extends BucketRecord {
 /** The region of buckets without a location constraint. Its endpoint creates them in any region. */
 export const FIRST_REGION = 'us-east-1';
 
-export const bucketArn = (name: string): string => `arn:aws:s3:::${name}`;
+export const bucketArn = (name: string): string => formatArn('s3', '', '', name);
 export const objectArn = (bucket: string, key: string): string => `${bucketArn(bucket)}/${key}`;
 
 const NAME = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;

@@ -15,6 +15,7 @@ import {
   type Infer,
   type Schema,
 } from '../../../protocol/schema.js';
+import { principalIdsSchema } from '../../../auth/policies/principal-ids.js';
 import { ALGORITHMS, CHECKSUM_TYPES } from '../formats/checksums.js';
 
 const v = oneOf(1);
@@ -55,11 +56,12 @@ const bucketFields = {
   isDeleting: optional(flag),
 };
 
-export const BUCKET_VERSION = 3;
+export const BUCKET_VERSION = 4;
 const currentBucket = object({
-  // version 2 lacks only `hasAbac`
-  v: oneOf(2, BUCKET_VERSION),
+  // version 3 lacks only `principalIds`, and version 2 also `hasAbac`
+  v: oneOf(2, 3, BUCKET_VERSION),
   ...bucketFields,
+  principalIds: principalIdsSchema,
   /** whether `encryption` was chosen, even if it equals the default */
   isEncryptionSet: optional(flag),
   ownership: optional(oneOf(...OWNERSHIPS)),

@@ -133,7 +133,7 @@ describe('a key policy', () => {
     const Policy = makePolicy(allow(ROOT.principal.arn), allow(bob));
     await using at = await KmsFixture.open(undefined, undefined, { identities });
     await at.createKey({ Policy });
-    const settings = { identities, checkPrincipals: true };
+    const settings = { identities: { ...identities, enforced: ['principal'] as const } };
     await using strict = await KmsFixture.open(undefined, undefined, settings);
     const { KeyId } = await strict.createKey();
     const roots = [ROOT.principal.arn, OTHER_ROOT.principal.arn, ACCOUNT];

@@ -1,18 +1,20 @@
 import { parseArn } from '../../core/arn.js';
 import type { ErrorCode } from '../../core/errors.js';
-import type { Conditions } from '../../auth/policies/action-conditions.js';
-import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
-import { formatDenial } from '../../auth/policies/denial.js';
-import {
-  evaluate,
-  ownPolicies,
-  type AccessRequest,
-  type Policies,
-} from '../../auth/policies/evaluate.js';
-import type { Identities, IamIdentity } from '../../auth/policies/identities.js';
-import type { ConditionContext } from '../../auth/policies/policy-variables.js';
-import { RequestContext, withConditions } from '../../auth/policies/request-context.js';
-import type { AwsCaller } from './service.js';
+import type { Conditions } from './action-conditions.js';
+import { DeniedError, explainDenial } from './denial-advice.js';
+import { formatDenial } from './denial.js';
+import { evaluate, ownPolicies, type AccessRequest, type Policies } from './evaluate.js';
+import type { Identities, IamIdentity } from './identities.js';
+import type { ConditionContext } from './policy-variables.js';
+import { RequestContext, withConditions } from './request-context.js';
+import type { Principal } from '../principal.js';
+import type { RequestOrigin } from '../request-origin.js';
+
+export interface AccessCaller {
+  readonly principal: Principal;
+  readonly region: string;
+  readonly origin?: RequestOrigin | undefined;
+}
 
 /** Authorization for services that have no resource-based policies. */
 export interface AccessParts {
@@ -24,7 +26,7 @@ export interface AccessParts {
 
 const UNKNOWN: IamIdentity = { policies: [], tags: new Map() };
 
-const getIdentity = ({ identities }: AccessParts, { principal }: AwsCaller): IamIdentity =>
+const getIdentity = ({ identities }: AccessParts, { principal }: AccessCaller): IamIdentity =>
   identities?.of(principal) ?? UNKNOWN;
 
 /** One permission that a request needs. */
@@ -42,7 +44,7 @@ export interface Permission {
 export function accessRequest(
   parts: AccessParts,
   { action, resource, conditions }: Permission,
-  caller: AwsCaller,
+  caller: AccessCaller,
 ): AccessRequest {
   const { principal, region, origin } = caller;
   const context = (): ConditionContext => {
@@ -61,7 +63,7 @@ export function accessRequest(
 }
 
 /** The caller's identity-based policies and permissions boundary. */
-export function accountPolicies(parts: AccessParts, caller: AwsCaller): Policies {
+export function accountPolicies(parts: AccessParts, caller: AccessCaller): Policies {
   return ownPolicies(getIdentity(parts, caller));
 }
 
@@ -73,7 +75,7 @@ export function accountPolicies(parts: AccessParts, caller: AwsCaller): Policies
 export function authorize(
   parts: AccessParts,
   needed: Permission | readonly Permission[],
-  caller: AwsCaller,
+  caller: AccessCaller,
   denied: ErrorCode = 'AccessDeniedException',
 ): void {
   const policies = accountPolicies(parts, caller);

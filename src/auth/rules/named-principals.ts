@@ -1,0 +1,87 @@
+// The rules about the principals that a new policy or grant names.
+import { isAccount, isForeignArn, lastPart, parseArn, rootArn } from '../../core/arn.js';
+import type { AwsBreach } from '../../protocol/aws/rules.js';
+import type { Identities } from '../policies/identities.js';
+import type { PolicyDocument } from '../policies/policy-document.js';
+import type { PrincipalIds } from '../policies/principal-ids.js';
+import { readPrincipal, type Principal } from '../principal.js';
+import { applyRule, type RuledRequest } from './enforcement.js';
+import { isKnownService } from './service-principals.js';
+
+const RULE_BY_PLACE = {
+  'key policy': 'key-policy-principal',
+  grant: 'grant-principal',
+  'trust policy': 'trust-policy-principal',
+  'bucket policy': 'bucket-policy-principal',
+} as const;
+
+interface NamedPrincipals {
+  readonly place: keyof typeof RULE_BY_PLACE;
+  /** as in `PrincipalMatch.texts` */
+  readonly names: readonly string[];
+  /** those of the key policy that is being replaced */
+  readonly formerIds?: PrincipalIds | undefined;
+  /** creates AWS's error */
+  readonly refuse: (reason: string, name: string) => Error;
+}
+
+export const listPrincipals = ({ statements }: PolicyDocument): string[] => [
+  ...new Set(statements.flatMap(({ principals }) => principals?.texts ?? [])),
+];
+
+/** @throws the error of `named.refuse`, if an enforced rule is broken */
+export function checkPrincipals(
+  identities: Identities,
+  request: RuledRequest,
+  named: NamedPrincipals,
+): void {
+  for (const name of named.names) {
+    const breach = judge(identities, request.caller.principal, named, name);
+    if (breach) applyRule(identities, request, breach, (reason) => named.refuse(reason, name));
+  }
+}
+
+const SERVICE = 'Service ';
+
+function judge(
+  identities: Identities,
+  caller: Principal,
+  { place, formerIds }: NamedPrincipals,
+  name: string,
+): AwsBreach | undefined {
+  const naming = (what: string): string => `a ${place} names ${what}`;
+  if (name.startsWith(SERVICE)) {
+    const service = name.slice(SERVICE.length);
+    if (isKnownService(service)) return undefined;
+    return { rule: 'service-principal', subject: naming(`the unknown service ${service}`) };
+  }
+  if (isForeignArn(name)) {
+    return { rule: 'principal-partition', subject: naming(`${name}, in another partition`) };
+  }
+  const principal = readPrincipal(isAccount(name) ? rootArn(name) : name);
+  if (!principal || identities.of(principal).arn !== undefined) return undefined;
+  if (formerIds?.some(([arn]) => arn === name)) {
+    return { rule: 'deleted-principal', subject: naming(`the deleted ${shortenArn(name)}`) };
+  }
+  if (principal.account !== caller.account && !identities.hasPrincipals?.(principal.account)) {
+    return { rule: 'other-account', subject: naming(name) };
+  }
+  if (principal.type === 'Account') return undefined;
+  const subject = naming(`the missing ${shortenArn(name)}`);
+  return { rule: RULE_BY_PLACE[place], subject, advice: adviseDeclaring(principal) };
+}
+
+/** Leaves out the account, which a kit chooses anew for each test, so that baselines match. */
+export const shortenArn = (arn: string): string => parseArn(arn)?.resource ?? arn;
+
+function adviseDeclaring({ type, account, arn, names }: Principal): string {
+  const resource = shortenArn(names.at(-1) ?? arn);
+  const path = resource.slice(resource.indexOf('/'), resource.lastIndexOf('/') + 1);
+  const name = `name: ${JSON.stringify(lastPart(resource))}`;
+  const fields = path === '/' ? name : `${name}, path: ${JSON.stringify(path)}`;
+  const entry = `${type === 'User' ? 'users' : 'roles'}: [{ ${fields} }]`;
+  return (
+    'Create it first. If it exists on AWS, add this to a file for --seed: ' +
+    `accounts: { "${account}": { ${entry} } }`
+  );
+}

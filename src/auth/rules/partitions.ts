@@ -1,0 +1,56 @@
+// The rules about ARNs that belong to another partition than the installation's.
+import { getPartition, isForeignArn, localizeArn } from '../../core/arn.js';
+import type { Identities } from '../policies/identities.js';
+import type { PolicyDocument } from '../policies/policy-document.js';
+import { applyRule, isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
+
+/** @throws the error of `refuse`, if the rule is enforced */
+export function checkResources(
+  identities: Identities,
+  request: RuledRequest,
+  { statements }: PolicyDocument,
+  refuse: (reason: string, arn: string) => Error,
+): void {
+  for (const arn of statements.flatMap(({ resources }) => resources.texts).filter(isForeignArn)) {
+    const subject = `a policy has the resource ${arn}, in another partition`;
+    const breach = { rule: 'resource-partition', subject } as const;
+    applyRule(identities, request, breach, (reason) => refuse(reason, arn));
+  }
+}
+
+/** Notes the conditions that would never match on AWS. */
+export function checkConditions({ call }: RuledRequest, { statements }: PolicyDocument): void {
+  for (const { name, key, values } of statements.flatMap(({ conditions }) => conditions)) {
+    for (const value of values) {
+      const subject = `a policy compares ${name} with ${value}`;
+      if (isForeignArn(value)) noteBreach(call, { rule: 'condition-partition', subject });
+      if (key === 'kms:viaservice' && value.endsWith('.amazonaws.com.cn')) {
+        noteBreach(call, { rule: 'via-service-suffix', subject });
+      }
+    }
+  }
+}
+
+/** The parameters that name a resource, such as KeyId and PolicyArn. */
+const RESOURCE_PARAMETER = /(?:Id|Arn|Boundary)$/;
+
+/**
+ * In GovCloud and China, lets parameters that begin with `arn:aws:` find their resource. Under
+ * enforcement they stay as they are, and find nothing.
+ */
+export function localizeParams<P extends object>(
+  identities: Identities | undefined,
+  call: RuledRequest['call'],
+  params: P,
+): P {
+  const rule = 'parameter-partition';
+  if (getPartition() === 'aws' || isEnforced(identities, rule)) return params;
+  let localized = params;
+  for (const [name, value] of Object.entries(params)) {
+    if (typeof value !== 'string' || !RESOURCE_PARAMETER.test(name)) continue;
+    if (localizeArn(value) === value) continue;
+    noteBreach(call, { rule, subject: `${name} has the partition aws, not ${getPartition()}` });
+    localized = { ...localized, [name]: localizeArn(value) };
+  }
+  return localized;
+}

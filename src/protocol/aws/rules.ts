@@ -1,0 +1,200 @@
+// The ways in which Keyspan's AWS APIs are more lenient than AWS. The check, `--enforce` and
+// docs/aws-differences.md are made from this table.
+import type { RuleBreach } from '../../core/call.js';
+import type { Rule } from '../cloudhsm/rule.js';
+
+/** Rules are enforced by kind. For example, `--check-principals` enforces `principal`. */
+export const AWS_RULE_KINDS = ['principal', 'permission', 'partition', 'request'] as const;
+export type AwsRuleKind = (typeof AWS_RULE_KINDS)[number];
+
+export interface AwsRule extends Pick<Rule, 'title' | 'reason' | 'advice' | 'source'> {
+  readonly kind: AwsRuleKind;
+  /** the check only mentions such a rule, and it is never counted or enforced */
+  readonly outcome?: 'uncertain';
+  /** the code of AWS's error, or the codes if they differ between services */
+  readonly error?: string;
+}
+
+const issue = (repository: string, number: number): string =>
+  `[${repository}#${number}](https://github.com/${repository}/issues/${number})`;
+
+const MISSING = {
+  kind: 'principal',
+  reason: 'AWS accepts only users and roles that exist',
+  advice: 'Create the user or role first, or declare it in a seed.',
+} as const;
+const PERMISSION = { kind: 'permission', error: 'AccessDeniedException' } as const;
+const PARTITION = {
+  kind: 'partition',
+  reason: 'an ARN is valid only in its own partition',
+  advice: "Take the partition from the caller's ARN, or from aws_partition in Terraform.",
+} as const;
+
+const CERTAIN_RULES = {
+  'key-policy-principal': {
+    ...MISSING,
+    title: 'a key policy that names a missing user or role',
+    error: 'MalformedPolicyDocumentException',
+    source: issue('lightspin-tech/eks-creation-engine', 4),
+  },
+  'grant-principal': {
+    ...MISSING,
+    title: 'a grant that names a missing user or role',
+    error: 'InvalidArnException',
+    source: `${issue('hashicorp/terraform-provider-aws', 3038)}; inferred for retiring principals`,
+  },
+  'trust-policy-principal': {
+    ...MISSING,
+    title: 'a trust policy that names a missing user or role',
+    error: 'MalformedPolicyDocument',
+    source: issue('opstrace/opstrace', 88),
+  },
+  'bucket-policy-principal': {
+    ...MISSING,
+    title: 'a bucket policy that names a missing user or role',
+    error: 'MalformedPolicy',
+    source: issue('serverless/serverless', 10_361),
+  },
+  'recreated-principal': {
+    kind: 'principal',
+    title: "a recreated user or role that relies on its predecessor's access",
+    error: 'AccessDeniedException or AccessDenied',
+    reason: 'AWS binds policies and grants to a unique id, which a recreated principal has lost',
+    advice: 'Save the policy or create the grant again after you recreate the user or role.',
+    source: issue('Nike-Inc/cerberus', 25),
+  },
+  'deleted-principal': {
+    kind: 'principal',
+    title: 'a key policy that still names a deleted user or role',
+    error: 'MalformedPolicyDocumentException',
+    reason: 'AWS refuses to save a policy with the ARN or the unique id of a deleted principal',
+    advice: 'Remove the user or role from the policy.',
+    source: "AWS's knowledge center, kms-policy-error-invalid-principals",
+  },
+  'principal-partition': {
+    ...PARTITION,
+    kind: 'principal',
+    title: 'a principal in another partition',
+    error: 'the error for a missing principal',
+    source: issue('aws-ia/terraform-aws-eks-blueprints', 299),
+  },
+  'resource-partition': {
+    ...PARTITION,
+    title: 'a policy with a resource in another partition',
+    error: 'MalformedPolicyDocument or MalformedPolicy',
+    source: `${issue('terraform-aws-modules/terraform-aws-atlantis', 83)}; inferred for S3`,
+  },
+  'parameter-partition': {
+    ...PARTITION,
+    title: 'a parameter that begins with arn:aws: in GovCloud or China',
+    error: 'the error for a missing resource',
+    source: 'inferred',
+  },
+  'multi-region-permission': {
+    ...PERMISSION,
+    title: 'creating a multi-Region key without iam:CreateServiceLinkedRole',
+    reason: 'KMS requires this permission even if its service-linked role exists',
+    advice: "Add iam:CreateServiceLinkedRole to the caller's policy.",
+    source: 'KMS guide, "Controlling access to multi-Region keys"',
+  },
+  'key-store-permission': {
+    ...PERMISSION,
+    title: 'creating a CloudHSM key store with only KMS permissions',
+    reason: 'KMS looks up the cluster as the caller, who must also create its service-linked role',
+    advice: "Add cloudhsm:DescribeClusters and iam:CreateServiceLinkedRole to the caller's policy.",
+    source: 'KMS guide, "Control access to your AWS CloudHSM key store"',
+  },
+  'cluster-permission': {
+    ...PERMISSION,
+    title: 'creating the first cluster without iam:CreateServiceLinkedRole',
+    reason: 'CloudHSM creates its service-linked role as the caller',
+    advice: "Add iam:CreateServiceLinkedRole to the caller's policy, or create the role first.",
+    source: 'CloudHSM guide, "Resolving AWS CloudHSM cluster creation failures"',
+  },
+} satisfies Record<string, AwsRule>;
+
+const outcome = 'uncertain';
+
+const UNCERTAIN_RULES = {
+  'other-account': {
+    kind: 'principal',
+    outcome,
+    title: 'a principal in an account that has no users or roles in Keyspan',
+    reason: 'AWS refuses it unless it exists, which Keyspan cannot know',
+    advice: "Make sure that it exists on AWS, and that its account has enabled the key's region.",
+    source: issue('aws/aws-cdk', 26_482),
+  },
+  'service-principal': {
+    kind: 'principal',
+    outcome,
+    title: 'a service principal that Keyspan does not know',
+    reason: 'AWS refuses unknown services, but publishes no list of the valid ones',
+    advice: "Compare its spelling with the service's guide.",
+    source: issue('aws-samples/aws-cdk-examples', 801),
+  },
+  'ec2-permission': {
+    kind: 'permission',
+    outcome,
+    title: 'creating a cluster or an HSM without EC2 permissions',
+    reason: 'CloudHSM creates security groups and network interfaces as the caller',
+    advice: "Add the EC2 actions to the caller's policy.",
+    source: "inferred from AWS's Service Authorization Reference",
+  },
+  'via-service-suffix': {
+    kind: 'partition',
+    outcome,
+    title: 'a kms:ViaService that ends in .amazonaws.com.cn',
+    reason: 'the value ends in .amazonaws.com in every partition, so this never matches',
+    advice: 'End the value with .amazonaws.com.',
+    source: 'KMS guide, "AWS KMS condition keys"',
+  },
+  'condition-partition': {
+    ...PARTITION,
+    outcome,
+    title: 'a condition with an ARN in another partition',
+    reason: 'AWS saves the policy, but none of its own ARNs matches the value',
+    source: 'inferred',
+  },
+  'replica-region': {
+    kind: 'request',
+    outcome,
+    title: 'a replica in a region that is unknown, needs an opt-in, or is in another partition',
+    reason: 'AWS replicates keys only to the enabled regions of the same partition',
+    advice: 'Make sure that your account has this region and has enabled it.',
+    source: 'KMS API reference, ReplicateKey',
+  },
+  'unknown-region': {
+    kind: 'request',
+    outcome,
+    title: 'a request to a region that Keyspan does not know',
+    reason: 'a client finds no endpoint for a region that does not exist',
+    advice: "Check the region's spelling.",
+    source: "inferred from botocore's list of regions",
+  },
+  'kmsuser-password': {
+    kind: 'request',
+    outcome,
+    title: 'a kmsuser password with punctuation',
+    reason: "AWS's guide allows only letters and digits, although its API checks only the length",
+    advice: 'Use only letters and digits.',
+    source: 'KMS guide, "Create an AWS CloudHSM key store"',
+  },
+  'logged-in-user': {
+    kind: 'request',
+    outcome,
+    title: 'deleting an HSM user who is logged in',
+    reason: "AWS's guide says that such a user cannot be deleted, but names no error",
+    advice: 'Log the user out first.',
+    source: 'CloudHSM guide, "user delete"',
+  },
+} satisfies Record<string, AwsRule>;
+
+const TABLE = { ...CERTAIN_RULES, ...UNCERTAIN_RULES };
+
+/** Reports and audit records contain these ids, so they must not change. */
+export type AwsRuleId = keyof typeof TABLE;
+export const AWS_RULES: Readonly<Record<AwsRuleId, AwsRule>> = TABLE;
+
+export interface AwsBreach extends RuleBreach {
+  readonly rule: AwsRuleId;
+}
