@@ -286,7 +286,7 @@ describe.each([
   ['drill', 'could not be reached'],
 ] as const)('a %s that has missed a program fails', (command, message) => {
   const LIST = `pkcs11-tool --module ${LIBRARY} --list-slots`;
-  const STATUS = `${process.execPath} ${packageFile('dist/cli/keyspan.cjs')} status`;
+  const STATUS = `${process.execPath} ${packageFile('dist/cli/keyspan.cjs')} status --json`;
 
   test.each([
     [
@@ -295,12 +295,8 @@ describe.each([
     ],
     [
       'the daemon was out of descriptors',
-      // the pause makes sure that the program has ended before the daemon turns it away
-      `pid=$(${STATUS} --json | jq .pid); sleep 1
-      free=0; while [ -e /proc/$pid/fd/$free ]; do free=$((free + 1)); done
-      prlimit --pid $pid --nofile=$free:; kill -STOP $pid
-      KEYSPAN_TIMEOUT_FACTOR=0.01 ${LIST}
-      kill -CONT $pid; ${STATUS}; prlimit --pid $pid --nofile=1024:`,
+      `node ${packageFile('test/support/pkcs11/without-descriptors.mjs')} $(${STATUS} | jq .pid) ` +
+        LIST,
     ],
   ])('if %s', async (_, script) => {
     using own = new RunDirectory(command);
