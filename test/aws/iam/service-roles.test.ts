@@ -82,7 +82,11 @@ describe('a service-linked role', () => {
   });
 
   test.each([
-    ['CreateServiceLinkedRole', { AWSServiceName: 'sqs.amazonaws.com' }, /Cannot find Service Link/],
+    [
+      'CreateServiceLinkedRole',
+      { AWSServiceName: 'sqs.amazonaws.com' },
+      /Cannot find Service Link/,
+    ],
     ['CreateServiceLinkedRole', { ...service, CustomSuffix: 'a' }, /^InvalidInput: Custom suffix/],
     ['DeleteServiceLinkedRole', { RoleName: 'app' }, /^InvalidInput: .* not a service-linked/],
     ['AttachRolePolicy', { RoleName: 'app', PolicyArn }, /^PolicyNotAttachable/],

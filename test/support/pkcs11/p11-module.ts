@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import {
   ARTIFACTS,
   MODULE_FOLDER,
+  WATCH_FOLDER,
   type Artifact,
 } from '../../../src/installation/native/artifacts.js';
 import { buildArtifact } from '../../../src/installation/native/build.js';
@@ -118,7 +119,7 @@ function buildWith(artifact: Artifact, added: readonly string[]): Promise<string
 
 /** When a source of the module or of its tests was last changed, in milliseconds. */
 function lastChange(): number {
-  const sources = [MODULE_SOURCES, SOURCES].flatMap((folder) =>
+  const sources = [MODULE_SOURCES, packageFile(WATCH_FOLDER), SOURCES].flatMap((folder) =>
     readdirSync(folder)
       .filter((name) => /\.[ch]$/.test(name))
       .map((name) => statSync(join(folder, name)).mtimeMs),
