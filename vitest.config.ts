@@ -2,6 +2,7 @@ import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
 import { findAwsCli } from './test/support/aws/aws-cli.js';
+import { findRun, linkDeclaredPrograms } from './test/support/runner/declared-programs.js';
 import { listFollowerTests, FOLLOWER_SAMPLE } from './test/support/runner/follower-tests.js';
 import { ImportGraph } from './test/support/runner/import-graph.js';
 import { LongFirst } from './test/support/runner/long-first.js';
@@ -50,8 +51,7 @@ function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
 }
 
 function isWanted({ path }: SourceFile): boolean {
-  const run = path.endsWith('.slow.test.ts') ? 'slow' : 'quick';
-  return path.endsWith('.test.ts') && (!RUN || RUN === 'all' || RUN === run);
+  return path.endsWith('.test.ts') && (!RUN || RUN === 'all' || RUN === findRun(path));
 }
 
 /** The paths of the wanted tests, by their kind. */
@@ -68,12 +68,17 @@ function groupTests(): Readonly<Record<Kind, readonly string[]>> {
 
 function survey() {
   const aws = findAwsCli();
-  return { groups: groupTests(), aws, tags: listNeeds(aws) };
+  const paths = {
+    TESTS_QUICK_PATH: linkDeclaredPrograms('quick', aws),
+    TESTS_SLOW_PATH: linkDeclaredPrograms('slow', aws),
+    TESTS_MACHINE_PATH: process.env['PATH'] ?? '',
+  };
+  return { groups: groupTests(), aws, paths, tags: listNeeds(aws) };
 }
 
 // vitest reads this file once more for each project
 const shared = globalThis as { keyspanTests?: ReturnType<typeof survey> };
-const { groups, aws, tags } = (shared.keyspanTests ??= survey());
+const { groups, aws, paths, tags } = (shared.keyspanTests ??= survey());
 
 const root = `${import.meta.dirname}/`;
 
@@ -111,9 +116,11 @@ export default defineConfig({
       'test/support/runner/byte-equality.ts',
       'test/support/runner/coverage.ts',
       'test/support/runner/in-memory.ts',
+      'test/support/runner/own-path.ts',
       'test/support/runner/seed.ts',
     ],
     env: {
+      ...paths,
       // for HSM processes; tests in which the time of a hash matters set the default again
       KEYSPAN_PASSWORD_COST: '4',
       TESTS_AWS_CLI: aws ?? '',

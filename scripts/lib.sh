@@ -82,6 +82,9 @@ package_of() {
     dnf:ip) printf iproute ;;
     *:ip) printf iproute2 ;;
     *:nft) printf nftables ;;
+    dnf:ps) printf procps-ng ;;
+    *:ps) printf procps ;;
+    dnf:faketime | apk:faketime | brew:faketime) printf libfaketime ;;
     *:mvn) printf maven ;;
     *:bwrap) printf bubblewrap ;;
     apk:boto3) printf py3-boto3 ;;
@@ -104,6 +107,15 @@ have_softhsm() {
 have_chrome() {
   have google-chrome || have google-chrome-stable || have chromium ||
     chromium-browser --version >/dev/null 2>&1
+}
+
+# Version 1 of the AWS CLI does not count, and may come first on the PATH.
+have_aws() {
+  local path
+  while read -r path; do
+    [[ $("$path" --version 2>/dev/null </dev/null) != aws-cli/2.* ]] || return 0
+  done < <(type -aP aws)
+  return 1
 }
 
 # Tests always use the system's Python, even if another one comes first on the PATH.
@@ -131,12 +143,26 @@ missing_tools() {
         have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool"
         ;;
       jdk) have_jdk || printf '%s ' "$tool" ;;
+      aws) have_aws || printf '%s ' "$tool" ;;
       chromium) have_chrome || printf '%s ' "$tool" ;;
       boto3 | pytest | cryptography) have_python "$tool" || printf '%s ' "$tool" ;;
       g++) have g++ || have c++ || printf '%s ' "$tool" ;;
       *) have "$tool" || printf '%s ' "$tool" ;;
     esac
   done
+}
+
+# list_test_tools RUN: prints the tools that the quick run, the slow run or all need on this system.
+list_test_tools() {
+  local kind tool
+  while read -r kind tool _; do
+    [[ $kind == quick || ($kind == slow && $1 != quick) ]] || continue
+    case $tool in
+      musl-gcc) [[ $OSTYPE == linux-gnu* ]] || continue ;;
+      bwrap | ip | nft | haproxy | apache2 | valgrind) [[ $OSTYPE == linux* ]] || continue ;;
+    esac
+    printf '%s\n' "$tool"
+  done <scripts/test-tools.txt
 }
 
 # install_tools TOOL...: installs the missing tools. If it lacks the privileges, it prints the

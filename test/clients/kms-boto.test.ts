@@ -47,7 +47,11 @@ afterAll(async () => {
 });
 
 test('boto3 works with keys, contexts, grants, pages and errors', async () => {
-  const env = { ...(await awsEnvironment(daemon)), PATH: '/usr/bin:/bin', HOME: daemon.home.root };
+  const env = {
+    ...(await awsEnvironment(daemon)),
+    PATH: process.env['PATH'],
+    HOME: daemon.home.root,
+  };
   // use Debian's Python, because another `python3` on the PATH would not have boto3
   const args = [
     packageFile('test/support/aws/boto-walk.py'),

@@ -100,7 +100,7 @@ async function createWorkspace(account: string): Promise<Workspace> {
   writeFileSync(seed, JSON.stringify(buildSeed(account)));
   await daemon.up({ hsms: 1, port: 0, account, region: 'us-west-2', seed });
   const told = await awsEnvironment(daemon);
-  const PATH = `${await awsCli()}:/usr/bin:/bin`;
+  const PATH = `${await awsCli()}:${process.env['PATH']}`;
   const env = { ...told, PATH, HOME: folder, LC_ALL: 'C.UTF-8' };
   const bash = (script: string, cwd = folder): Promise<Outcome> =>
     new Promise((resolve) => {

@@ -51,8 +51,7 @@ test('the documented ceremony results in an active cluster', async () => {
   const { code, screen } = await atTerminal('dist/cli/keyspan.cjs', words, {
     home: home.root,
     steps: STEPS,
-    // another python earlier on the PATH may be a wrapper that puts its own `aws` first
-    env: { PATH: `${await awsCli()}:/usr/bin:${process.env['PATH']}` },
+    env: { PATH: `${await awsCli()}:${process.env['PATH']}` },
   });
   const text = screen.replaceAll('\r\n', '\n');
   expect([code, text]).toEqual([0, expect.any(String)]);
@@ -86,7 +85,7 @@ test('without a terminal, the ceremony asks nothing', async () => {
   const words = ['ceremony', 'rehearse', '--folder', temporaryDirectory()];
   const { code, stdout, stderr } = await keyspan(words, {
     home: daemon.home.root,
-    env: { PATH: `${await awsCli()}:/usr/bin:${process.env['PATH']}` },
+    env: { PATH: `${await awsCli()}:${process.env['PATH']}` },
   });
   expect([code, stderr]).toEqual([0, expect.stringContaining('There is no terminal')]);
   expect(stdout.toString()).toMatch(/^# Cluster .* is ACTIVE$/m);

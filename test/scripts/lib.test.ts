@@ -35,6 +35,8 @@ function install(offered: readonly string[], programs: Record<string, string> = 
   return { installed, skipped: String(stderr).match(/\w+(?= cannot be installed here)/g) ?? [] };
 }
 
+const AWS_2 = 'echo aws-cli/2.31.0';
+
 describe('the AWS CLI and the browser', () => {
   test("are installed from Debian's packages", () => {
     const packages = ['awscli', 'chromium'];
@@ -46,12 +48,16 @@ describe('the AWS CLI and the browser', () => {
   });
 
   test("are taken from the PATH, as on GitHub's runners", () => {
-    const programs = { aws: '', 'google-chrome': '' };
+    const programs = { aws: AWS_2, 'google-chrome': '' };
     expect(install([], programs)).toEqual({ installed: [], skipped: [] });
   });
 
+  test('do not count version 1 of the AWS CLI', () => {
+    expect(install(['awscli'], { aws: 'echo aws-cli/1.42.0' }).installed).toEqual(['awscli']);
+  });
+
   test("do not count Ubuntu's stub for a snap as a browser", () => {
-    expect(install([], { aws: '', 'chromium-browser': 'exit 1' }).skipped).toEqual(['chromium']);
+    expect(install([], { aws: AWS_2, 'chromium-browser': 'exit 1' }).skipped).toEqual(['chromium']);
   });
 
   test('do not stop the tests if installing them fails', () => {

@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
-import { listOnPath } from '../../../scripts/programs.mjs';
+import { delimiter, join } from 'node:path';
 import { condaPackages } from './installed-programs.js';
 
 /** AWS's SDK needs Go 1.25, which is newer than Debian 12's and Ubuntu 24.04's. */
@@ -11,6 +10,9 @@ function isNewEnough(program: string): boolean {
   return Number(/ go1\.(\d+)/.exec(stdout)?.[1]) >= MINOR_MIN;
 }
 
-/** The path of a `go` that can build AWS's SDK: one on the PATH, or else conda-forge's. */
+/** The path of a `go` that can build AWS's SDK: the machine's own, or else conda-forge's. */
 export const goProgram = (): string =>
-  listOnPath('go').find(isNewEnough) ?? join(condaPackages('go-nocgo'), 'bin', 'go');
+  (process.env['TESTS_MACHINE_PATH'] ?? '')
+    .split(delimiter)
+    .map((folder) => join(folder, 'go'))
+    .find(isNewEnough) ?? join(condaPackages('go-nocgo'), 'bin', 'go');
