@@ -1,0 +1,19 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { condaPackages, INSTALL_TIMEOUT_MS, installOnce } from './installed-programs.js';
+
+/** Raise these before each release. `pip index versions NAME` prints the newest version. */
+const PACKAGES = ['botocore==1.45.8', 'cryptography==51.0.1'];
+
+/**
+ * The path of a Python with current clients from PyPI, for slow tests. A distribution's packages
+ * are years older: they lack AWS's new values, and accept keys that current parsers refuse.
+ */
+export function currentPython(): string {
+  const prefix = installOnce(PACKAGES.join('+').replaceAll('==', '-'), (folder) => {
+    execFileSync(join(condaPackages('python=3.12'), 'bin/python'), ['-m', 'venv', folder]);
+    const install = ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...PACKAGES];
+    execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
+  });
+  return join(prefix, 'bin/python');
+}
