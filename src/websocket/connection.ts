@@ -237,11 +237,12 @@ export class Connection {
         return performFault(faults, principal, { action, params }, applicationFaults);
       }
     }
-    const { applicationFaults: faults } = this.#options;
+    const { applicationFaults: faults, socket } = this.#options;
     if (!faults?.isArmed) return this.#performKms(request, call);
     // an injected delay does not count toward the request's deadline
     const leftMs = remainingMs(call.deadline);
-    return faults.perform({ name: `kms:${action}`, requestId: call.requestId }, () =>
+    const arrived = { name: `kms:${action}`, requestId: call.requestId, socket, isShared: true };
+    return faults.perform(arrived, () =>
       this.#performKms(request, Object.assign(call, { deadline: deadlineIn(leftMs) })),
     );
   }

@@ -41,6 +41,8 @@ export function takeDrillOptions<T extends DrillOptions>(
     if (value === undefined || drill) continue;
     throw new KeyspanError('KeyspanUsage', `--drill-${name} needs --drill.`);
   }
+  if (drillExtras?.duration !== undefined && drill === true && !drillExtras.severe)
+    throw new KeyspanError('KeyspanUsage', '--duration needs --severe.');
   clearReports([drillReport, drillJunit], drillExtras?.baseline);
   return [{ drill, drillReport, drillJunit, drillTimeout, drillExtras }, rest];
 }

@@ -29,9 +29,12 @@ export function withInstallationOptions(command: Command): Command {
   return command;
 }
 
-/** For `check` and `drill`, which watch SoftHSM2 by default. */
-export function withWatchingOptions(command: Command): Command {
-  const own = command.options.map((option) => option.name());
+/**
+ * For `check` and `drill`, which watch SoftHSM2 by default.
+ * @param rare the command's own options that only `--help --all` shows
+ */
+export function withWatchingOptions(command: Command, rare: readonly string[] = []): Command {
+  const own = command.options.map((option) => option.name()).filter((name) => !rare.includes(name));
   withInstallationOptions(command);
   shortenHelp(command, `${own.join(' ')} no-softhsm ${COMMON}`);
   // after --softhsm, so that neither is the default

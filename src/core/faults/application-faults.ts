@@ -26,6 +26,8 @@ export const isPkcs11Call = (name: string): boolean => name.startsWith('C_');
 export interface ClientSocket {
   readonly localPort?: number | undefined;
   readonly remotePort?: number | undefined;
+  /** false once the client has closed it */
+  readonly readable?: boolean;
 }
 
 /** A call that has arrived at an endpoint. */
@@ -37,8 +39,14 @@ export interface ApplicationCall {
   readonly session?: string | undefined;
   /** the process id of its program or, if that is unknown, a name for its connection */
   readonly program?: number | string | undefined;
+  /** the name by which its program was started, without the folder */
+  readonly programName?: string | undefined;
+  /** identifies its program's use of the library, from C_Initialize to C_Finalize */
+  readonly instance?: number | string | undefined;
   /** the connection of an AWS request, by which its program can be found */
   readonly socket?: ClientSocket | undefined;
+  /** whether that connection carries other requests at the same time */
+  readonly isShared?: boolean;
   /** whether it only asks for the length of its output */
   readonly isLengthQuery?: boolean;
   /** whether the JCE provider has made it */

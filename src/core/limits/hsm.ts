@@ -106,6 +106,10 @@ export const HSM_LIMITS = {
   faults_max: 256,
   /** in a drill: how long an HSM hangs, and how long all HSMs or a key store are away */
   drill_outage_ms: 2_000,
+  /** longer than the retries of AWS's SDKs take */
+  drill_kms_outage_ms: 30_000,
+  /** how long a program may wait for KMS's answer: twice as long as boto3 does */
+  drill_kms_wait_ms: 120_000,
   /** how long a new key or grant stays invisible after its first use */
   drill_hidden_ms: 1_000,
   /** one fewer than the attempts that AWS's SDKs make by default */

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import { readReport } from '../../reports/report-file.js';
+import type { DrillExtras } from './drill-options.js';
 import type { DrillRow } from './rows.js';
 
 const name = text({ max: 128 });
@@ -9,6 +10,7 @@ const reportRow = open({
   result: name,
   required: optional(flag),
   injected: optional(open({ call: name })),
+  recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
 });
 const reportFile = open({
@@ -21,17 +23,21 @@ const reportFile = open({
  * @returns a test of whether the same failure at the same call had failed in it in the same way
  * @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read
  */
-export function readDrillBaseline(path: string | undefined): (row: DrillRow) => boolean {
+export function readDrillBaseline(
+  path: string | undefined,
+  { mustRecover }: DrillExtras = {},
+): (row: DrillRow) => boolean {
   const rows = path === undefined ? [] : readReport(path, reportFile, 'drill').rows;
   const failed = rows.filter(
     ({ result, required }) => /^(?:failed|hung)$/.test(result) || required,
   );
-  return ({ failure, injected, result, run }) =>
+  return ({ failure, injected, result, run, recovery }) =>
     failed.some(
       (one) =>
         one.failure === failure &&
         one.injected?.call === injected?.call &&
         one.result === result &&
-        one.run?.code === run?.code,
+        one.run?.code === run?.code &&
+        !(mustRecover && one.recovery?.recovered && recovery?.recovered === false),
     );
 }

@@ -18,6 +18,8 @@ export interface CommandRun extends ExitStatus {
   /** whether it was stopped at its time limit */
   readonly isHung: boolean;
   readonly ms: number;
+  /** in milliseconds since 1970 */
+  readonly endedAtMs: number;
   /** the end of its standard output and standard error */
   readonly output: string;
   /** more of both, with the time at which each part arrived */
@@ -60,11 +62,12 @@ export async function runCommand(
   try {
     const ended = await waitForExit(child);
     const ms = Math.round(monotonic() - beganMs);
+    const endedAtMs = Date.now();
     clearTimeout(timer);
     kill();
     await pause(LAST_OUTPUT_MS, closed.signal);
     signal.throwIfAborted();
-    return { ...ended, isHung, ms, output: log.end, log };
+    return { ...ended, isHung, ms, endedAtMs, output: log.end, log };
   } finally {
     clearTimeout(timer);
     signal.removeEventListener('abort', kill);

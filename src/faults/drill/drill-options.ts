@@ -19,6 +19,14 @@ export interface DrillExtras {
   readonly call?: string | undefined;
   /** fails a row whose command exited with 0 without completing the operation */
   readonly strict?: boolean | undefined;
+  /** fails a row whose program never recovered, even if the command exited with 0 */
+  readonly mustRecover?: boolean | undefined;
+  /** adds the failures that last */
+  readonly severe?: boolean | undefined;
+  /** how many seconds `kms-hangs` and `kms-away` last */
+  readonly duration?: number | undefined;
+  /** the only programs whose calls count and can fail */
+  readonly program?: readonly string[] | undefined;
   /** an earlier report, whose failed rows are accepted */
   readonly baseline?: string | undefined;
 }

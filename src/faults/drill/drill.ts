@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/system/home.js';
 import { printable } from '../../core/text/printable-text.js';
 import { FAILURE_NAMES, type PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { describeSilent } from '../../protocol/keyspan/program-filter.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, print } from '../../terminal/output.js';
@@ -21,6 +22,8 @@ import {
   isNewFailure,
   judgeRun,
   nameCall,
+  needsAttention,
+  showsNothing,
   summarizeRun,
   type DrillReport,
   type DrillRow,
@@ -39,6 +42,8 @@ interface Drill extends DrillOptions {
   /** stops the drill, which then throws the signal's reason */
   readonly signal: AbortSignal;
 }
+
+const SEVERE = FAILURE_NAMES.filter((name) => FAILURES[name].isSevere);
 
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
   - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
@@ -61,26 +66,32 @@ export async function runDrill(drill: Drill): Promise<ExitStatus> {
 
 async function collectReport(drill: Drill): Promise<DrillReport> {
   const { command, drillTimeout, drillExtras: extras = {} } = drill;
-  const isAccepted = readDrillBaseline(extras.baseline);
-  await using stage = new Stage(drill.open, drill.signal);
+  const isAccepted = readDrillBaseline(extras.baseline, extras);
+  await using stage = new Stage(drill.open, drill.signal, extras.program);
   const givenMs = drillTimeout && drillTimeout * 1_000;
   showProgress('the normal run');
   const normal = await stage.run(undefined, givenMs);
   if ((normal.code !== 0 || normal.loss) && stage.venue)
     await drill.keepLogs(stage.venue.home, 'normal');
   const summary = { ...summarizeRun(normal), calls: normal.calls };
-  const base = { version: 1, command, passed: false, normal: summary } as const;
+  const base = {
+    version: 1,
+    command,
+    passed: false,
+    normal: summary,
+    selection: normal.selection,
+  } as const;
   const chosen = drill.drill === true ? undefined : drill.drill;
-  const names = chosen ?? FAILURE_NAMES;
+  const skipped = chosen || extras.severe ? [] : SEVERE;
+  const names = chosen ?? FAILURE_NAMES.filter((name) => !skipped.includes(name));
   const plans = names.map((name) => ({ name, runs: planFailure(name, normal, extras) }));
   const planned = plans.flatMap(({ runs }) => runs);
   const obstacle = findObstacle(normal, planned, { wanted: extras.call, venue: stage.venue });
   if (obstacle) return { ...base, stopped: obstacle, rows: [], notApplicable: [], notHit: [] };
 
-  const limitMs = givenMs ?? LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
   const rows: DrillRow[] = [];
   const add = (given: DrillRow): void => {
-    const isMissed = extras.strict && given.result === 'not reached' && !hasFailed(given);
+    const isMissed = extras.strict && showsNothing(given) && !hasFailed(given);
     const row: DrillRow = isMissed ? { ...given, required: true } : given;
     rows.push(hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row);
   };
@@ -91,7 +102,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
       for (const failure of runs) {
         const position = `${planned.indexOf(failure) + 1} of ${planned.length}`;
         showProgress(`${position}, ${FAILURES[name].description}`);
-        const run = await stage.run(failure, limitMs);
+        const run = await stage.run(failure, givenMs ?? chooseLimit(failure, normal));
         const home = stage.venue?.home;
         if (run.loss && home) await drill.keepLogs(home, name);
         if (run.loss) return explainLoss(run.loss);
@@ -104,13 +115,20 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     drill.signal.aborted ? undefined : explainLoss(explainLostDaemon(error)),
   );
   const interrupted = drill.signal.aborted || undefined;
-  const hasStruck = rows.some(({ injected }) => injected);
+  const hasStruck = rows.some((row) => !showsNothing(row));
   const passed = hasStruck && !interrupted && !stopped && !rows.some(isNewFailure);
   const notApplicable = plans.flatMap(({ name, runs }) => (chosen || runs.length > 0 ? [] : name));
   const possible = names.flatMap((name) => planFailure(name, normal, { eachCall: true }));
   const missed = possible.filter(({ call }) => !planned.some((one) => one.call === call));
   const notHit = [...new Set(missed.map(({ call }) => nameOwnCall(call, normal)))];
-  return { ...base, passed, stopped, interrupted, rows, notApplicable, notHit };
+  const leftOut = skipped.filter((name) => planFailure(name, normal, extras).length > 0);
+  return { ...base, passed, stopped, interrupted, rows, notApplicable, leftOut, notHit };
+}
+
+function chooseLimit({ name, ms = 0 }: PlannedFailure, normal: ObservedRun): number {
+  const usual = LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
+  // a program that doubles its pauses may sleep for as long again as the outage has lasted
+  return FAILURES[name].isSevere ? usual + 2 * ms : usual;
 }
 
 const nameOwnCall = (call: string, { jceCalls }: ObservedRun): string =>
@@ -135,11 +153,11 @@ async function finishRow(
 ): Promise<DrillRow> {
   const { run, normal, home, hasOthers } = finished;
   const { name } = failure;
-  const { strict: isStrict, eachCall, call: wanted } = drill.drillExtras ?? {};
+  const { strict, mustRecover, eachCall, call: wanted } = drill.drillExtras ?? {};
   const call = eachCall || wanted ? nameOwnCall(failure.call, normal) : undefined;
   const repeat = formatRepeat(drill, { name, call });
-  const row = judgeRun(failure, { run, normal, repeat, isStrict });
-  if (!row.run || !(hasFailed(row) || row.unfinished)) return row;
+  const row = judgeRun(failure, { run, normal, repeat, strict, mustRecover });
+  if (!row.run || !needsAttention(row)) return row;
   const label = call && hasOthers ? `${name}-${call.replaceAll(/\W/g, '-')}` : name;
   const folder = home && hasFailed(row) ? await drill.keepLogs(home, label) : undefined;
   const { log, firedAtMs, fired } = run;
@@ -161,6 +179,8 @@ function findObstacle(
     return `The command fails without any injected failure (${how}), so the drill stops.`;
   }
   const calls = Object.keys(normal.calls);
+  const silent = describeSilent(normal.selection);
+  if (silent && (calls.length > 0 || normal.selection?.ignored.length)) return silent;
   if (calls.length === 0 && venue) return `${NO_CALLS}\n${listCausesOfSilence(venue)}`;
   if (planned.length > 0) return undefined;
   const known = calls.map((call) => (normal.jceCalls.includes(call) ? nameForJava(call) : call));

@@ -13,6 +13,10 @@ interface Failure {
   readonly advice: string;
   /** the same for the JCE provider, where `advice` is in the terms of PKCS #11 */
   readonly jceAdvice?: string;
+  /** set if only `--severe` or `--only` selects it */
+  readonly isSevere?: true;
+  /** how long it lasts, if that is a fixed time */
+  readonly ms?: number;
   /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
   readonly findSites: (normal: RunObservation) => readonly (readonly Site[])[];
 }
@@ -76,6 +80,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'hsms-away': {
     description: `all HSMs are away for ${OUTAGE}`,
+    ms: LIMITS.drill_outage_ms,
     advice:
       'Keep trying for several seconds, with growing pauses: open a new session, log in, find ' +
       'the key again, and repeat the operation.',
@@ -127,6 +132,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'key-store-unavailable': {
     description: `a key store is away for ${OUTAGE}`,
+    ms: LIMITS.drill_outage_ms,
     advice:
       'The SDKs do not retry KMSInvalidStateException. For a key in a custom key store, retry ' +
       'it for several seconds, with growing pauses.',
@@ -139,13 +145,41 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'its token in GrantTokens.',
     findSites: ({ newResourceUse }) => atFirst(newResourceUse),
   },
+  'kms-hangs': {
+    description: 'KMS never answers a request',
+    isSevere: true,
+    ms: LIMITS.drill_kms_wait_ms,
+    advice:
+      'Give every request a time limit, and repeat one that reaches it. ' +
+      "Go's SDK has no limit unless you pass a context with a deadline.",
+    findSites: atKms,
+  },
+  'kms-away': {
+    description: 'KMS is away for a long time',
+    isSevere: true,
+    ms: LIMITS.drill_kms_outage_ms,
+    advice:
+      "When the SDK's retries are used up, fail only the current request. Keep running, do not " +
+      'cache the error, and call KMS again for the next request.',
+    findSites: atKms,
+  },
+  'library-stuck': {
+    description: 'the library is stuck',
+    isSevere: true,
+    advice:
+      'If a new session fails too, call C_Finalize and C_Initialize. Then open a session, ' +
+      'log in, find the key again, and repeat the operation.',
+    // the JCE provider is CloudHSM's, which does not fail in this way
+    findSites: (normal) =>
+      atPkcs11(normal).map((sites) => sites.filter(({ call }) => !normal.jceCalls.includes(call))),
+  },
 };
 
 /** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
 export function planFailure(
   name: FailureName,
   normal: RunObservation,
-  { eachCall, call: wanted }: DrillExtras,
+  { eachCall, call: wanted, duration }: DrillExtras,
 ): PlannedFailure[] {
   const isWanted = ({ call }: Site): boolean =>
     [call, call.replace(/^kms:/, ''), nameForJava(call)].includes(wanted);
@@ -153,8 +187,9 @@ export function planFailure(
     if (wanted !== undefined) return sites.filter(isWanted);
     return eachCall ? sites : sites.slice(0, 1);
   };
-  return FAILURES[name]
-    .findSites(normal)
+  const { findSites, isSevere, ms: usual } = FAILURES[name];
+  const ms = isSevere && usual && duration ? duration * 1_000 : usual;
+  return findSites(normal)
     .flatMap(select)
-    .map((site) => ({ name, ...site }));
+    .map((site) => ({ name, ...site, ms }));
 }

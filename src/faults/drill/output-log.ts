@@ -1,3 +1,4 @@
+import { stripVTControlCharacters } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
 
 /** A stack trace of Java or Node.js with more than three frames. The group has the first two. */
@@ -9,7 +10,8 @@ const CONTEXT_LINES = 3;
 const LINE_MAX_CHARS = 300;
 
 function splitLines(output: string): string[] {
-  const shortened = `${output}\n`.replace(LONG_TRACE, '$1\t...\n').replaceAll('\t', '  ').trimEnd();
+  const plain = stripVTControlCharacters(output);
+  const shortened = `${plain}\n`.replace(LONG_TRACE, '$1\t...\n').replaceAll('\t', '  ').trimEnd();
   return shortened === '' ? [] : shortened.split(/\r?\n/);
 }
 

@@ -1,13 +1,22 @@
 import { printable, printableLines } from '../../core/text/printable-text.js';
 import type { LaterCalls } from '../../protocol/keyspan/drill.js';
+import { describeIgnored } from '../../protocol/keyspan/program-filter.js';
 import { table } from '../../terminal/output.js';
 import { nameForJava } from '../../reports/java-names.js';
 import { formatJunitSuite, type TestCase } from '../../reports/junit.js';
 import { listLastLines } from './output-log.js';
-import { hasFailed, isNewFailure, nameCall, type DrillReport, type DrillRow } from './rows.js';
+import {
+  isNewFailure,
+  nameCall,
+  needsAttention,
+  showsNothing,
+  type DrillReport,
+  type DrillRow,
+} from './rows.js';
 
 const LATER_CALLS_SHOWN = 6;
 const NONE_STRUCK = 'No failure struck, so the drill has shown nothing.';
+const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
 const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
 
 const formatCall = ({ injected, java }: DrillRow): string =>
@@ -24,16 +33,31 @@ function formatPlace(row: DrillRow): string {
   return nth === 0 ? formatCall(row) : `${formatCall(row)}, call ${nth} of ${Math.max(nth, of)}`;
 }
 
-function formatOutcome({ result, run, unfinished }: DrillRow): string {
+function formatOutcome({ result, run, unfinished, reason }: DrillRow): string {
   if (!run) return 'not reached: the command makes no such call';
+  if (result === 'hung' && reason) return 'HUNG, kept waiting';
   if (result === 'hung') return `HUNG, stopped after ${formatSeconds(run.ms)}`;
   if (unfinished) return result === 'failed' ? 'FAILED, unfinished' : 'passed, but UNFINISHED';
-  if (run.code === 0) return result;
+  if (result === 'passed' || result === 'inconclusive') return result;
+  if (run.code === 0) return result === 'failed' ? 'FAILED' : result;
   return `${result === 'failed' ? 'FAILED' : 'not reached, and FAILED'}, ${formatExit(run)}`;
 }
 
+function formatRecovery(row: DrillRow): string | undefined {
+  if (!row.recovery || !(needsAttention(row) || row.failure === 'kms-away')) return undefined;
+  const { recovered, restarted, failedCalls } = row.recovery;
+  if (!recovered) return 'never recovered';
+  const calls = `${failedCalls} failed call${failedCalls === 1 ? '' : 's'}`;
+  return `recovered ${restarted ? 'in a new process ' : ''}after ${calls}`;
+}
+
 const formatResult = (row: DrillRow): string =>
-  [formatOutcome(row), row.required && 'which --strict fails', row.accepted && 'as in the baseline']
+  [
+    formatOutcome(row),
+    formatRecovery(row),
+    row.required && 'which --strict fails',
+    row.accepted && 'as in the baseline',
+  ]
     .filter(Boolean)
     .join(', ');
 
@@ -84,13 +108,15 @@ function explainMiss({ run, required }: DrillRow): string[] {
 }
 
 function formatDetails(row: DrillRow): string {
-  const { injected, run, advice, repeat, unfinished, warning } = row;
+  const { injected, run, advice, repeat, unfinished, warning, reason, result } = row;
+  const place = injected?.program === undefined ? '' : ` in ${injected.program}`;
   const explanation = injected
     ? [
-        `  ${formatCall(row)} ${injected.error ? `got ${injected.error}` : 'succeeded'}.`,
+        `  ${formatCall(row)} ${injected.error ? `got ${injected.error}` : 'succeeded'}${place}.`,
         `  The application then ${formatLater(row)}.`,
         ...(unfinished ? [`  ${warning}`] : []),
-        `  What to do: ${advice}`,
+        ...(reason ? [`  ${reason}`] : []),
+        ...(result === 'inconclusive' ? [] : [`  What to do: ${advice}`]),
       ]
     : explainMiss(row);
   return [
@@ -109,36 +135,48 @@ function formatSummary({ rows }: DrillReport): string {
     unfinished: passed.filter(({ unfinished }) => unfinished).length,
     failed: failed.filter(({ accepted }) => !accepted).length,
     'accepted by the baseline': failed.filter(({ accepted }) => accepted).length,
+    inconclusive: rows.filter(({ result }) => result === 'inconclusive').length,
     'not reached': rows.filter(({ result }) => result === 'not reached').length,
   };
   const parts = Object.entries(counts).flatMap(([what, n]) => (n > 0 ? `${n} ${what}` : []));
   const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished rows.' : '';
-  return `Drill: ${parts.join(', ') || 'no rows'}.${hint}`;
+  const isBroken = passed.some(({ recovery }) => recovery?.recovered === false);
+  const more = isBroken ? ' --must-recover fails the rows that never recovered.' : '';
+  return `Drill: ${parts.join(', ') || 'no rows'}.${hint}${more}`;
 }
 
 /** Says why a drill does not pass, unless its rows do. */
 function findGap({ stopped, interrupted, passed, rows }: DrillReport): string | undefined {
   if (interrupted) return INTERRUPTED;
-  return stopped ?? (passed || rows.some(isNewFailure) ? undefined : NONE_STRUCK);
+  if (stopped !== undefined || passed || rows.some(isNewFailure)) return stopped;
+  return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_STRUCK;
 }
 
 const needsDetails = (row: DrillRow): boolean =>
-  !row.accepted && (hasFailed(row) || row.unfinished === true);
+  !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
 
 export function formatReport(report: DrillReport): string {
-  const { stopped, normal, rows, notApplicable, notHit } = report;
+  const { stopped, normal, rows, notApplicable, notHit, leftOut = [], selection } = report;
   if (stopped !== undefined && rows.length === 0)
     return [stopped, ...formatOutput(normal)].join('\n');
-  const cells = rows.map((row) => [row.description, formatPlace(row), formatResult(row)]);
+  const cells = rows.map((row) => [
+    row.description,
+    row.injected?.program ?? '-',
+    formatPlace(row),
+    formatResult(row),
+  ]);
   const closing = [
     notApplicable.length > 0 &&
       `Not applicable to the command's calls: ${notApplicable.join(', ')}.`,
     notHit.length > 0 &&
       `No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`,
+    leftOut.length > 0 &&
+      `Left out: ${leftOut.join(', ')}. keyspan drill --severe adds the failures that last.`,
+    describeIgnored(selection),
     formatSummary(report),
   ];
   return [
-    table(['failure', 'injected at', 'result'], cells),
+    table(['failure', 'program', 'injected at', 'result'], cells),
     ...rows.filter(needsDetails).map(formatDetails),
     ...rows.map(({ warning, unfinished }) => warning && !unfinished && `Warning: ${warning}`),
     findGap(report),
@@ -149,12 +187,12 @@ export function formatReport(report: DrillReport): string {
 }
 
 function toTestCase(row: DrillRow): TestCase {
-  const { failure, injected, run, result, warning, accepted } = row;
+  const { failure, injected, run, warning, accepted } = row;
   const message = formatResult(row);
   const name = injected ? `${failure} at ${formatCall(row)}` : failure;
   const common = { name, ms: run?.ms, output: warning };
   if (isNewFailure(row)) return { ...common, failure: { message, text: formatDetails(row) } };
-  return result === 'not reached' || accepted ? { ...common, skipped: message } : common;
+  return showsNothing(row) || accepted ? { ...common, skipped: message } : common;
 }
 
 /** The normal run is a test case too, so that a drill that shows nothing does not pass. */

@@ -5,9 +5,12 @@ import type {
   LaterCalls,
   PlannedFailure,
 } from '../../protocol/keyspan/drill.js';
+import type { ProgramSelection } from '../../protocol/keyspan/program-filter.js';
 import { nameForJava } from '../../reports/java-names.js';
+import type { DrillExtras } from './drill-options.js';
 import { FAILURES, PKCS11_CREATIONS } from './failures.js';
 import type { ObservedRun } from './stage.js';
+import { findVerdict, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
   /** the signal that killed the command */
@@ -21,10 +24,9 @@ export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSumm
   output,
 });
 
-export interface DrillRow {
+export interface DrillRow extends Verdict {
   readonly failure: FailureName;
   readonly description: string;
-  readonly result: 'passed' | 'failed' | 'hung' | 'not reached';
   /** where it struck; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
   /** absent if the failure does not apply to the command's calls, so that there was no run */
@@ -36,7 +38,7 @@ export interface DrillRow {
   };
   /** set if the command exited with 0, but never made up for the call that failed */
   readonly unfinished?: true | undefined;
-  /** set if it was not reached, and `--strict` fails it for that */
+  /** set if it was not reached or is inconclusive, and `--strict` fails it for that */
   readonly required?: true | undefined;
   /** set if it failed, and did so in the baseline too */
   readonly accepted?: true | undefined;
@@ -62,6 +64,9 @@ export interface DrillReport {
   readonly rows: readonly DrillRow[];
   /** the failures that were left out because they do not apply to the command's calls */
   readonly notApplicable: readonly FailureName[];
+  /** the failures that apply, but need `--severe` */
+  readonly leftOut?: readonly FailureName[];
+  readonly selection?: ProgramSelection | undefined;
   /** the kinds of calls that a failure could have hit, but none did */
   readonly notHit: readonly string[];
 }
@@ -81,11 +86,10 @@ export const nameCall = (
   { isJava }: { readonly isJava: boolean | undefined },
 ): string => (isJava ? nameForJava(call) : undefined) ?? call.replace(/^kms:/, '');
 
-interface Runs {
+interface Runs extends Pick<DrillExtras, 'strict' | 'mustRecover'> {
   readonly run: ObservedRun;
   readonly normal: ObservedRun;
   readonly repeat: string;
-  readonly isStrict: boolean | undefined;
 }
 
 /** An operation may be repeated in parts, or at once, so C_SignFinal counts as C_Sign does. */
@@ -97,7 +101,7 @@ function countCompleted({ completed }: ObservedRun, call: string): number {
 /** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
 function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
   const { fired, code, hasContinued } = run;
-  if (code !== 0 || fired?.error === undefined) return undefined;
+  if (code !== 0 || fired?.error === undefined || name === 'kms-away') return undefined;
   // the change was made, so looking for its result or using it is as good as repeating it
   if (name === 'response-lost' && hasContinued) return undefined;
   const [done = 0, needed = 0] = [run, normal].map((one) => countCompleted(one, fired.call));
@@ -107,23 +111,48 @@ function findUnfinished(name: FailureName, { run, normal }: Runs): string | unde
   return `The command exited with 0, but never completed the ${call} that failed (${counts}).`;
 }
 
-export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
-  const { run, normal, repeat, isStrict } = runs;
-  const { code, fired, later, isHung, hasStruckJce: isJava } = run;
-  const unfinished = findUnfinished(name, runs);
-  const isGood = code === 0 && !(unfinished && isStrict);
-  const outcome = isHung ? 'hung' : isGood ? 'passed' : 'failed';
+/** The failures whose advice is about getting back to work, and not only about retrying. */
+const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
+  'hsm-dies',
+  'hsms-away',
+  'session-lost',
+  'login-lost',
+  'kms-hangs',
+  'library-stuck',
+]);
+const ONLY_REPEAT =
+  'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
+  'operation that failed.';
+const DROP_SESSION =
+  'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
+  'when it returns CKR_SESSION_HANDLE_INVALID.';
+
+/** Leaves out what the program already does. */
+function advise(name: FailureName, { recovery, result }: Verdict, run: ObservedRun): string {
+  const { advice, jceAdvice = advice } = FAILURES[name];
+  if (recovery?.keepsDeadSession) return DROP_SESSION;
+  const hasReconnected = recovery?.recovered && !recovery.restarted && result !== 'hung';
+  if (hasReconnected && NEED_REPAIR.has(name)) return ONLY_REPEAT;
+  return run.hasStruckJce ? jceAdvice : advice;
+}
+
+export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
+  const { name, call } = failure;
+  const { run, normal, repeat } = runs;
+  const { fired, later, hasStruckJce: isJava } = run;
+  const missing = findUnfinished(name, runs);
+  const verdict = findVerdict(failure, run, { ...runs, isUnfinished: missing !== undefined });
+  const unfinished = verdict.result === 'inconclusive' ? undefined : missing;
   const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
   const hasTwin = name === 'response-lost' && createsObject(call) && isRepeated;
   const repeated = (isJava && nameForJava(call)) || call;
   const twin = hasTwin
     ? `The command repeated ${repeated}, which may have left a second key.`
     : undefined;
-  const { advice, jceAdvice = advice } = FAILURES[name];
   return {
     ...describeFailure(name, repeat),
-    advice: isJava ? jceAdvice : advice,
-    result: fired ? outcome : 'not reached',
+    ...verdict,
+    advice: advise(name, verdict, run),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     run: summarizeRun(run),
     unfinished: unfinished === undefined ? undefined : true,
@@ -135,7 +164,17 @@ export function judgeRun({ name, call }: PlannedFailure, runs: Runs): DrillRow {
 
 /** A command that fails before the failure strikes has shown nothing, which must not look good. */
 export const hasFailed = ({ run, result, required }: DrillRow): boolean =>
-  result === 'failed' || required === true || (run !== undefined && run.code !== 0);
+  result === 'failed' ||
+  result === 'hung' ||
+  required === true ||
+  (result === 'not reached' && run !== undefined && run.code !== 0);
+
+export const showsNothing = ({ result }: DrillRow): boolean =>
+  result === 'not reached' || result === 'inconclusive';
+
+/** Whether the report explains a row, even if it has passed. */
+export const needsAttention = (row: DrillRow): boolean =>
+  hasFailed(row) || row.unfinished === true || row.recovery?.recovered === false;
 
 /** Whether a row fails the drill. */
 export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;

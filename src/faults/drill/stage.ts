@@ -26,9 +26,6 @@ const NOTHING: RunObservation = {
   later: [],
 };
 
-/** The actions that change what no snapshot restores. */
-const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
-
 interface Opened {
   readonly venue: Venue;
   /** absent if none could be taken */
@@ -43,11 +40,14 @@ interface Opened {
 export class Stage implements AsyncDisposable {
   readonly #open: () => Promise<Venue>;
   readonly #signal: AbortSignal;
+  readonly #programs: readonly string[] | undefined;
   #opened: Opened | undefined;
   #venue: Venue | undefined;
   #previous: RunObservation | undefined;
 
-  constructor(open: () => Promise<Venue>, signal: AbortSignal) {
+  /** @param programs the only ones whose calls count and can fail */
+  constructor(open: () => Promise<Venue>, signal: AbortSignal, programs?: readonly string[]) {
+    this.#programs = programs;
     this.#open = open;
     this.#signal = signal;
   }
@@ -59,7 +59,7 @@ export class Stage implements AsyncDisposable {
 
   async run(failure: PlannedFailure | undefined, limitMs?: number): Promise<ObservedRun> {
     const { home, launch, wake } = await this.#prepare();
-    await callOperator(home, 'DrillStart', { failure });
+    await callOperator(home, 'DrillStart', { failure, programs: this.#programs });
     const run = await runCommand(launch, { limitMs, signal: this.#signal });
     wake();
     try {
@@ -87,8 +87,7 @@ export class Stage implements AsyncDisposable {
 
   /** @returns whether the installation is in its first state again */
   async #restore({ venue: { home }, snapshot: id, hsms }: Opened): Promise<boolean> {
-    const calls = Object.keys(this.#previous?.calls ?? {});
-    if (id === undefined || calls.some((name) => LASTING.test(name))) return false;
+    if (id === undefined || this.#previous?.hasLastingChange) return false;
     try {
       if ((await describeHsms(home)) !== hsms) return false;
       await callOperator(home, 'FaultClear');

@@ -14,15 +14,15 @@ export function drillHandlers(
 ): Pick<OperatorHandlers, keyof DrillResults> {
   const hsms = new HsmTrouble(clusters);
   return {
-    DrillStart: async ({ failure }) => {
+    DrillStart: async (plan) => {
       const faults = requireFaults(given);
       const { DrillRun } = await import('./drill-run.js');
-      faults.drill = new DrillRun(failure, { hsms, events });
+      faults.drill = new DrillRun(plan, { hsms, events });
       return {};
     },
     DrillFinish: async () => {
       const faults = requireFaults(given);
-      const { drill } = faults;
+      using drill = faults.drill;
       if (!drill) throw new KeyspanError('KeyspanRefused', 'No drill has been started.');
       faults.drill = undefined;
       await hsms.recover();

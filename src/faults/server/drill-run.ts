@@ -3,63 +3,37 @@ import {
   isPkcs11Call,
   type ApplicationCall,
 } from '../../core/faults/application-faults.js';
-import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { startTime } from '../../core/system/process-identity.js';
 import type { Events } from '../../audit/events.js';
 import type {
-  FailureName,
+  DrillPlan,
   FiredFailure,
   LaterCalls,
-  PlannedFailure,
   RunObservation,
 } from '../../protocol/keyspan/drill.js';
+import { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { Injection } from './injection.js';
+import { CLEANS_UP, RecoveryWatch } from './recovery.js';
 import { findSocketOwner } from './socket-owner.js';
+import { ORIGIN, Strikes } from './strikes.js';
 
-const ORIGIN = 'the drill';
-/** The calls that fail without an HSM. A library can answer the others, such as C_CloseSession. */
-const NEEDS_HSM = /^C_(?!Get(?:Slot|Token|Mechanism)|Close|Logout|FindObjectsFinal|SessionCancel)/;
-const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSessionInfo)/;
-
-const error = (code: string, when: Injection['when'] = 'before'): Injection => ({
-  origin: ORIGIN,
-  when,
-  action: { do: 'error', code },
-});
-
-const disturb = (what: string, run: () => Promise<void>): Injection => ({
-  origin: ORIGIN,
-  when: 'before',
-  action: { do: 'disturb', what, run },
-});
-
-/** What a failure does to the call at which it strikes. `DrilledKeys` has the other failures. */
-const STRIKES: {
-  readonly [N in FailureName]?: (call: ApplicationCall, hsms: HsmTrouble) => Injection;
-} = {
-  'hsm-dies': (call, hsms) => disturb('an HSM dies', () => hsms.kill(call.findHsm?.())),
-  'hsm-hangs': (call, hsms) => disturb('an HSM hangs', async () => hsms.hang(call.findHsm?.())),
-  'hsms-away': () => error('CKR_DEVICE_REMOVED'),
-  'session-lost': () => error('CKR_SESSION_HANDLE_INVALID'),
-  'login-lost': () => error('CKR_USER_NOT_LOGGED_IN'),
-  'cloudhsm-throttles': () => error('CKR_FUNCTION_FAILED'),
-  'kms-throttles': () => error('ThrottlingException'),
-  'kms-internal-error': () => error('KMSInternalException'),
-  'response-lost': ({ name }) =>
-    isPkcs11Call(name)
-      ? error('CKR_DEVICE_ERROR', 'after')
-      : { origin: ORIGIN, when: 'after', action: { do: 'drop' } },
-};
+const NO_RESPONSE = 'no response';
+/** The actions that change what no snapshot restores. */
+const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
 function nameError(call: ApplicationCall, cause: unknown): string {
-  if (cause instanceof DroppedResponse) return 'no response';
+  if (cause instanceof DroppedResponse) return NO_RESPONSE;
   return call.nameError?.(cause) ?? (cause as { code?: string }).code ?? 'InternalFailure';
 }
 
-const findProgram = ({ program, socket }: ApplicationCall): ApplicationCall['program'] =>
-  program ?? (socket && findSocketOwner(socket));
+type Caller = Pick<ApplicationCall, 'program' | 'programName'>;
+
+/** It must be called while the program is still connected. */
+const findCaller = (call: ApplicationCall): Caller =>
+  (call.socket && findSocketOwner(call.socket)) ?? call;
 
 /** One call during a drill. */
 interface DrillStep {
@@ -68,72 +42,88 @@ interface DrillStep {
   observe<T>(run: () => T | Promise<T>): Promise<T>;
 }
 
+/** How a later call's process relates to the one that got the failure. */
+type Relation = 'same process' | 'new process' | 'other';
+
+/** The first call that the failure hit. */
+interface Struck {
+  readonly call: ApplicationCall;
+  readonly caller: Caller;
+  readonly atMs: number;
+  readonly recovery: RecoveryWatch;
+  fired: FiredFailure;
+  hasExited?: boolean;
+}
+
 /** One run of a drill's command: counts its calls, injects one failure, and notes what follows. */
-export class DrillRun {
+export class DrillRun implements Disposable {
   readonly keys: DrilledKeys;
-  readonly #failure: PlannedFailure | undefined;
-  readonly #hsms: HsmTrouble;
+  readonly #strikes: Strikes | undefined;
+  readonly #programs: ProgramFilter | undefined;
   readonly #counts = new Map<string, number>();
   readonly #completed = new Map<string, number>();
   readonly #jceCalls = new Set<string>();
   readonly #later = new Map<string, LaterCalls>();
-  #fired: FiredFailure | undefined;
-  /** the call at which the failure struck */
-  #struck: (ApplicationCall & { readonly atMs: number }) | undefined;
-  /** the newest call of each name, because KMS tells `DrilledKeys` only the action */
-  readonly #newest = new Map<string, ApplicationCall>();
+  /** the calls in progress, because KMS tells `DrilledKeys` only the action */
+  readonly #running = new Set<ApplicationCall>();
+  #struck: Struck | undefined;
   #hasContinued = false;
-  #outageEnd: Deadline = 0;
+  #hasLastingChange = false;
 
   constructor(
-    failure: PlannedFailure | undefined,
+    { failure, programs }: DrillPlan,
     { hsms, events }: { readonly hsms: HsmTrouble; readonly events: Pick<Events, 'faultEvent'> },
   ) {
-    this.#failure = failure;
-    this.#hsms = hsms;
-    this.keys = new DrilledKeys(failure?.name, (action, code) => {
-      events.faultEvent({ action, origin: ORIGIN, effect: `${code} before the call` });
-      if (this.#fired) return;
-      this.#fired = { call: action, nth: this.#counts.get(action) ?? 0, error: code };
-      this.#noteStruck(this.#newest.get(action) ?? { name: action });
+    this.#strikes = failure && new Strikes(failure, hsms);
+    this.#programs = programs && new ProgramFilter(programs);
+    this.keys = new DrilledKeys(failure?.name, (action) => {
+      const call = this.#findRequest(action);
+      if (!call || !this.#isDrilled(call)) return undefined;
+      return (effect) => {
+        events.faultEvent({ action, origin: ORIGIN, effect });
+        this.#noteStrike(call, { call: action, nth: this.#counts.get(action) ?? 0 });
+      };
     });
   }
 
   get observation(): RunObservation {
     const { keyStoreUse, newResourceUse } = this.keys;
+    const { call, fired, atMs, recovery } = this.#struck ?? {};
+    const unansweredRequest = this.#strikes?.unanswered;
     return {
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
       jceCalls: [...this.#jceCalls],
+      selection: this.#programs?.selection,
+      hasLastingChange: this.#hasLastingChange,
       keyStoreUse,
       newResourceUse,
-      hasStruckJce: this.#struck?.isJce,
-      fired: this.#fired,
-      firedAtMs: this.#struck?.atMs,
+      hasStruckJce: call?.isJce,
+      fired: fired && unansweredRequest ? { ...fired, error: NO_RESPONSE } : fired,
+      firedAtMs: atMs,
       hasContinued: this.#hasContinued,
       later: [...this.#later.values()],
+      recovery: recovery?.verdict,
+      unansweredRequest,
     };
   }
 
   begin(call: ApplicationCall): DrillStep {
-    const { name } = call;
-    const nth = this.#count(call);
-    const isLater = this.#fired !== undefined;
-    // the program must be found while it is still connected
-    const isOwn = isLater && this.#isOfStruckProgram(call);
-    const injection = this.#decide(call, nth);
-    const isFirst = injection !== undefined && !isLater;
-    if (isFirst) {
-      this.#fired = { call: name, nth };
-      this.#noteStruck(call);
-    }
+    this.#hasLastingChange ||= LASTING.test(call.name);
+    const isDrilled = this.#isDrilled(call);
+    const nth = isDrilled ? this.#count(call) : 0;
+    const relation = isDrilled ? this.#relate(call) : undefined;
+    const injection = isDrilled ? this.#strikes?.decide(call, nth) : undefined;
+    if (injection) this.#noteStrike(call, { call: call.name, nth });
     const note = (error?: string): void => {
+      this.#running.delete(call);
+      const { name } = call;
       if (!error && nth > 0) this.#completed.set(name, (this.#completed.get(name) ?? 0) + 1);
-      if (!error && isLater && !CLEANS_UP.test(name)) this.#hasContinued = true;
-      if (isFirst) this.#fired = { call: name, nth, error };
-      else if (isOwn && (error || !call.isLengthQuery)) this.#noteLater(call, error);
+      if (call === this.#struck?.call) this.#struck.fired = { ...this.#struck.fired, error };
+      else if (relation) this.#noteLater(call, relation, error);
     };
     const observe = async <T>(run: () => T | Promise<T>): Promise<T> => {
+      if (!isPkcs11Call(call.name)) this.#running.add(call);
       try {
         const result = await run();
         note();
@@ -146,44 +136,71 @@ export class DrillRun {
     return { injection, observe };
   }
 
+  [Symbol.dispose](): void {
+    this.#strikes?.[Symbol.dispose]();
+  }
+
+  /** Whether `--program` selects the call's program. */
+  #isDrilled(call: ApplicationCall): boolean {
+    return this.#programs?.admits(findCaller(call).programName) ?? true;
+  }
+
+  /** Finds the request behind a KMS action. It has another name if S3 calls KMS for it. */
+  #findRequest(action: string): ApplicationCall | undefined {
+    const running = [...this.#running];
+    return running.findLast(({ name }) => name === action) ?? running.at(-1);
+  }
+
   /** @returns the call's number, or 0 if it does not count */
-  #count(call: ApplicationCall): number {
-    const { name, isLengthQuery, isJce } = call;
+  #count({ name, isLengthQuery, isJce }: ApplicationCall): number {
     const before = this.#counts.get(name);
     // callers can invent any number of actions
     const isFull = before === undefined && this.#counts.size >= LIMITS.drill_call_names_max;
     if (isLengthQuery || isFull) return 0;
     this.#counts.set(name, (before ?? 0) + 1);
-    this.#newest.set(name, call);
     if (isJce) this.#jceCalls.add(name);
     return (before ?? 0) + 1;
   }
 
-  #noteStruck(call: ApplicationCall): void {
-    this.#struck = { ...call, program: findProgram(call), atMs: Date.now() };
+  #noteStrike(call: ApplicationCall, site: FiredFailure): void {
+    if (this.#struck) {
+      if (this.#relate(call) !== 'other') this.#struck.recovery.noteStrike();
+      return;
+    }
+    const caller = findCaller(call);
+    const fired = { ...site, program: caller.programName };
+    this.#struck = { call, caller, fired, atMs: Date.now(), recovery: new RecoveryWatch(call) };
   }
 
-  /** If either program is unknown, only the interface tells them apart. */
-  #isOfStruckProgram(call: ApplicationCall): boolean {
-    const { name = '', program: struck } = this.#struck ?? {};
-    const program = struck === undefined ? undefined : findProgram(call);
-    return program === undefined
-      ? isPkcs11Call(call.name) === isPkcs11Call(name)
-      : program === struck;
+  /** @returns undefined before the failure */
+  #relate(call: ApplicationCall): Relation | undefined {
+    const struck = this.#struck;
+    if (!struck) return undefined;
+    const { program, programName } = struck.caller;
+    const caller = program === undefined ? {} : findCaller(call);
+    // if either program is unknown, only the interface tells them apart
+    const isSame =
+      caller.program === undefined
+        ? isPkcs11Call(call.name) === isPkcs11Call(struck.call.name)
+        : caller.program === program;
+    if (isSame) return 'same process';
+    if (caller.programName !== programName) return 'other';
+    // a healthy worker says nothing about the one beside it, but may replace one that has exited
+    struck.hasExited ||= typeof program !== 'number' || startTime(program) === undefined;
+    return struck.hasExited ? 'new process' : 'other';
   }
 
-  #decide(call: ApplicationCall, count: number): Injection | undefined {
-    if (this.#failure?.nth === undefined) return undefined;
-    const { name, nth } = this.#failure;
-    const times = name.endsWith('-throttles') ? LIMITS.drill_throttled_calls : 1;
-    const isDue = call.name === this.#failure.call && count >= nth && count < nth + times;
-    if (isDue && name === 'hsms-away') this.#outageEnd = deadlineIn(LIMITS.drill_outage_ms);
-    const isAway = !hasPassed(this.#outageEnd) && NEEDS_HSM.test(call.name);
-    return isDue || isAway ? STRIKES[name]?.(call, this.#hsms) : undefined;
+  #noteLater(call: ApplicationCall, relation: Relation, error: string | undefined): void {
+    this.#strikes?.noteProgress();
+    if (!error && !CLEANS_UP.test(call.name)) this.#hasContinued = true;
+    if (relation === 'other' || (call.isLengthQuery && !error)) return;
+    if (error) this.#struck?.recovery.noteFailure(call, error);
+    else this.#struck?.recovery.noteSuccess(call, relation);
+    if (relation === 'same process') this.#group(call, error);
   }
 
-  #noteLater({ name: call, session }: ApplicationCall, error: string | undefined): void {
-    const sameSession = session !== undefined && session === this.#struck?.session;
+  #group({ name: call, session }: ApplicationCall, error: string | undefined): void {
+    const sameSession = session !== undefined && session === this.#struck?.call.session;
     const id = `${call} ${error} ${sameSession}`;
     const count = (this.#later.get(id)?.count ?? 0) + 1;
     if (count === 1 && this.#later.size >= LIMITS.drill_call_names_max) return;

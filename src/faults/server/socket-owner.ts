@@ -1,12 +1,19 @@
 // Finds the program behind a TCP connection from this machine, through Linux's /proc.
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { basename } from 'node:path';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { tryOr } from '../../core/fallback.js';
 
-const owners = new WeakMap<ClientSocket, number | undefined>();
+interface Owner {
+  /** its process id */
+  readonly program: number;
+  readonly programName: string | undefined;
+}
 
-/** @returns its process id; undefined if it is on another machine, or belongs to another user */
-export function findSocketOwner(socket: ClientSocket): number | undefined {
+const owners = new WeakMap<ClientSocket, Owner | undefined>();
+
+/** @returns undefined if it is on another machine, or belongs to another user */
+export function findSocketOwner(socket: ClientSocket): Owner | undefined {
   if (!owners.has(socket)) owners.set(socket, findProcess(findInode(socket)));
   return owners.get(socket);
 }
@@ -20,7 +27,7 @@ function findInode({ localPort, remotePort }: ClientSocket): string | undefined 
     .find(([, own, peer]) => readPort(own) === remotePort && readPort(peer) === localPort)?.[9];
 }
 
-function findProcess(inode: string | undefined): number | undefined {
+function findProcess(inode: string | undefined): Owner | undefined {
   if (inode === undefined) return undefined;
   const list = (path: string): string[] => tryOr(() => readdirSync(path), []);
   const isOwner = (pid: string): boolean =>
@@ -29,5 +36,7 @@ function findProcess(inode: string | undefined): number | undefined {
     );
   // the command's processes are usually the newest
   const pid = list('/proc').findLast((name) => /^\d+$/.test(name) && isOwner(name));
-  return pid === undefined ? undefined : Number(pid);
+  if (pid === undefined) return undefined;
+  const [path] = tryOr(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8'), '').split('\0');
+  return { program: Number(pid), programName: path ? basename(path) : undefined };
 }

@@ -62,6 +62,8 @@ export class InjectedFaults {
       name: (request.call as P11CallName).replace(/2$/, ''),
       session: handle === undefined ? undefined : `${this.#application.id}/${handle}`,
       program: this.#application.program?.pid ?? `#${this.#application.id}`,
+      programName: this.#application.program?.program,
+      instance: this.#application.id,
       isLengthQuery: request.args.at(-1) === 'none',
       isJce: isJce(this.#application),
       findHsm: () => this.#findHsm(handle ?? 0),

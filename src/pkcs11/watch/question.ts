@@ -14,6 +14,7 @@ import type { ObservedApplication } from '../observed-application.js';
 import { fail, P11Failure, returnValue } from '../server/failure.js';
 import { findLosses, isExempt, nameError, toFailure } from '../server/injected-errors.js';
 import type { AssignedHsm } from './assigned-hsm.js';
+import type { WatchedLife } from './lives.js';
 
 export interface AskedCall {
   readonly known: P11Call;
@@ -23,7 +24,7 @@ export interface AskedCall {
 }
 
 export interface Asker {
-  readonly application: ObservedApplication;
+  readonly application: ObservedApplication & { readonly life: WatchedLife };
   readonly hsm: AssignedHsm;
   readonly faults: ApplicationFaults | undefined;
   /** @param rv CKR_OK lets the call go on, or keep its result */
@@ -58,6 +59,8 @@ export class Question {
       name: nameForFaults(known.name),
       session: session === 0 ? undefined : `${asker.application.id}/${session}`,
       program: asker.application.program?.pid ?? `#${asker.application.id}`,
+      programName: asker.application.program?.program,
+      instance: asker.application.life.id,
       isLengthQuery,
       findHsm: () => asker.hsm.id,
       nameError,

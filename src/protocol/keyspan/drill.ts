@@ -1,5 +1,6 @@
 // What `keyspan drill` and the daemon tell each other about one run of the command.
 import { int, object, oneOf, optional, text, type Infer } from '../schema.js';
+import { programNames, type ProgramSelection } from './program-filter.js';
 
 export const FAILURE_NAMES = [
   'hsm-dies',
@@ -13,6 +14,9 @@ export const FAILURE_NAMES = [
   'response-lost',
   'key-store-unavailable',
   'not-yet-visible',
+  'kms-hangs',
+  'kms-away',
+  'library-stuck',
 ] as const;
 export type FailureName = (typeof FAILURE_NAMES)[number];
 
@@ -21,12 +25,17 @@ const plannedFailure = object({
   call: text({ max: 64 }),
   /** absent if the failure strikes the first use of a key store, or of a new key or grant */
   nth: optional(int({ min: 1 })),
+  /** how long it lasts, unless it hits only single calls */
+  ms: optional(int({ min: 1 })),
 });
 export type PlannedFailure = Infer<typeof plannedFailure>;
 
+const drillPlan = object({ failure: optional(plannedFailure), programs: optional(programNames) });
+export type DrillPlan = Infer<typeof drillPlan>;
+
 export const DRILL_ACTIONS = {
   /** begins a run; the normal one has no failure */
-  DrillStart: object({ failure: optional(plannedFailure) }),
+  DrillStart: drillPlan,
   DrillFinish: object({}),
 };
 
@@ -46,6 +55,20 @@ export interface FiredFailure {
   readonly nth: number;
   /** what the call returned; absent if it succeeded nevertheless */
   readonly error?: string | undefined;
+  /** the name of the program that made the call, if that is known */
+  readonly program?: string | undefined;
+}
+
+/** What became of the program that got a failure. */
+export interface Recovery {
+  /** whether the kind of operation that had failed succeeded again */
+  readonly recovered: boolean;
+  /** the calls that failed until then, including the first */
+  readonly failedCalls: number;
+  /** set if the process exited, and another with the same name succeeded */
+  readonly restarted?: true | undefined;
+  /** set if other sessions work, but the program keeps returning to the one that it has lost */
+  readonly keepsDeadSession?: true | undefined;
 }
 
 export interface RunObservation {
@@ -55,6 +78,10 @@ export interface RunObservation {
   readonly completed: Readonly<Record<string, number>>;
   /** the names of those that the JCE provider made */
   readonly jceCalls: readonly string[];
+  /** present with `--program`, whose calls alone are counted */
+  readonly selection?: ProgramSelection | undefined;
+  /** whether any program has changed something that no snapshot restores */
+  readonly hasLastingChange?: boolean;
   /** the first action that used a key in a custom key store */
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */
@@ -68,6 +95,9 @@ export interface RunObservation {
   readonly hasContinued: boolean;
   /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
+  readonly recovery?: Recovery | undefined;
+  /** what the program did about the request that `kms-hangs` took */
+  readonly unansweredRequest?: 'waiting' | 'given up' | 'overdue' | undefined;
 }
 
 export interface DrillResults {

@@ -10,21 +10,12 @@ import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { curlKms } from '../../support/faults/curl-kms.js';
+import { drill, readReport } from '../../support/faults/drill-command.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
 const RANDOM = `${TOOL} --generate-random 1 -o /dev/null`;
-const readReport = (path: string) => JSON.parse(readFileSync(path, 'utf8')) as DrillReport;
-
-async function drill(options: string, script: string) {
-  const folder = temporaryDirectory();
-  using directory = new RunDirectory('drill');
-  const file = join(folder, 'report.json');
-  const words = `--hsms 1 --report ${file} --keep-logs ${folder} ${options}`.split(' ');
-  const outcome = await directory.run([...words, '--', 'sh', '-c', script], prepareToken(folder));
-  return { ...outcome, file, report: readReport(file) };
-}
 
 test('a command that gives up is marked, fails with --strict, and a baseline accepts that', async () => {
   const script = `${RANDOM} || echo gave up; ${TOOL} --list-objects`;

@@ -15,7 +15,7 @@ FUNCTIONS = {
     "C_Initialize": 0, "C_GetSlotList": 4, "C_OpenSession": 12, "C_CloseSession": 13,
     "C_CloseAllSessions": 14, "C_GetSessionInfo": 15, "C_Login": 18, "C_FindObjectsInit": 26,
     "C_FindObjects": 27, "C_FindObjectsFinal": 28, "C_SignInit": 42, "C_Sign": 43,
-    "C_GenerateKeyPair": 59,
+    "C_GenerateKeyPair": 59, "C_Finalize": 1,
 }
 CKA_TOKEN, CKA_SIGN, CKA_VERIFY, CKA_EC_PARAMS = 0x1, 0x108, 0x10A, 0x180
 CKM_EC_KEY_PAIR_GEN, CKM_ECDSA = 0x1040, 0x1041
@@ -131,13 +131,14 @@ def serve(attempts):
                 time.sleep(0.02 * attempt)
 
 
-call("C_Initialize", None)
-if len(sys.argv) > 1:
-    serve(1 if sys.argv[1] == "naive" else 30)
-    sys.exit()
-for line in sys.stdin:
-    verb, session = line.split()
-    try:
-        print(globals()["do_" + verb](session) or 0, flush=True)
-    except Failure as failure:
-        print(failure.args[0], flush=True)
+if __name__ == "__main__":
+    call("C_Initialize", None)
+    if len(sys.argv) > 1:
+        serve(1 if sys.argv[1] == "naive" else 30)
+        sys.exit()
+    for line in sys.stdin:
+        verb, session = line.split()
+        try:
+            print(globals()["do_" + verb](session) or 0, flush=True)
+        except Failure as failure:
+            print(failure.args[0], flush=True)

@@ -1,0 +1,12 @@
+import { basename } from 'node:path';
+import { InvalidArgumentError, Option } from 'commander';
+
+/** `--program` of a check or drill. Programs are known by their names, so a folder is dropped. */
+export const programOption = (help: string): Option =>
+  new Option('--program <name>', `${help}; repeatable`).argParser(addName);
+
+function addName(text: string, earlier: readonly string[] = []): readonly string[] {
+  const name = basename(text);
+  if (name === '') throw new InvalidArgumentError('It must be the name of a program.');
+  return [...earlier, name];
+}
