@@ -36,7 +36,7 @@ import { keyStoreUnchanged } from '../records/key-store-records.js';
 import { simulatedSeconds, type KeyRecord } from '../records/records.js';
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { bypassCondition, checkPolicy, defaultPolicy } from './policies.js';
-import { readTags, requestTags } from './tags.js';
+import { checkTagCharacters, readTags, requestTags } from './tags.js';
 
 /** No commit protects an id across accounts and regions, so requests for one id take turns. */
 const customIds = new KeyedQueue();
@@ -157,6 +157,7 @@ export function newKey(
   const details = newKeyDetails(params, options);
   authorizeAccount(kms, request, '*', details);
   if (params.Tags && params.Tags.length > 0) authorizeTags(kms, request, arn, details);
+  if (!isSeeded) checkTagCharacters(requestTags(params.Tags));
   const requested = requestedKey(request, { id, createdAt: simulatedSeconds(kms.clock) });
   const principalIds = checkPolicy(kms, requested.policy, request, {
     details: { keys: () => keyKindConditions(params, options) },

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import type { AccessDetails } from '../access/access-context.js';
@@ -29,6 +30,23 @@ export function readTags(given: KmsParams<'CreateKey'>['Tags'] = []): Tag[] {
   return tags;
 }
 
+const INVALID_CHARACTER = /[^\p{L}\p{Z}\p{N}_.:/=+@-]/u;
+
+/**
+ * Seeded and stored tags are not checked, because older releases accepted any character.
+ * @throws TagException
+ */
+export function checkTagCharacters(tags: readonly Tag[]): void {
+  for (const { key, value } of tags) {
+    const [character] = INVALID_CHARACTER.exec(key + value) ?? [];
+    if (character === undefined) continue;
+    const reason =
+      `the tag ${JSON.stringify(key)} contains ${JSON.stringify(character)}, ` +
+      'but AWS allows only letters, digits, spaces and _ . : / = + - @';
+    throw new ExplainedError('TagException', reason, 'Invalid tag');
+  }
+}
+
 /** The tags of a request, not validated. */
 export const requestTags = (given: KmsParams<'CreateKey'>['Tags'] = []): Tag[] =>
   given.map(({ TagKey, TagValue }) => ({ key: TagKey, value: TagValue }));
@@ -56,6 +74,7 @@ async function tagResource(
 ): Promise<KmsResponse> {
   const key = findTagged(kms, request, { requestTags: requestTags(request.params.Tags) });
   const given = readTags(request.params.Tags);
+  checkTagCharacters(given);
   const named = new Set(given.map((tag) => tag.key));
   const tags = [...key.tags.filter((tag) => !named.has(tag.key)), ...given];
   if (tags.length > LIMITS.kms_tags_max) throw refused('Too many tags');

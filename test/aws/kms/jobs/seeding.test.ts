@@ -330,3 +330,16 @@ test('the id of a material is an HMAC keyed with it, and differs between keys', 
   const other = '00000000-0000-4000-8000-000000000000' as KmsKeyId;
   expect(importedMaterialId(other, NEW)).not.toBe(expected);
 });
+
+test('a seeded tag that AWS would refuse loads, allows other tags, and can be removed', async () => {
+  await using at = await KmsFixture.open();
+  const [seeded, added] = [
+    { TagKey: 'R&D', TagValue: 'a,b' },
+    { TagKey: 'team', TagValue: '' },
+  ];
+  await at.kms.seedKey(makeSeed({ params: { Tags: [seeded] } }), newCall());
+  await at.call('TagResource', { KeyId: ID, Tags: [added] });
+  expect((await at.call('ListResourceTags', { KeyId: ID })).Tags).toEqual([seeded, added]);
+  await at.call('UntagResource', { KeyId: ID, TagKeys: ['R&D'] });
+  expect((await at.call('ListResourceTags', { KeyId: ID })).Tags).toEqual([added]);
+});
