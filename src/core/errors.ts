@@ -60,6 +60,7 @@ export const ERRORS = {
   CloudHsmClusterNotFoundException: 'unknown CloudHSM cluster',
   CloudHsmClusterNotRelatedException:
     'the CloudHSM cluster does not share a backup history with that of the key store',
+  ConflictException: 'an automatic rotation of the key is about to begin',
   CustomKeyStoreHasCMKsException: 'the key store still has KMS keys',
   CustomKeyStoreInvalidStateException: 'the connection state of the key store does not allow this',
   CustomKeyStoreNameInUseException: 'another key store has this name',

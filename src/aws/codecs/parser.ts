@@ -143,7 +143,10 @@ function readFields(
     const member = isPresent ? readValue(shape, value, prefix + path, parsing) : undefined;
     read.push(member);
     if (isPresent && member === value) same += 1;
-    else if (shape.required && !isPresent) addProblem(parsing, prefix + path, NOT_NULL, 'null');
+    else if (shape.required && !isPresent) {
+      const isSecret = 'secret' in shape && shape.secret;
+      addProblem(parsing, prefix + path, NOT_NULL, isSecret ? undefined : 'null');
+    }
   }
   // fast path: a request that parsing did not change need not be copied
   return same === countFields(given) ? given : collectFields(plan, read);

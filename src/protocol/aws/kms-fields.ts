@@ -17,6 +17,7 @@ import {
 const RSA_SPECS = ['RSA_2048', 'RSA_3072', 'RSA_4096'] as const;
 const ECC_SPECS = ['ECC_NIST_P256', 'ECC_NIST_P384', 'ECC_NIST_P521', 'ECC_SECG_P256K1'] as const;
 const HMAC_SPECS = ['HMAC_224', 'HMAC_256', 'HMAC_384', 'HMAC_512'] as const;
+const ML_DSA_SPECS = ['ML_DSA_44', 'ML_DSA_65', 'ML_DSA_87'] as const;
 const ML_KEM_SPECS = ['ML_KEM_512', 'ML_KEM_768', 'ML_KEM_1024'] as const;
 
 export const KEY_SPECS = [
@@ -25,9 +26,7 @@ export const KEY_SPECS = [
   ...ECC_SPECS,
   'ECC_NIST_EDWARDS25519',
   ...HMAC_SPECS,
-  'ML_DSA_44',
-  'ML_DSA_65',
-  'ML_DSA_87',
+  ...ML_DSA_SPECS,
   ...ML_KEM_SPECS,
   'SM2',
 ] as const;
@@ -90,10 +89,11 @@ export const SIGNING_ALGORITHMS = [
   'ED25519_PH_SHA_512',
 ] as const;
 
+/** in the order of AWS's validation message */
 export const MAC_ALGORITHMS = [
-  'HMAC_SHA_224',
-  'HMAC_SHA_256',
   'HMAC_SHA_384',
+  'HMAC_SHA_256',
+  'HMAC_SHA_224',
   'HMAC_SHA_512',
 ] as const;
 
@@ -103,6 +103,7 @@ export const DATA_KEY_PAIR_SPECS = [
   'SM2',
   'ECC_NIST_EDWARDS25519',
   ...ML_KEM_SPECS,
+  ...ML_DSA_SPECS,
 ] as const;
 
 export const WRAPPING_ALGORITHMS = [
@@ -168,7 +169,7 @@ export const MARKER = string({
 export const LIMIT = integer({ min: 1, max: 1000 });
 export const LIMIT_100 = integer({ min: 1, max: 100 });
 export const LIMIT_50 = integer({ min: 1, max: 50 });
-export const PLAINTEXT = blob({ min: 1, max: LIMITS.kms_plaintext_max_bytes });
+export const PLAINTEXT = blob({ min: 1, max: LIMITS.kms_plaintext_max_bytes, secret: true });
 export const CIPHERTEXT = blob({ min: 1, max: LIMITS.kms_ciphertext_max_bytes });
 export const PUBLIC_KEY = blob({ min: 1, max: 8192 });
 export const NUMBER_OF_BYTES = integer({ min: 1, max: 1024 });
@@ -199,7 +200,7 @@ export const MATERIAL_DESCRIPTION = string({
   max: 256,
   pattern: pattern('^[a-zA-Z0-9:/_\\s.-]*$'),
 });
-export const MESSAGE_TYPE = oneOf('RAW', 'DIGEST', 'EXTERNAL_MU');
+export const MESSAGE_TYPE = oneOf('RAW', 'DIGEST', 'EXTERNAL_MU', 'PRE_HASH');
 /** a Nitro enclave for which the result is encrypted */
 export const RECIPIENT = structure({
   KeyEncryptionAlgorithm: oneOf('RSAES_OAEP_SHA_256'),

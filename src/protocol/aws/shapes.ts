@@ -43,6 +43,8 @@ export interface BlobShape {
   /** lengths in bytes */
   readonly min?: number;
   readonly max?: number;
+  /** errors do not even say that its value is null */
+  readonly secret?: boolean;
 }
 
 export interface ListShape<S extends Shape = Shape> {

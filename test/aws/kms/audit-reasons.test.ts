@@ -46,3 +46,33 @@ test("the audit log says why a request failed where AWS's message does not", asy
     reasons.map((reason) => ({ reason: expect.stringMatching(reason) as string })),
   );
 });
+
+test('the audit log explains mistakes with an RSA key', async () => {
+  await using hsms = await ClusterFixture.start(1);
+  await using at = await KmsFixture.onHsms(hsms);
+  const { KeyId } = await at.createKey({ KeySpec: 'RSA_2048', KeyUsage: 'ENCRYPT_DECRYPT' });
+  const [OAEP, foreign] = ['RSAES_OAEP_SHA_256', Buffer.alloc(256, 1)];
+  const mistakes = [
+    [KeyId, OAEP, foreign, 'another public key or padding'],
+    [KeyId, OAEP, foreign.subarray(1), 'this one has 255 bytes'],
+    [KeyId, OAEP, Buffer.from(foreign.toString('base64')), 'base64 text'],
+    [KeyId, undefined, foreign, 'the encryption algorithm is SYMMETRIC_DEFAULT'],
+    [undefined, OAEP, foreign, 'does not name its key'],
+  ] as const;
+  for (const [key, algorithm, CiphertextBlob] of mistakes) {
+    const decrypt = { KeyId: key, EncryptionAlgorithm: algorithm, CiphertextBlob };
+    const from = { SourceKeyId: key, SourceEncryptionAlgorithm: algorithm, CiphertextBlob };
+    const to = { DestinationKeyId: KeyId, DestinationEncryptionAlgorithm: OAEP };
+    expect(await at.refused('Decrypt', decrypt)).toBe('InvalidCiphertextException: ');
+    expect(await at.refused('ReEncrypt', { ...from, ...to })).toBe('InvalidCiphertextException: ');
+  }
+  expect(await at.refused('GenerateDataKey', { KeyId, NumberOfBytes: 1 })).toBe(
+    'InvalidKeyUsageException: You cannot generate a data key with an asymmetric CMK',
+  );
+
+  const failures = (await at.auditLines()).filter((line) => line['errorCode']);
+  const reasons = [...mistakes.flatMap(([, , , reason]) => [reason, reason]), 'spec is RSA_2048'];
+  expect(failures.map((line) => line['additionalEventData'])).toMatchObject(
+    reasons.map((reason) => ({ reason: expect.stringContaining(reason) as string })),
+  );
+});

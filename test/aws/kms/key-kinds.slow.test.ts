@@ -122,7 +122,7 @@ describe('signs and verifies', () => {
       const refused = await at.refused('Sign', { ...request, MessageType: 'DIGEST' });
       expect(refused).toBe(
         algorithm === 'ED25519_SHA_512'
-          ? `ValidationException: Message type DIGEST is incompatible with key spec ${spec}.`
+          ? `ValidationException: Message type DIGEST is incompatible with algorithm ${algorithm}.`
           : `ValidationException: Digest is invalid length for algorithm ${algorithm}.`,
       );
       expect(await at.refused('Sign', { ...request, MessageType: 'EXTERNAL_MU' })).toMatch(

@@ -169,3 +169,15 @@ test('cloudhsm-cli and PKCS #11 can show the keys', async () => {
   expect(types).toContainEqual([CKK.ML_DSA, 3]);
   cluster.cluster.logout(session);
 });
+
+test.each(Object.entries(DSA))(
+  'a data key pair of %s is in seed format',
+  async (KeyPairSpec, dsa) => {
+    const { KeyId } = await at.createKey();
+    const pair = await at.call('GenerateDataKeyPair', { KeyId, KeyPairSpec });
+    expect(pair.PrivateKeyPlaintext).toHaveLength(54);
+    expect(setOfSpki(pair.PublicKey)).toBe(KeyPairSpec);
+    const { publicKey } = dsa.keygen(pair.PrivateKeyPlaintext.subarray(-32));
+    expect(extractPublicKeyBits(pair.PublicKey)).toEqual(Buffer.from(publicKey));
+  },
+);

@@ -76,6 +76,10 @@ function expectSameMembers(members: Fields, schema: SdkSchema, name: string): vo
   }
 }
 
+// AWS's model has these since botocore 1.45, which is newer than this SDK
+const NEWER_MESSAGE_TYPES = { PRE_HASH: 'PRE_HASH' };
+const NEWER_PAIR_SPECS = { ML_DSA_44: 'ML_DSA_44', ML_DSA_65: 'ML_DSA_65', ML_DSA_87: 'ML_DSA_87' };
+
 describe("the table agrees with the SDK's model", () => {
   test.each(Object.keys(KMS_ACTIONS) as KmsAction[])('%s', (action) => {
     expectSameMembers(KMS_ACTIONS[action], sdkSchema(`${action}Request$`), action);
@@ -96,13 +100,13 @@ describe("the table agrees with the SDK's model", () => {
     ['Decapsulate', 'EncapsulationAlgorithm', sdk.EncapsulationAlgorithmSpec],
     ['Decrypt', 'DryRunModifiers', sdk.DryRunModifierType],
     ['DeriveSharedSecret', 'KeyAgreementAlgorithm', sdk.KeyAgreementAlgorithmSpec],
-    ['GenerateDataKeyPair', 'KeyPairSpec', sdk.DataKeyPairSpec],
+    ['GenerateDataKeyPair', 'KeyPairSpec', { ...sdk.DataKeyPairSpec, ...NEWER_PAIR_SPECS }],
     ['GenerateMac', 'MacAlgorithm', sdk.MacAlgorithmSpec],
     ['GetParametersForImport', 'WrappingAlgorithm', sdk.AlgorithmSpec],
     ['GetParametersForImport', 'WrappingKeySpec', sdk.WrappingKeySpec],
     ['ImportKeyMaterial', 'ExpirationModel', sdk.ExpirationModelType],
     ['ImportKeyMaterial', 'ImportType', sdk.ImportType],
-    ['Sign', 'MessageType', sdk.MessageType],
+    ['Sign', 'MessageType', { ...sdk.MessageType, ...NEWER_MESSAGE_TYPES }],
     ['Sign', 'SigningAlgorithm', sdk.SigningAlgorithmSpec],
     ['Verify', 'SigningAlgorithm', sdk.SigningAlgorithmSpec],
   ])('the values of %s.%s', (action, member, modelled) => {

@@ -7,7 +7,7 @@ import { KEYSPACE } from '../../../store/keyspace.js';
 import { authorizeAccount, authorizeAlias } from '../access/authorize.js';
 import { requireState } from '../keys/key.js';
 import { keyUnchanged } from '../keys/key-change.js';
-import { aliasNotFound, findKeyById } from '../keys/key-lookup.js';
+import { aliasNotFound, findKeyById, isAlias } from '../keys/key-lookup.js';
 import { invalid, isSameType } from '../formats/key-spec.js';
 import type { PageRequest } from '../cache/record-cache.js';
 import { listedAliases, type ListedAlias } from './managed-keys.js';
@@ -67,7 +67,7 @@ function findTarget(
 ): StoredKey {
   const { principal } = request.caller;
   const given = request.params.TargetKeyId;
-  if (/^(arn:.*:)?alias\//.test(given)) throw invalid('Aliases must refer to keys. Not aliases');
+  if (isAlias(given)) throw invalid('Aliases must refer to keys. Not aliases');
   if ((parseArn(given)?.account ?? principal.account) !== principal.account) {
     throw new KeyspanError('NotFoundException', `Key '${given}' does not exist`);
   }

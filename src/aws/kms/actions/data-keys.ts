@@ -1,11 +1,19 @@
+import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isPairSpec, type DataKey, type DataKeyPair } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
 import { formatCiphertext } from '../formats/ciphertext.js';
 import { dryRun } from './dry-run.js';
-import { requireOrigin, requireUse } from '../keys/key.js';
+import { requireOrigin, requireState, requireUsage } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { invalid, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
+import {
+  invalid,
+  isInChina,
+  isSymmetric,
+  unsupported,
+  toVaultKeyKind,
+} from '../formats/key-spec.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { additionalData, currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import type { StoredKey } from '../records/records.js';
@@ -89,6 +97,10 @@ async function createDataKeyPair(
   const conditions: Conditions = [['kms:DataKeyPairSpec', [KeyPairSpec]]];
   const { key, material, aad, recipient } = dataKeySource(kms, request, conditions);
   requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
+  if (KeyPairSpec.startsWith('ML_') && isInChina(key)) {
+    const message = `KeyPairSpec ${KeyPairSpec} is not available in the China Regions.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
+  }
   const { spec } = toVaultKeyKind({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
   if (!isPairSpec(spec)) throw unsupported(`KeyPairSpec ${KeyPairSpec}`);
   const input = { spec, aad, withPlaintext };
@@ -149,7 +161,15 @@ function dataKeySource(
   const keys = withRecipient(recipient, conditions);
   const details = { alias, encryptionContext, encryptionAlgorithm };
   authorizeKey(kms, request, key, keys.length > 0 ? { ...details, keys: () => keys } : details);
-  requireUse(key, request, 'ENCRYPT_DECRYPT', encryptionAlgorithm);
+  requireUsage(key, 'ENCRYPT_DECRYPT', request.action);
+  requireState(key, request.rules);
+  if (!isSymmetric(key)) {
+    throw new ExplainedError(
+      'InvalidKeyUsageException',
+      `the key's spec is ${key.spec}, but data keys need SYMMETRIC_DEFAULT`,
+      'You cannot generate a data key with an asymmetric CMK',
+    );
+  }
   const material = currentMaterial(kms, key);
   return { key, material, recipient, aad: additionalData(material, encryptionContext) };
 }

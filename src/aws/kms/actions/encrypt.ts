@@ -1,12 +1,13 @@
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
 import { missingField, validationError } from '../../codecs/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
 import { parseCiphertext, type ParsedCiphertext } from '../formats/ciphertext.js';
 import { wasConvertedToText } from '../keys/ciphertext-diagnosis.js';
-import { requireState, requireUse } from '../keys/key.js';
+import { requireUse } from '../keys/key.js';
 import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
 import { invalid, isSymmetric } from '../formats/key-spec.js';
 import {
@@ -176,18 +177,24 @@ async function reEncrypt(kms: KmsContext, request: KmsRequest<'ReEncrypt'>): Pro
 }
 
 /**
- * Like `requireUse`, but a key other than the ciphertext's is incorrect, whatever its usage.
+ * Like `requireUse`, but first checks that a symmetric ciphertext is readable and names this key.
  * @throws the errors of `requireUse`; IncorrectKeyException, InvalidCiphertextException
  */
 function requireSourceKey(
-  { key, blob, ciphertext }: CiphertextSource,
+  { key, blob, ciphertext, ignored }: CiphertextSource,
   request: KmsRequest<'Decrypt' | 'ReEncrypt'>,
   algorithm: string,
 ): void {
+  if (algorithm === 'SYMMETRIC_DEFAULT' && !ciphertext && !ignored) {
+    if (isSymmetric(key)) throw invalidCiphertext();
+    const reason =
+      `the encryption algorithm is ${algorithm}, which is the default, ` +
+      `but the key's spec is ${key.spec}`;
+    throw new ExplainedError('InvalidCiphertextException', reason);
+  }
   if (!blob || !ciphertext || ciphertext.keyId === key.id) {
     return requireUse(key, request, 'ENCRYPT_DECRYPT', algorithm);
   }
-  requireState(key, request.rules);
   if (wasConvertedToText(blob)) throw invalidCiphertext();
   throw new KeyspanError(
     'IncorrectKeyException',

@@ -6,6 +6,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { Origin } from '../../../protocol/aws/kms-fields.js';
 import type { AccessDetails } from '../access/access-context.js';
 import { expirationFields } from '../keys/key-metadata.js';
 import { duePath, type DueKey } from '../records/due-keys.js';
@@ -25,7 +26,7 @@ import {
 } from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
-import { enabledAt, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
+import { enabledAt, isImminent, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
 
 export const ROTATION_ACTIONS = {
   RotateKeyOnDemand: { scope: 'own key', states: 'use', quota: 5, run: rotateKeyOnDemand },
@@ -158,13 +159,14 @@ function auditRotation(
 
 function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): StoredKey {
   const key = findAuthorized(kms, request);
-  requireState(key, request.rules);
-  if (!isSymmetric(key)) {
-    const reason = `keys of spec ${key.spec} cannot be rotated`;
-    throw new ExplainedError('UnsupportedOperationException', reason);
+  requireRotatable(key, request, 'AWS_KMS', 'EXTERNAL');
+  if (key.rotation && isImminent(simulatedSeconds(kms.clock), key.rotation)) {
+    throw new KeyspanError(
+      'ConflictException',
+      `An automatic rotation of ${key.arn} is in progress or scheduled to begin ` +
+        'within the next 20 minutes.',
+    );
   }
-  requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
-  refuseReplica(key, request.action);
   if (key.onDemandRotations < LIMITS.kms_on_demand_rotations_max) return key;
   throw new KeyspanError(
     'LimitExceededException',
@@ -173,13 +175,19 @@ function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>
   );
 }
 
-/** @throws UnsupportedOperationException */
-function requireAutomaticRotation(key: StoredKey): void {
+/** @throws the errors of `requireState`; UnsupportedOperationException */
+function requireRotatable(
+  key: StoredKey,
+  { action, rules }: Pick<KmsRequest, 'action' | 'rules'>,
+  ...origins: readonly Origin[]
+): void {
+  requireState(key, rules);
   if (!isSymmetric(key)) {
-    const message = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
-    throw new KeyspanError('UnsupportedOperationException', message);
+    const reason = `keys of spec ${key.spec} cannot be rotated`;
+    throw new ExplainedError('UnsupportedOperationException', reason);
   }
-  requireOrigin(key, 'AWS_KMS');
+  requireOrigin(key, ...origins);
+  refuseReplica(key, action);
 }
 
 /**
@@ -210,9 +218,7 @@ async function changeRotation(
   details?: AccessDetails,
 ): Promise<KmsResponse> {
   const key = findAuthorized(kms, request, details);
-  requireAutomaticRotation(key);
-  refuseReplica(key, request.action);
-  requireState(key, request.rules);
+  requireRotatable(key, request, 'AWS_KMS');
   if (!rotation && !key.rotation) return {};
   await kms.records.change(request.call, changeWithReplicas(kms.records, key, { rotation }));
   return {};

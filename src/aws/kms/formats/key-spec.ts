@@ -63,6 +63,10 @@ export const isSameType = (a: SpecAndUsage, b: SpecAndUsage): boolean =>
 export const isSymmetric = ({ spec }: Pick<SpecAndUsage, 'spec'>): boolean =>
   spec === 'SYMMETRIC_DEFAULT';
 
+/** AWS's regions in China lack some of KMS's newer algorithms. */
+export const isInChina = ({ region }: { readonly region: string }): boolean =>
+  region.startsWith('cn-');
+
 /** The spec and usage of a key. */
 export interface SpecAndUsage {
   readonly spec: KeySpec;

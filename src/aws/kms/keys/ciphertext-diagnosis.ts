@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../../../core/bytes.js';
 import type { ErrorCode } from '../../../core/errors.js';
+import { MODULUS_BYTES } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -16,6 +17,8 @@ const BASE64 = /^[A-Za-z0-9+/_-]+={0,2}\s*$/;
 const HEX = /^(?:[0-9a-f]{2})+\s*$/i;
 /** the first bytes of files from `keyspan encrypt` */
 const FILE = 'KEYSPANENV';
+const UNKNOWN_FORMAT =
+  'this is not a complete Keyspan ciphertext: it is from another system, truncated or damaged';
 
 /**
  * Diagnoses why a ciphertext could not be decrypted, as far as possible. AWS returns no message, so
@@ -27,11 +30,16 @@ export function ciphertextFault(
   request: KmsRequest,
   records: Pick<RecordCache, 'findFreeId' | 'findKeyAccount' | 'key'>,
 ): string | undefined {
-  const { blob, context } = getDecryptionInput(request);
+  const { blob, context, keyId: givenKey, algorithm } = getDecryptionInput(request);
   if (!blob) return undefined;
   const ciphertext = parseCiphertext(blob, records);
   if (code === 'InvalidCiphertextException') {
-    if (!ciphertext) return diagnoseUnknownFormat(asBuffer(blob));
+    if (!ciphertext) {
+      const isRsa = algorithm?.startsWith('RSA');
+      return (
+        diagnoseEncoding(asBuffer(blob)) ?? (isRsa ? diagnoseRsa(blob, givenKey) : UNKNOWN_FORMAT)
+      );
+    }
     if (wasConvertedToText(blob))
       return 'the ciphertext is damaged: its bytes were converted to text';
     const names = context && context.size > 0 ? [...context.keys()].join(', ') : 'none';
@@ -50,28 +58,48 @@ export function ciphertextFault(
 interface DecryptionInput {
   readonly blob?: Uint8Array | undefined;
   readonly context?: EncryptionContext | undefined;
+  readonly keyId?: string | undefined;
+  readonly algorithm?: string | undefined;
 }
 
-/** The ciphertext and context that a request decrypts. */
+/** What a request decrypts, and how. */
 function getDecryptionInput({ action, params }: KmsRequest): DecryptionInput {
   if (action === 'Decrypt') {
-    const { CiphertextBlob: blob, EncryptionContext: context } = params as KmsParams<'Decrypt'>;
-    return { blob, context };
+    const given = params as KmsParams<'Decrypt'>;
+    return {
+      blob: given.CiphertextBlob,
+      context: given.EncryptionContext,
+      keyId: given.KeyId,
+      algorithm: given.EncryptionAlgorithm,
+    };
   }
   if (action !== 'ReEncrypt') return {};
-  const { CiphertextBlob: blob, SourceEncryptionContext } = params as KmsParams<'ReEncrypt'>;
-  return { blob, context: SourceEncryptionContext };
+  const given = params as KmsParams<'ReEncrypt'>;
+  return {
+    blob: given.CiphertextBlob,
+    context: given.SourceEncryptionContext,
+    keyId: given.SourceKeyId,
+    algorithm: given.SourceEncryptionAlgorithm,
+  };
 }
 
-function diagnoseUnknownFormat(blob: Buffer): string {
+function diagnoseEncoding(blob: Buffer): string | undefined {
   const text = blob.toString('latin1');
   if (text.startsWith(FILE)) {
     return 'this is a file from `keyspan encrypt`: use `keyspan decrypt`';
   }
   if (HEX.test(text)) return 'this is hexadecimal text: decode it first';
-  if (BASE64.test(text)) return 'this is base64 text: decode it first';
+  return BASE64.test(text) ? 'this is base64 text: decode it first' : undefined;
+}
+
+/** An RSA ciphertext is plain OAEP, so only its length can be checked. */
+function diagnoseRsa({ length }: Uint8Array, keyId: string | undefined): string {
+  if (keyId === undefined) return 'an RSA ciphertext does not name its key, so the request must';
+  if (!Object.values<number>(MODULUS_BYTES).includes(length)) {
+    return `an RSA ciphertext is as long as the key's modulus, but this one has ${length} bytes`;
+  }
   return (
-    'this is not a complete Keyspan ciphertext: ' +
-    'it is from another system, truncated or damaged'
+    'the ciphertext is damaged, or was made with another public key or padding ' +
+    "(OAEP and MGF1 must both use the algorithm's hash)"
   );
 }

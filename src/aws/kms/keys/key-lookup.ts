@@ -1,7 +1,7 @@
 import { aliasArn, getPartition, isAccount, keyArn, parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
-import type { KmsKeyId } from '../../../core/ids.js';
+import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -31,7 +31,7 @@ export function findKey(records: RecordCache, lookup: LookupContext, given: stri
   // fast path: most requests name an existing key by its id
   const key = records.key(own, caller.region, given as KmsKeyId);
   if (key) return { key };
-  if (records.isKeyId(given)) return { key: keyById(records, own, lookup, given) };
+  if (looksLikeKeyId(records, given)) return { key: keyById(records, own, lookup, given) };
   if (given.startsWith('alias/')) return keyByAlias(records, own, caller, given);
   const seeded = findByFreeArn(records, caller, given);
   if (seeded) return seeded;
@@ -42,7 +42,7 @@ export function findKey(records: RecordCache, lookup: LookupContext, given: stri
 
 /**
  * Like `findKey`, for actions that take no alias.
- * @throws NotFoundException, AccessDeniedException
+ * @throws InvalidArnException for an alias; NotFoundException, AccessDeniedException
  */
 export function findKeyById(
   records: RecordCache,
@@ -50,16 +50,24 @@ export function findKeyById(
   given: string,
 ): StoredKey {
   const { caller, action, rules } = request;
-  if (records.isKeyId(given)) return keyById(records, caller.principal.account, request, given);
+  if (isAlias(given)) throw aliasNotSupported(action);
+  if (looksLikeKeyId(records, given))
+    return keyById(records, caller.principal.account, request, given);
   const seeded = findByFreeArn(records, caller, given);
-  if (seeded && seeded.alias === undefined) return seeded.key;
+  if (seeded) return seeded.key;
   const { account, resource } = splitArn(caller, given);
-  if (!resource.startsWith('key/')) throw invalidKeyId(given);
   const key = keyById(records, account, request, resource.slice('key/'.length));
   if (account === caller.principal.account || rules.scope === 'any key') return key;
   request.resource ??= key.arn;
   throw undisclosed(request, `${describeAccountLimit(`kms:${action}`)}.`);
 }
+
+/** Whether a KeyId parameter is the name or the ARN of an alias. */
+export const isAlias = (given: string): boolean => /^(arn:.*:)?alias\//.test(given);
+
+/** An id in upper case is well-formed, although it does not name the key with that id. */
+const looksLikeKeyId = (records: RecordCache, text: string): text is KmsKeyId =>
+  records.isKeyId(text) || isKmsKeyId(text.toLowerCase());
 
 export const describeAccountLimit = (permission: string): string =>
   `${permission} is only allowed within the key's account, regardless of policies`;
@@ -106,7 +114,10 @@ function keyById(
   lookup: LookupContext,
   id: string,
 ): StoredKey {
-  if (!records.isKeyId(id)) throw invalidKeyId(id);
+  if (!looksLikeKeyId(records, id)) {
+    // AWS does not put the id in quotes if it is part of an ARN
+    throw new ExplainedError('NotFoundException', KEY_ID_FORMATS, `Invalid keyId ${id}`);
+  }
   const { principal, region } = lookup.caller;
   const key = records.key(account, region, id);
   if (key) return key;
@@ -130,5 +141,11 @@ function keyByAlias(
 const KEY_ID_FORMATS = "write a key's id or ARN, or an alias with its prefix: alias/NAME";
 const invalidKeyId = (given: string): KeyspanError =>
   new ExplainedError('NotFoundException', KEY_ID_FORMATS, `Invalid keyId '${given}'`);
+const aliasNotSupported = (action: string): KeyspanError =>
+  new ExplainedError(
+    'InvalidArnException',
+    `${action} needs the key's id or ARN, which DescribeKey returns for an alias`,
+    'Key Aliases are not supported for this operation.',
+  );
 export const aliasNotFound = (arn: string): KeyspanError =>
   new KeyspanError('NotFoundException', `Alias ${arn} is not found.`);

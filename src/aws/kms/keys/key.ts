@@ -66,7 +66,7 @@ export function requireOrigin(
 }
 
 /**
- * Checks state, usage and algorithm, in AWS's order.
+ * Checks usage, state and algorithm, in AWS's order.
  * @throws the errors of `requireState`; InvalidKeyUsageException
  */
 export function requireUse(
@@ -75,8 +75,8 @@ export function requireUse(
   usage: KeyUsage,
   algorithm: string,
 ): void {
-  requireState(key, rules);
   requireUsage(key, usage, action);
+  requireState(key, rules);
   requireAlgorithm(key, algorithm);
 }
 

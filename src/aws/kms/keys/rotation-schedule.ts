@@ -9,6 +9,12 @@ const DAY_SECONDS = 86_400;
  * the clock moved.
  */
 const MISSED_SECONDS = DAY_SECONDS;
+/** KMS API, ConflictException */
+const IMMINENT_SECONDS = 20 * 60;
+
+/** Whether the next automatic rotation is too close for a rotation on demand. */
+export const isImminent = (now: number, { next }: Rotation): boolean =>
+  next - now <= IMMINENT_SECONDS;
 
 /** @param seconds since 1970, to the millisecond */
 export const daysAfter = (seconds: number, days: number): number =>

@@ -1,12 +1,12 @@
-import type { KeyspanError } from '../../../core/errors.js';
 import { HASHES, type HashName } from '../../../core/cryptography/hashes.js';
 import type { SignatureScheme, SignInput } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
-import { invalid, unsupported } from '../formats/key-spec.js';
+import { invalid, isInChina, unsupported } from '../formats/key-spec.js';
 import type { StoredKey } from '../records/records.js';
 
 type SignParams = KmsParams<'Sign'>;
 type Algorithm = SignParams['SigningAlgorithm'];
+type MessageType = NonNullable<SignParams['MessageType']>;
 
 const scheme = (name: SignatureScheme['name'], hash?: HashName): SignatureScheme => ({
   name,
@@ -29,9 +29,8 @@ const SCHEMES: { readonly [A in Algorithm]?: SignatureScheme } = {
   ML_DSA_SHAKE_256: scheme('ml-dsa'),
 };
 
-const ED25519PH_BYTES = HASHES.sha512.bytes;
-/** the length of μ in FIPS 204 */
-const MU_BYTES = 64;
+/** the length of Ed25519ph's SHA-512 digest, and of μ in FIPS 204 */
+const PREHASH_BYTES = 64;
 
 /**
  * Builds the vault's signing input for a request.
@@ -39,33 +38,31 @@ const MU_BYTES = 64;
  * wrong length
  */
 export function signInput(
-  { spec }: Pick<StoredKey, 'spec'>,
+  key: Pick<StoredKey, 'spec' | 'region'>,
   { Message: data, MessageType: type = 'RAW', SigningAlgorithm: algorithm }: SignParams,
 ): SignInput {
   const found = SCHEMES[algorithm];
   if (!found) throw unsupported(`Algorithm ${algorithm}`);
   const { name, hash } = found;
-  // created only when needed, because an error with a stack trace costs as much as a whole Sign
-  // request
-  const incompatible = (): KeyspanError =>
-    invalid(`Message type ${type} is incompatible with key spec ${spec}.`);
-  if (name === 'ed25519ph') {
-    if (type !== 'DIGEST') throw incompatible();
-    requireLength(algorithm, data, ED25519PH_BYTES);
-    // KMS hashes the digest again (KMS API, Sign, MessageType)
-    return { scheme: found, data, digested: false };
+  if (!listMessageTypes(found, key).includes(type)) {
+    const what =
+      key.spec === 'ECC_NIST_EDWARDS25519' ? `algorithm ${algorithm}` : `key spec ${key.spec}`;
+    throw invalid(`Message type ${type} is incompatible with ${what}.`);
   }
-  if (name === 'ml-dsa' && type === 'EXTERNAL_MU') {
-    requireLength(algorithm, data, MU_BYTES);
-    return { scheme: found, data, digested: true };
+  if (type === 'RAW') return { scheme: found, data, digested: false };
+  if (data.length !== (hash ? HASHES[hash].bytes : PREHASH_BYTES)) {
+    throw invalid(`Digest is invalid length for algorithm ${algorithm}.`);
   }
-  if (type === 'EXTERNAL_MU' || (type === 'DIGEST' && !hash)) throw incompatible();
-  if (type === 'RAW' || !hash) return { scheme: found, data, digested: false };
-  requireLength(algorithm, data, HASHES[hash].bytes);
-  return { scheme: found, data, digested: true };
+  const isHashedAgain = name === 'ed25519ph' && type === 'DIGEST';
+  return { scheme: found, data, digested: !isHashedAgain };
 }
 
-function requireLength(algorithm: Algorithm, digest: Uint8Array, bytes: number): void {
-  if (digest.length === bytes) return;
-  throw invalid(`Digest is invalid length for algorithm ${algorithm}.`);
+/** KMS API, Sign, MessageType. */
+function listMessageTypes(
+  { name }: SignatureScheme,
+  key: Pick<StoredKey, 'region'>,
+): readonly MessageType[] {
+  if (name === 'ed25519') return ['RAW'];
+  if (name === 'ed25519ph') return isInChina(key) ? ['DIGEST'] : ['RAW', 'PRE_HASH', 'DIGEST'];
+  return name === 'ml-dsa' ? ['RAW', 'EXTERNAL_MU'] : ['RAW', 'DIGEST'];
 }

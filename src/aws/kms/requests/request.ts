@@ -129,7 +129,7 @@ export type StateGroup =
   | 'attach'
   | 'delete'
   | 'grant'
-  /** automatic rotation, after the check that the key supports it */
+  /** EnableKeyRotation, DisableKeyRotation */
   | 'rotation'
   /** allowed for disabled keys, as in AWS, although AWS's table of key states says otherwise */
   | 'public-key'

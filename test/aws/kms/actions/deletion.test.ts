@@ -78,7 +78,7 @@ describe('ScheduleKeyDeletion', () => {
     for (const action of ['ScheduleKeyDeletion', 'CancelKeyDeletion']) {
       expect(await at.refused(action, { KeyId }, ALICE)).toMatch(/^AccessDeniedException: User: /);
       expect(await at.refused(action, { KeyId: 'alias/a' })).toBe(
-        "NotFoundException: Invalid keyId 'alias/a'",
+        'InvalidArnException: Key Aliases are not supported for this operation.',
       );
     }
     expect(await at.refused('ScheduleKeyDeletion', { KeyId: Arn }, OTHER_ROOT)).toMatch(

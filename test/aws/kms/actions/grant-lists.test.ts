@@ -130,7 +130,7 @@ describe('ListGrants', () => {
     ],
     [{ Marker: 'x' }, /^InvalidMarkerException/],
     [{ Limit: 101 }, /^ValidationException: 1 validation error detected: Value '101' at 'limit'/],
-    [{ KeyId: 'alias/a' }, /^NotFoundException: Invalid keyId/],
+    [{ KeyId: 'alias/a' }, /^InvalidArnException/],
   ])('refuses %j', async (params, refusal) => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();

@@ -109,7 +109,7 @@ describe('CreateGrant', () => {
       { Operations: ['PutKeyPolicy'] },
       /^ValidationException: 1 validation/,
     ],
-    ['an alias', { KeyId: 'alias/a' }, /^NotFoundException: Invalid keyId 'alias\/a'$/],
+    ['an alias', { KeyId: 'alias/a' }, /^InvalidArnException/],
     ['an invalid grantee', { GranteePrincipal: 'alice' }, /^InvalidArnException: ARN does not/],
     ['an invalid token', { GrantTokens: ['a'] }, /^InvalidGrantTokenException: /],
     ['eleven tokens', { GrantTokens: Array(11).fill('a') }, /^ValidationException: 1 validation/],

@@ -205,7 +205,7 @@ describe('a key id', () => {
     [ABSENT_ARN, `NotFoundException: Key '${ABSENT_ARN}' does not exist`],
     [`arn:aws:kms:us-east-1:${ACCOUNT}:key/${ABSENT}`, 'NotFoundException: Invalid arn us-east-1'],
     [`arn:aws:kms:us-east-1:${ACCOUNT}:alias/x`, 'NotFoundException: Invalid arn us-east-1'],
-    [`arn:aws:kms:${REGION}:${ACCOUNT}:key/x`, "NotFoundException: Invalid keyId 'x'"],
+    [`arn:aws:kms:${REGION}:${ACCOUNT}:key/x`, 'NotFoundException: Invalid keyId x'],
     [
       `arn:aws-cn:kms:${REGION}:${ACCOUNT}:key/${ABSENT}`,
       `NotFoundException: Invalid keyId 'arn:aws-cn:kms:${REGION}:${ACCOUNT}:key/${ABSENT}'`,
@@ -259,7 +259,7 @@ describe('EnableKey and DisableKey', () => {
     const { KeyId } = await at.createKey();
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     expect(await at.refused('DisableKey', { KeyId: 'alias/a' })).toBe(
-      "NotFoundException: Invalid keyId 'alias/a'",
+      'InvalidArnException: Key Aliases are not supported for this operation.',
     );
   });
 

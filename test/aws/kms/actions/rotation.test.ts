@@ -363,3 +363,15 @@ test('ListKeyRotations includes the first material if requested, and is paginate
   const Marker = Buffer.from('1:x').toString('base64url');
   expect(await at.refused('ListKeyRotations', { KeyId, Marker })).toMatch(/^InvalidMarker/);
 });
+
+test('rotation on demand is refused in the 20 minutes before an automatic one', async () => {
+  await using at = await KmsFixture.open();
+  const { KeyId } = await at.createKey();
+  await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
+  at.time.simulated += (90 * 24 * 60 - 21) * 60_000;
+  await at.call('RotateKeyOnDemand', { KeyId });
+  at.time.simulated += 2 * 60_000;
+  expect(await at.refused('RotateKeyOnDemand', { KeyId })).toMatch(/^ConflictException/);
+  await at.call('DisableKeyRotation', { KeyId });
+  await at.call('RotateKeyOnDemand', { KeyId });
+});

@@ -64,7 +64,7 @@ describe('TagResource and UntagResource', () => {
     await at.call('TagResource', { KeyId, Tags: toTags({ a: '1' }) });
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     const byAlias = { KeyId: 'alias/a', TagKeys: ['a'] };
-    expect(await at.refused('UntagResource', byAlias)).toMatch(/^NotFoundException: Invalid keyId/);
+    expect(await at.refused('UntagResource', byAlias)).toMatch(/^InvalidArnException/);
     for (const [action, more] of [
       ['TagResource', { Tags: [] }],
       ['UntagResource', { TagKeys: [] }],
@@ -97,4 +97,19 @@ test('ListResourceTags returns pages by key, with stable markers', async () => {
   expect([third, last]).toEqual([['d', 'é'], undefined]);
   const wrong = { KeyId, Marker: 'no marker of ours' };
   expect(await at.refused('ListResourceTags', wrong)).toMatch(/^InvalidMarkerException/);
+});
+
+test.each(['R&D', 'a,b', 'a\n', '*', '🔑'])('no action accepts %j in a tag', async (text) => {
+  await using at = await KmsFixture.open();
+  const valid = [{ TagKey: 'Größe 鍵 7', TagValue: '_.:/=+-@' }];
+  const { KeyId } = await at.createKey({ MultiRegion: true, Tags: valid });
+  for (const action of ['CreateKey', 'TagResource', 'ReplicateKey']) {
+    for (const tag of [
+      { TagKey: text, TagValue: '' },
+      { TagKey: 'a', TagValue: text },
+    ]) {
+      const request = { KeyId, ReplicaRegion: 'ca-central-1', Tags: [tag] };
+      expect(await at.refused(action, request)).toBe('TagException: Invalid tag');
+    }
+  }
 });

@@ -122,7 +122,9 @@ describe('GetKeyLastUsage', () => {
       /^AccessDeniedException: User: .* is not authorized to perform: kms:GetKeyLastUsage/,
     );
     expect(await refused(Arn, OTHER_ROOT)).toMatch(/^AccessDeniedException: /);
-    expect(await refused('alias/a')).toBe("NotFoundException: Invalid keyId 'alias/a'");
+    expect(await refused('alias/a')).toBe(
+      'InvalidArnException: Key Aliases are not supported for this operation.',
+    );
   });
 });
 
