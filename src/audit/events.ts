@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ChainHead } from '../core/audit-seal.js';
 import type { Clock } from '../core/clock.js';
 import { LIMITS } from '../core/limits.js';
+import type { RuleBreach } from '../core/call.js';
 import {
   CallRecords,
   refusalRecord,
@@ -121,6 +122,20 @@ export interface ConsoleEvent extends OperatorEvent {
   readonly peer: string;
 }
 
+/** A request of an HSM user that breaks one of AWS's uncertain rules. */
+export interface BreachEvent {
+  readonly breach: RuleBreach;
+  readonly action: string;
+  readonly caller: string;
+  readonly requestId: string;
+}
+
+/** Looks for requests that AWS would refuse. It must be quick and not throw. */
+export interface RuleWatcher {
+  noteRequest(event: ApiCallEvent): void;
+  noteBreach(event: BreachEvent): void;
+}
+
 /** A completed request of any endpoint. */
 export type CompletedRequest = ApiCallEvent | RequestEvent;
 
@@ -163,6 +178,7 @@ export class Events {
   readonly #records = new CallRecords();
   #watcher: ((request: WatchedRequest) => void) | undefined;
   #failureWatcher: ((record: string) => void) | undefined;
+  #ruleWatcher: RuleWatcher | undefined;
   #calls = 0;
   #timeMs = Number.NaN;
   #time = '';
@@ -197,6 +213,7 @@ export class Events {
     const record = this.#records.format(event, { time: toSecond(time), eventId });
     this.#log.writeLine(record, time);
     if (event.code !== undefined) this.#failureWatcher?.(`${record}}`);
+    this.#ruleWatcher?.noteRequest(event);
     return this.#calls;
   }
 
@@ -298,6 +315,15 @@ export class Events {
   /** Sets the one function that gets the record of each failed AWS request, as JSON. */
   watchFailures(watcher: (record: string) => void): void {
     this.#failureWatcher = watcher;
+  }
+
+  watchRules(watcher: RuleWatcher): void {
+    this.#ruleWatcher = watcher;
+  }
+
+  /** Only a check mentions it, so it has no audit line. */
+  breachEvent(event: BreachEvent): void {
+    this.#ruleWatcher?.noteBreach(event);
   }
 
   daemonEvent(event: DaemonEvent): void {

@@ -16,7 +16,10 @@ const GROUPS: OptionGroups = [
   ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
   ['PKCS #11:', 'pkcs11-profile pkcs11-group pkcs11-port'],
-  ['AWS:', 'account auth no-cluster enforce check-principals s3-require-tls time-scale'],
+  [
+    'AWS:',
+    'account auth no-cluster enforce check-principals no-closing-line s3-require-tls time-scale',
+  ],
   ['Beside another emulator:', 'per-service except with keep-aws'],
   ['Network:', 'bind name eni-mode xks-port metrics faults'],
   ['Several machines:', MACHINE_OPTIONS],

@@ -98,7 +98,7 @@ function listOrigins(
 function parseArguments(argv: readonly string[]): Record<string, unknown> {
   const options: Record<string, { type: 'string' | 'boolean'; multiple?: boolean }> = {};
   // main.ts reads the two file descriptors, and --check
-  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd']) {
+  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd']) {
     options[long] = { type: 'string' };
   }
   for (const long of ['detached', 'check']) options[long] = { type: 'boolean' };

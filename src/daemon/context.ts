@@ -7,12 +7,14 @@ import type { HsmHost } from '../cluster/startup/hsm-host.js';
 import type { Logger } from '../core/logs/log.js';
 import type { StreamRelay } from '../websocket/application-streams.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { CallFaults } from '../faults/server/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
+import type { RequestCheck } from './aws/request-check.js';
 import type { RunningTests } from '../testing/server/running-tests.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
@@ -49,6 +51,9 @@ export interface DaemonContext {
   readonly simulated: () => number;
   readonly events: Events;
   readonly tests: RunningTests;
+  readonly requestCheck: RequestCheck;
+  /** absent if the closing line is switched off */
+  readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */
   readonly faults?: CallFaults | undefined;
   readonly state: () => DaemonState;

@@ -5,6 +5,7 @@ import type { Logger } from '../core/logs/log.js';
 import { reportRefusedConnections } from '../core/system/refused-connections.js';
 import { setPartition } from '../core/arn.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, saveLastStart } from '../settings/last-start.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
@@ -17,10 +18,12 @@ import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
 import { warnOfSeed } from '../seeds/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
+import { RequestCheck } from './aws/request-check.js';
 
 export interface Daemon {
   /** for whoever started it */
   readonly warnings: readonly string[];
+  readonly leniencies: Leniencies | undefined;
   status(): Promise<InstallationStatus>;
   stop(): Promise<void>;
 }
@@ -51,6 +54,9 @@ export async function startDaemon(
     const events = new Events(audit, clock);
     const tests = new RunningTests();
     events.watchFailures((record) => tests.noteRefusal(record));
+    const leniencies = config.closingLine ? { requests: 0, calls: 0 } : undefined;
+    const requestCheck = new RequestCheck(tests, leniencies);
+    events.watchRules(requestCheck);
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
@@ -63,6 +69,8 @@ export async function startDaemon(
       simulated: () => clock.simulated(),
       events,
       tests,
+      requestCheck,
+      leniencies,
       faults: new CallFaults({ events, isFollower: store.isShared, isForTests: config.faults }),
       state: () => state,
       ending,
@@ -77,7 +85,7 @@ export async function startDaemon(
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    return { warnings: seed ? warnOfSeed(seed) : [], status, stop };
+    return { warnings: seed ? warnOfSeed(seed) : [], leniencies, status, stop };
   } catch (error) {
     await stop();
     throw error;

@@ -38,8 +38,8 @@ function findLog(): string | undefined {
   return tryOr(() => findHome(getOption('--home')).daemonLog, undefined);
 }
 
-function report(message: object): void {
-  const fd = Number(getOption('--ready-fd') ?? -1);
+function report(message: object, option = '--ready-fd'): void {
+  const fd = Number(getOption(option) ?? -1);
   if (fd < 0) return;
   try {
     writeSync(fd, `${JSON.stringify(message)}\n`);
@@ -86,6 +86,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   if (!ending.signal.aborted) await once(ending.signal, 'abort');
   log.info('the daemon is stopping');
   await daemon.stop();
+  report({ ...daemon.leniencies }, '--closing-fd');
   return ending.signal.reason instanceof KeyspanError ? 1 : 0;
 }
 

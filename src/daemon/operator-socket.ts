@@ -95,18 +95,22 @@ const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof MachineResults> = {
 
 /** The actions that concern this process, not the installation. */
 export const daemonHandlers = (
-  { config, events, ending }: DaemonContext,
+  { config, events, ending, leniencies }: DaemonContext,
   status: OperatorParts['status'],
-): Pick<OperatorHandlers, 'Status' | 'StartSettings' | 'AuditHead' | 'Shutdown'> => ({
+): Pick<
+  OperatorHandlers,
+  'Status' | 'StartSettings' | 'AuditHead' | 'Leniencies' | 'Shutdown'
+> => ({
   Status: status,
   StartSettings: async () => config.startedWith,
   AuditHead: async () => {
     await events.flushed();
     return events.auditHead;
   },
+  Leniencies: async () => leniencies ?? { requests: 0, calls: 0 },
   Shutdown: async () => {
     setImmediate(() => ending.abort());
-    return { pid: process.pid };
+    return { pid: process.pid, leniencies };
   },
 });
 

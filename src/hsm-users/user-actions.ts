@@ -5,6 +5,7 @@ import { changePassword, createUser, deleteUser } from '../cluster/users/user-ch
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { TaskQueue } from '../core/tasks/queue.js';
+import type { AwsBreach } from '../protocol/aws/rules.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 import { storeShownPassword, refuseKmsUser, userChange } from './user-change.js';
 
@@ -79,6 +80,11 @@ export function userActions(options: UserContext): UserActions {
   };
 }
 
+const LOGGED_IN: AwsBreach = {
+  rule: 'logged-in-user',
+  subject: 'deleting an HSM user who is logged in',
+};
+
 /** The actions that change HSM users. */
 function userChanges(
   context: UserContext,
@@ -92,11 +98,14 @@ function userChanges(
         await new ClusterUsers({ cluster, secrets }).requireRoomFor(username);
         await createUser(session, { username, role, password, approval });
       }),
-    UserDelete: (user) =>
+    UserDelete: (user, { requestId }) =>
       change('user delete', user, async ({ cluster, session }) => {
         const { username, role, approval } = user;
         refuseKmsUser(cluster, username);
+        const isLoggedIn = cluster.logins.has(username.toLowerCase());
         await deleteUser(session, { username, role, approval });
+        const request = { action: 'user delete', caller: session.username, requestId };
+        if (isLoggedIn) context.events.breachEvent({ ...request, breach: LOGGED_IN });
       }),
     UserChangePassword: async ({ withReceipt, ...user }) => {
       let receipt: string | undefined;

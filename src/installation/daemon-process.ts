@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
+import { json } from 'node:stream/consumers';
 import type { Readable } from 'node:stream';
 import { deadlineIn, pause, remainingMs, within } from '../core/deadline.js';
 import { DAEMON_FLAGS } from '../core/node-flags.js';
@@ -12,6 +13,7 @@ import { isPermanent } from './home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import { ownNode } from '../core/system/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';
+import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
 import { DaemonFile } from './daemon-file.js';
 import type { TokenOption } from './softhsm/token-option.js';
@@ -21,6 +23,8 @@ import { note } from '../terminal/output.js';
 const READY_FD = 3;
 /** The file descriptor through which the daemon detects that its owning process has exited. */
 const LIFELINE_FD = 4;
+/** A daemon in the foreground has no lifeline, and writes its last report there instead. */
+const CLOSING_FD = LIFELINE_FD;
 const POLL_MS = 50;
 
 export interface StartOptions extends DaemonOptions, TokenOption {
@@ -74,10 +78,12 @@ export function startDaemon(
     program.push(...(settings.args ?? []));
     if (settings.lifeline) program.push('--lifeline-fd', String(LIFELINE_FD));
     else if (settings.detached) program.push('--detached');
+    else program.push('--closing-fd', String(CLOSING_FD));
+    const hasSecondPipe = settings.lifeline === true || !settings.detached;
     const child = spawn('/bin/sh', ['-c', EXEC_WITHOUT_CORE_DUMPS, ...program], {
       detached: settings.detached,
       // Node.js does not let other child processes inherit our end of a pipe
-      stdio: ['ignore', log, log, 'pipe', ...(settings.lifeline ? ['pipe' as const] : [])],
+      stdio: ['ignore', log, log, 'pipe', ...(hasSecondPipe ? ['pipe' as const] : [])],
       cwd: home.root,
     });
     const ready = readReady(child);
@@ -148,6 +154,10 @@ async function readReady(child: ChildProcess): Promise<StatusDocument> {
     pipe.destroy();
   }
 }
+
+/** Waits until a daemon in the foreground stops. One that was killed reports nothing. */
+export const readLeniencies = (child: ChildProcess): Promise<Leniencies | undefined> =>
+  (json(child.stdio[CLOSING_FD] as Readable) as Promise<Leniencies>).catch(() => undefined);
 
 /**
  * Reads the daemon's report of its start, and prints its warnings.

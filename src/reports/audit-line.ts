@@ -19,7 +19,7 @@ export function formatAuditLine(line: string): string {
 
 function formatCall(entry: Entry): string {
   const { type, arn, invokedBy } = (entry['userIdentity'] ?? {}) as Entry;
-  const { hsm, reason, note } = (entry['additionalEventData'] ?? {}) as Entry;
+  const { hsm, reason, note, awsWouldRefuse = [] } = (entry['additionalEventData'] ?? {}) as Entry;
   const resources = (entry['resources'] ?? []) as Entry[];
   const about = resources.map(({ ARN }) => String(ARN).split(':').slice(5).join(':')).join(' ');
   const error = entry['errorCode'];
@@ -35,6 +35,7 @@ function formatCall(entry: Entry): string {
     outcome,
     reason,
     note,
+    ...(awsWouldRefuse as Entry[]).map(({ subject }) => `AWS would refuse: ${String(subject)}`),
     hsm,
     entry['machine'],
   ];

@@ -75,7 +75,9 @@ export async function reportOnCalls(
   const problems = hasFailed ? findDirectoryProblems(seen) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
   const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
-  if (expectsCalls && seen?.total === 0 && problems.length === 0 && !isInterrupted) {
+  const usesOnlyAws = !options.expectsCalls && Boolean(seen?.requests);
+  const missesCalls = expectsCalls && seen?.total === 0 && !usesOnlyAws;
+  if (missesCalls && problems.length === 0 && !isInterrupted) {
     note(
       hasFailed ? explainEarlyFailure() : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
     );

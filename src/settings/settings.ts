@@ -249,6 +249,14 @@ export const SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
+  /** See [the closing line](docs/aws-differences.md#the-closing-line). */
+  closingLine: {
+    type: types.boolean,
+    default: true,
+    flag: '--no-closing-line',
+    variable: 'KEYSPAN_CLOSING_LINE',
+    help: 'do not say at the end how many requests AWS would refuse',
+  },
 
   // KMS
   checkPrincipals: {

@@ -98,5 +98,5 @@ function noteMissing(
     .filter((one) => !evaluate(accessRequest(parts, one, caller), policies).allowed)
     .map((one) => one.action);
   if (missing.length === 0) return;
-  noteBreach(call, { rule, subject: `${action} without ${missing.join(', ')}` });
+  noteBreach(call, { rule, subject: `the caller of ${action} lacks ${missing.join(', ')}` });
 }

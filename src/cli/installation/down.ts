@@ -20,6 +20,7 @@ import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
 import { waitForRestart } from '../../installation/home/restart-lock.js';
+import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 
 export interface DownOptions extends SharedOptions {
   readonly delete?: boolean;
@@ -86,7 +87,10 @@ export async function stop(home: Home, options: DownOptions): Promise<boolean> {
 async function requestShutdown(home: Home, timeoutMs: number): Promise<number | undefined> {
   try {
     if (existsSync(home.operatorSocket) && (await findStatus(home))) {
-      return (await callOperator(home, 'Shutdown', {}, timeoutMs)).pid;
+      const { pid, leniencies } = await callOperator(home, 'Shutdown', {}, timeoutMs);
+      const closingLine = formatClosingLine(leniencies);
+      if (closingLine !== undefined) note(closingLine);
+      return pid;
     }
   } catch (error) {
     if (!isDaemonGone(error)) throw error;

@@ -6,12 +6,14 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { FLAGS } from '../../settings/flags.js';
 import { warnOfProjectFiles } from '../../installation/project-settings.js';
 import type { Command } from '../command.js';
 import {
   checkEphemeral,
   openSeed,
+  readLeniencies,
   startDaemon,
   startTimeoutMs,
   startWithin,
@@ -157,6 +159,7 @@ async function start(
   const ended = new Promise<number>((resolve) => {
     child.once('exit', (code) => resolve(code ?? EXIT.failed));
   });
+  const leniencies = detached ? undefined : readLeniencies(child);
   const release = forwardSignals(child, { detached });
   // the foreground process must keep running with the daemon even if its output is closed
   if (!detached) ignoreOutputErrors();
@@ -183,6 +186,8 @@ async function start(
   }
   const code = await ended;
   release();
+  const closingLine = formatClosingLine(await leniencies);
+  if (closingLine !== undefined) note(closingLine);
   return code;
 }
 

@@ -11,7 +11,7 @@ import { callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
 import { printResult } from '../../terminal/output.js';
 import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
-import { findMembers, type MemberOptions } from './key-settings.js';
+import { findMembers, findRoot, type MemberOptions } from './key-settings.js';
 import { nameKey } from './key-text.js';
 import { callKms, findKey, type PlaceOptions } from './key-verbs.js';
 import { changeMembers, formatRootPolicy } from './usual-policy.js';
@@ -65,7 +65,8 @@ async function choosePolicy(
     findAccount(options) ?? (await callOperator(findHome(options.home), 'Status')).account;
   const members = await findMembers({ ...options, account });
   const traits = { spec, usage, origin: 'AWS_KMS', multiRegion: options.multiRegion === true };
-  return members && changeMembers(given ?? formatRootPolicy(account), traits, members);
+  const base = given ?? formatRootPolicy(await findRoot(options, account));
+  return members && changeMembers(base, traits, members);
 }
 
 const findAccount = ({ as, account }: CreateOptions): string | undefined =>

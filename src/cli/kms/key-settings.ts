@@ -17,13 +17,17 @@ export interface MemberOptions extends PlaceOptions {
   readonly remove?: readonly string[];
 }
 
+/** Asks the daemon, because only it knows the installation's partition. */
+export const findRoot = async ({ home }: MemberOptions, account: string): Promise<string> =>
+  (await callOperator(findHome(home), 'PrincipalShow', { name: rootArn(account) })).arn;
+
 /** @returns undefined if the options name nobody */
 export async function findMembers(options: MemberOptions): Promise<Membership | undefined> {
   const { admin = [], user = [], remove = [], account } = options;
   if (admin.length + user.length + remove.length === 0) return undefined;
   const findArn = async (name: string): Promise<string> => {
     if (name.startsWith('arn:')) return name;
-    if (isAccount(name)) return rootArn(name);
+    if (isAccount(name)) return await findRoot(options, name);
     return (await callOperator(findHome(options.home), 'PrincipalShow', { name, account })).arn;
   };
   const find = (names: readonly string[]): Promise<string[]> => Promise.all(names.map(findArn));

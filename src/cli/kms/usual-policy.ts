@@ -1,5 +1,4 @@
 // The key policy that AWS's console writes (AWS KMS Developer Guide, "Default key policy").
-import { rootArn } from '../../core/arn.js';
 import type { KeySummary } from '../../protocol/keyspan/key-actions.js';
 
 export type KeyTraits = Pick<KeySummary, 'spec' | 'usage' | 'origin' | 'multiRegion'>;
@@ -38,12 +37,10 @@ const allow = (Sid: string, actions: string): Statement & Record<string, unknown
 });
 
 /** The policy of a key that is created without one. */
-export const formatRootPolicy = (account: string): string =>
+export const formatRootPolicy = (root: string): string =>
   JSON.stringify({
     Version: '2012-10-17',
-    Statement: [
-      { ...allow('Enable IAM User Permissions', '*'), Principal: { AWS: rootArn(account) } },
-    ],
+    Statement: [{ ...allow('Enable IAM User Permissions', '*'), Principal: { AWS: root } }],
   });
 
 function listStatements(key: KeyTraits, { admins, users }: Membership) {

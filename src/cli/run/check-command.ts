@@ -15,7 +15,7 @@ interface Options extends RunOptions {
 
 /** `keyspan check` */
 export function define(program: Command): void {
-  const description = 'run a command, and report what CloudHSM would refuse';
+  const description = 'run a command, and report what CloudHSM or KMS would refuse';
   const command = addRunningCommand(program, 'check', description)
     .option('--fips', "also apply the rules of FIPS mode, which is AWS's default")
     .option('--all', 'print every finding, and not only one screen')

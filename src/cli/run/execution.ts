@@ -19,6 +19,7 @@ import {
   type EphemeralOptions,
 } from '../../installation/ephemeral-installation.js';
 import { reportOnCalls } from '../../reports/pkcs11-report.js';
+import { printClosingLine } from '../../reports/closing-line.js';
 import { addProjectSettings } from '../../installation/project-settings.js';
 import { toExitStatus } from './exit-status.js';
 import { holdSignals } from './signals.js';
@@ -87,6 +88,8 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     throw new KeyspanError('KeyspanUsage', '--keep-aws cannot be combined with --per-service.');
   }
   const isForSoftHsm = start.softhsm ?? !watchesSoftHsm;
+  const expectsCalls =
+    checking.expectsCalls || isForSoftHsm || Boolean(start.cloudhsm || start.token?.length);
   if (watchesSoftHsm && start.cluster !== false) start.softhsm ??= await canRedirect();
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
   // reading a pipe can block, so signals must still end this process
@@ -106,9 +109,10 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     .then((status) => {
       installation.wake();
       const left = checking.check ? [...findProcesses(RUN_MARK).values()] : [];
-      return reportOnCalls(installation, checking, { ended: status, left });
+      return reportOnCalls(installation, { ...checking, expectsCalls }, { ended: status, left });
     })
     .catch(toExitStatus);
+  if (!outer && !checking.check) await printClosingLine(installation.home);
   if (ended.code !== 0 && logs !== undefined) await copyLogs(installation.home, logs);
   return ended;
 }

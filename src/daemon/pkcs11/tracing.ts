@@ -2,7 +2,10 @@ import type { ClusterSet } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
+import { countRefusals } from '../../pkcs11/check/refusal-count.js';
 import { Tracer } from '../../pkcs11/trace/tracer.js';
+import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { RequestReport, WholeReport } from '../../protocol/keyspan/request-check.js';
 import type { DaemonContext } from '../context.js';
 
 type TraceAction = Extract<keyof OperatorHandlers, `Pkcs11${string}`>;
@@ -15,7 +18,7 @@ export interface Tracing {
 /** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */
 export function createTracing(
   clusters: ClusterSet,
-  { events, log, tests, faults }: DaemonContext,
+  { events, log, tests, faults, requestCheck, leniencies }: DaemonContext,
 ): Tracing {
   const revokeDirectUse = (): void => {
     for (const { members } of clusters.all) {
@@ -23,7 +26,8 @@ export function createTracing(
     }
   };
   faults?.onArmed.push(() => faults.needsEveryCall && revokeDirectUse());
-  const tracer = new Tracer({ revokeDirectUse, events, log });
+  const overhear = leniencies && countRefusals(leniencies);
+  const tracer = new Tracer({ revokeDirectUse, overhear, events, log });
   let check: CloudHsmCheck | undefined;
   let unseenBefore = 0;
   return {
@@ -33,7 +37,8 @@ export function createTracing(
       Pkcs11Refusals: async () => {
         const calls = await tracer.lastRefusals();
         const { total, directoryProblems: directories, source } = tracer;
-        return { calls, total, directories, unanswered: source?.unanswered ?? 0 };
+        const { requests } = requestCheck.report;
+        return { calls, total, requests, directories, unanswered: source?.unanswered ?? 0 };
       },
       Pkcs11CheckStart: async ({ target }) => {
         const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
@@ -41,6 +46,7 @@ export function createTracing(
         unseenBefore = tracer.unseen;
         if (!check) tracer.listen((call) => check?.check(call));
         check = new loaded.CloudHsmCheck(target, tests);
+        requestCheck.startListing();
         return {};
       },
       Pkcs11CheckReport: async () => {
@@ -48,8 +54,17 @@ export function createTracing(
         await tracer.settle();
         await check.settle();
         const running = (tracer.source?.listPrograms() ?? []).map(({ program }) => program);
-        return { ...check.report, unseen: tracer.unseen - unseenBefore, running };
+        const report = joinReports(check.report, requestCheck.report);
+        return { ...report, unseen: tracer.unseen - unseenBefore, running };
       },
     },
   };
 }
+
+const joinReports = (calls: CheckReport, requests: RequestReport): WholeReport => ({
+  ...calls,
+  ...requests,
+  findings: [...calls.findings, ...requests.findings],
+  notes: [...calls.notes, ...requests.notes],
+  omitted: calls.omitted + requests.omitted,
+});

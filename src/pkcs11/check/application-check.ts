@@ -44,6 +44,8 @@ function checkUse(key: KnownObject | undefined, use: MechanismUse): Breach[] {
 interface CheckOptions {
   readonly isFips: boolean;
   readonly history: ObjectHistory;
+  /** saves comparing each search with the known keys, which never finds a refusal */
+  readonly skipsSearchResults?: boolean;
   /** for a forked child that still has its parent's state */
   readonly fork: { readonly parent: ApplicationCheck | undefined; readonly at: number } | undefined;
 }
@@ -54,17 +56,22 @@ export class ApplicationCheck {
   readonly rules: RuleSet;
   readonly #profile: Profile;
   readonly #isJce: boolean;
+  readonly #skipsSearchResults: boolean;
   readonly #objects: KnownObjects;
   readonly #operations: OperationCheck;
   readonly #logins = new LoginHistory();
   readonly #sessions: SessionCheck;
 
-  constructor(application: FinishedCall['application'], { isFips, history, fork }: CheckOptions) {
+  constructor(
+    application: FinishedCall['application'],
+    { isFips, history, fork, skipsSearchResults = false }: CheckOptions,
+  ) {
     const { cloudHsm: options } = application.options;
     const client = findClient(options);
     this.rules = new RuleSet({ client, isFips, options });
     this.#profile = findAnsweringProfile(application);
     this.#isJce = client === 'jce';
+    this.#skipsSearchResults = skipsSearchResults;
     this.#objects = new KnownObjects(history);
     if (fork?.parent) this.#objects.inherit(fork.parent.#objects, fork.at);
     this.#sessions = new SessionCheck({ isChild: fork !== undefined });
@@ -143,6 +150,7 @@ export class ApplicationCheck {
 
   #checkSearch(finished: FinishedCall): Results {
     const search = finished.request.args[1] as P11Attribute[];
+    if (this.#skipsSearchResults) return [checkSearch(search)];
     const keys = this.#objects.listSearchable(finished, (one) => this.#sessions.isOpen(one));
     const differing = attempt(() => checkDefaultsInSearch(new Template(search), keys));
     return [

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { describeBreach, type Breach } from '../../protocol/cloudhsm/rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
+import { FindingList } from '../../protocol/keyspan/finding-list.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
@@ -18,16 +19,12 @@ function count(counts: Map<string, number>, given: string): void {
   counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
-const isNote = ({ outcome }: Pick<Finding, 'outcome'>): boolean =>
-  outcome === 'uncertain' || outcome === 'tolerated';
-
 /** Collects what CloudHSM would refuse or do differently, for `keyspan check`. */
 export class CloudHsmCheck {
   /** by the application, or by its life if it has one */
   #applications = new WeakMap<object, ApplicationCheck>();
   readonly #history = new ObjectHistory();
-  readonly #findings = new Map<string, Finding>();
-  readonly #notes = new Map<string, Finding>();
+  readonly #findings = new FindingList<Finding>();
   readonly #programs = new Map<string, number>();
   readonly #mechanisms = new Map<string, number>();
   readonly #pending = new Set<Promise<unknown>>();
@@ -35,7 +32,6 @@ export class CloudHsmCheck {
   readonly #testNames: TestNames;
   #calls = 0;
   #failedCalls = 0;
-  #omitted = 0;
 
   constructor(target: CheckTarget, tests?: KitTests) {
     this.#testNames = new TestNames(tests);
@@ -50,9 +46,7 @@ export class CloudHsmCheck {
       version: 1,
       target: this.#target,
       calls: this.#calls,
-      findings: [...this.#findings.values()],
-      notes: [...this.#notes.values()],
-      omitted: this.#omitted,
+      ...this.#findings.content,
       programs: Object.fromEntries(this.#programs),
       mechanisms: Object.fromEntries(this.#mechanisms),
       unchecked: { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys },
@@ -91,8 +85,8 @@ export class CloudHsmCheck {
   }
 
   forgetFindings(): void {
-    for (const map of [this.#findings, this.#notes, this.#programs, this.#mechanisms]) map.clear();
-    [this.#calls, this.#failedCalls, this.#omitted] = [0, 0, 0];
+    for (const map of [this.#findings, this.#programs, this.#mechanisms]) map.clear();
+    [this.#calls, this.#failedCalls] = [0, 0];
   }
 
   /** Must be called if calls go unchecked, since those may replace keys and operations. */
@@ -135,12 +129,9 @@ export class CloudHsmCheck {
 
   #add(breach: Breach, finished: FinishedCall, test: string | undefined): void {
     const { rule, kind, subject, outcome = 'refused', reason, advice } = describeBreach(breach);
-    const list = isNote({ outcome }) ? this.#notes : this.#findings;
-    const known = list.get(subject);
-    if (known) list.set(subject, { ...known, count: known.count + 1 });
-    else if (list.size < LIMITS.p11_check_findings_max) {
+    this.#findings.add({ subject, outcome }, () => {
       const firstCall = { ...describeCall(finished), ...(test !== undefined && { test }) };
-      list.set(subject, { rule, kind, subject, outcome, reason, advice, count: 1, firstCall });
-    } else if (list === this.#findings) this.#omitted += 1;
+      return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+    });
   }
 }

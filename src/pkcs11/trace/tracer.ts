@@ -44,6 +44,8 @@ export interface RecordSource {
 interface TracerOptions {
   /** revokes all permits to call an HSM directly */
   readonly revokeDirectUse: () => void;
+  /** sees the calls that reach the daemon anyway; unlike a listener, it reroutes none */
+  readonly overhear?: ((call: FinishedCall) => void) | undefined;
   readonly events: Pick<Events, 'loginEvent' | 'watcher'>;
   readonly log: Logger;
 }
@@ -196,6 +198,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
       else this.#keepRefusal(call);
     } else if (isError) this.#errors.add(call);
     for (const listener of this.#listeners) listener({ application, request, result, rv });
+    this.#options.overhear?.({ application, request, result, rv });
     const code = isKept ? ckrName(rv) : undefined;
     if (code && request.call === 'C_Login') this.#auditTokenLogin(application, request, code);
     this.#options.events.watcher?.({

@@ -14,15 +14,11 @@ import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
-import {
-  CHECK_TARGETS,
-  type CheckReport,
-  type TracedCall,
-  type TracePage,
-} from './pkcs11-trace.js';
+import { CHECK_TARGETS, type TracedCall, type TracePage } from './pkcs11-trace.js';
 import { DRILL_ACTIONS, type DrillResults } from './drill.js';
 import { TEST_ACTIONS, type TestResults } from './test-actions.js';
 import { MACHINE_ACTIONS, type MachineResults, type MachineStatus } from './machines.js';
+import type { Leniencies, WholeReport } from './request-check.js';
 
 /**
  * The operator's interface: `POST /v1/<Action>` with a JSON body on the daemon's unix socket.
@@ -320,6 +316,7 @@ export const OPERATOR_ACTIONS = {
   /** checks all later calls against CloudHSM's rules, and forgets earlier findings */
   Pkcs11CheckStart: object({ target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm') }),
   Pkcs11CheckReport: empty,
+  Leniencies: empty,
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
   ClockReset: object({ force: orElse(flag, false) }),
@@ -350,7 +347,7 @@ export interface OperatorResults
   Status: InstallationStatus;
   /** the latest seal in the audit log's file */
   AuditHead: ChainHead;
-  Shutdown: { readonly pid: number };
+  Shutdown: { readonly pid: number; readonly leniencies?: Leniencies | undefined };
   Seed: SeedResult;
   HsmStart: HsmStatus;
   HsmStop: HsmStatus;
@@ -384,6 +381,8 @@ export interface OperatorResults
   Pkcs11Trace: TracePage;
   /** the last refusals that are not routine, oldest first, and the number of all calls */
   Pkcs11Refusals: {
+    /** how many AWS requests a check has seen */
+    readonly requests: number;
     readonly calls: readonly TracedCall[];
     readonly total: number;
     /** what programs under `--softhsm` found wrong with their token directories */
@@ -392,7 +391,8 @@ export interface OperatorResults
     readonly unanswered?: number;
   };
   Pkcs11CheckStart: Record<string, never>;
-  Pkcs11CheckReport: CheckReport;
+  Pkcs11CheckReport: WholeReport;
+  Leniencies: Leniencies;
   ClockShow: ClockStatus;
   ClockAdvance: ClockStatus;
   ClockReset: ClockStatus;

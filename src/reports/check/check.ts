@@ -1,10 +1,12 @@
-// Starts the CloudHSM check for a command, and reports on it afterwards.
+// Starts the check for a command, and reports on it afterwards.
 import { appendFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
+import { readVariable } from '../../core/system/environment.js';
 import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import type { CheckReport, CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { WholeReport } from '../../protocol/keyspan/request-check.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { callOperator } from '../../installation/operator-client.js';
@@ -28,6 +30,8 @@ export interface CheckOptions {
 
 export interface PreparedCheck extends CheckOptions {
   readonly baseline: Baseline | undefined;
+  /** whether the check fails without PKCS #11 calls, even if AWS requests arrive */
+  readonly expectsCalls: boolean;
 }
 
 /**
@@ -44,7 +48,8 @@ export function takeCheckOptions<T extends CheckOptions>(
     throw new KeyspanError('KeyspanUsage', `--check-${name} needs --check cloudhsm.`);
   clearReports([checkReport, checkJunit], checkBaseline);
   const baseline = checkBaseline === undefined ? undefined : readBaseline(checkBaseline);
-  return [{ check, checkReport, checkJunit, checkFail, checkAll, baseline }, rest];
+  const expectsCalls = baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined;
+  return [{ check, checkReport, checkJunit, checkFail, checkAll, baseline, expectsCalls }, rest];
 }
 
 export async function startCheck(home: Home, { check }: CheckOptions): Promise<void> {
@@ -60,7 +65,7 @@ export async function finishCheck(
   options: PreparedCheck,
   { ended, left }: { readonly ended: ExitStatus; readonly left: readonly string[] },
 ): Promise<ExitStatus> {
-  const { checkReport, checkJunit, checkFail, baseline } = options;
+  const { checkReport, checkJunit, checkFail } = options;
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
     const report = await fetchReport(home, left);
@@ -71,8 +76,9 @@ export async function finishCheck(
       if (checkJunit !== undefined) writeOutputFile(checkJunit, formatLostJunit(report));
       return failed;
     }
-    const verdict = judgeReport(report, baseline);
-    if (report.calls > 0 || report.unseen || left.length > 0) await printReport(verdict, options);
+    const verdict = judgeReport(report, options);
+    if (report.calls + report.requests > 0 || report.unseen || left.length > 0)
+      await printReport(verdict, options);
     addToJobSummary(() => formatJobSummary(verdict));
     if (checkReport !== undefined) writeReport(checkReport, report);
     if (checkJunit !== undefined) writeOutputFile(checkJunit, formatJunit(verdict, ended));
@@ -84,7 +90,7 @@ export async function finishCheck(
 }
 
 /** @returns the report, or the reason why there is none */
-async function fetchReport(home: Home, left: readonly string[]): Promise<CheckReport | string> {
+async function fetchReport(home: Home, left: readonly string[]): Promise<WholeReport | string> {
   try {
     const report = await callOperator(home, 'Pkcs11CheckReport');
     // a process can have two names: the kernel's has at most 15 characters

@@ -1,8 +1,7 @@
 // The report of a check for CI: the summary of a GitHub Actions job, and JUnit's XML.
 import { printable } from '../../core/text/printable-text.js';
-import type { Finding } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { ExitStatus } from '../../installation/child.js';
-import { formatCaller } from '../trace-text.js';
+import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
 import { formatJunitSuite, type TestCase } from '../junit.js';
 import { nameCurves } from './curve-names.js';
 import {
@@ -11,6 +10,7 @@ import {
   formatHeadline,
   listCoverage,
   listSections,
+  nameCaller,
   nameFunction,
   nameOutcome,
 } from './report-text.js';
@@ -29,7 +29,7 @@ function formatTable(findings: readonly Finding[]): string {
   const rows = findings.map((finding) => {
     const { subject, count, reason, advice, firstCall } = finding;
     const test = firstCall.test === undefined ? '' : ` in ${firstCall.test}`;
-    const first = `${formatCaller(firstCall)} ${nameFunction(firstCall.function)}${test}`;
+    const first = `${nameCaller(finding)} ${nameFunction(firstCall.function)}${test}`;
     return [nameOutcome(finding), subject, String(count), reason, advice, first].map(
       escapeMarkdown,
     );

@@ -2,7 +2,11 @@
 import { LIMITS } from '../../core/limits.js';
 import { printable } from '../../core/text/printable-text.js';
 import { RULES } from '../../protocol/cloudhsm/rules.js';
-import type { Finding, TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
+import {
+  isAboutRequest,
+  type AnyFinding as Finding,
+} from '../../protocol/keyspan/request-check.js';
+import { AWS_RULES } from '../../protocol/aws/rules.js';
 import { formatCall, formatCaller } from '../trace-text.js';
 import { nameForJava } from '../java-names.js';
 import { nameCurves } from './curve-names.js';
@@ -12,15 +16,19 @@ import { count, countTimes, findGap, groupByRule, type Group, type Verdict } fro
 type Block = readonly string[];
 
 const RUNNING_SHOWN = 8;
+const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 export const nameOutcome = ({ outcome }: Finding): string =>
   outcome.charAt(0).toUpperCase() + outcome.slice(1);
 
-export function formatHeadline({ target, calls, fresh, hasBaseline }: Verdict): string {
+export function formatHeadline({ target, calls, requests, fresh, hasBaseline }: Verdict): string {
   const noun = hasBaseline ? 'new finding' : 'finding';
   const found = fresh.length === 0 ? `no ${noun}s` : count(fresh.length, noun);
   const mode = target === 'cloudhsm-fips' ? ' (FIPS mode)' : '';
-  return `CloudHSM check${mode}: ${found} in ${count(calls, 'PKCS #11 call')}.`;
+  const [ofCalls, ofRequests] = [count(calls, 'PKCS #11 call'), count(requests, 'AWS request')];
+  if (requests === 0) return `CloudHSM check${mode}: ${found} in ${ofCalls}.`;
+  if (calls === 0) return `No PKCS #11 call arrived. AWS check: ${found} in ${ofRequests}.`;
+  return `CloudHSM check${mode}: ${found} in ${ofCalls} and ${ofRequests}.`;
 }
 
 /** Only the JCE provider makes these, and PKCS #11 does not have them. */
@@ -29,8 +37,16 @@ const JAVA_ONLY = /^C_(?:DeriveSecret|ExtractKey)/;
 export const nameFunction = (text: string): string =>
   text.replace(JAVA_ONLY, (name) => nameForJava(name) ?? name);
 
-const formatExample = (call: TracedCall): string =>
-  `${formatCaller(call)} ${nameFunction(formatCall(call))}`;
+export const nameCaller = (finding: Finding): string =>
+  isAboutRequest(finding) ? finding.firstCall.caller : formatCaller(finding.firstCall);
+
+function formatExample(finding: Finding): string {
+  if (!isAboutRequest(finding)) {
+    return `${nameCaller(finding)} ${nameFunction(formatCall(finding.firstCall))}`;
+  }
+  const { function: action, caller, resource } = finding.firstCall;
+  return `${action} by ${caller}${resource === undefined ? '' : ` on ${resource}`}`;
+}
 
 const countSubject = (one: Finding): string => `${one.subject} (${count(one.count, 'time')})`;
 
@@ -44,17 +60,18 @@ function joinSubjects(findings: readonly Finding[]): string {
 
 function formatHeading(group: Group): string {
   const [first] = group;
-  const title = group.length === 1 ? first.subject : RULES[first.rule].title;
+  const title = group.length === 1 ? first.subject : ALL_RULES[first.rule].title;
   return `${nameOutcome(first)}: ${title} (${count(countTimes(group), 'time')}) [${first.rule}]`;
 }
 
 /** @param shown the examples of earlier groups, to which this one's is added */
 export function formatGroup(group: Group, shown = new Set<string>()): Block {
-  const [{ rule, firstCall, reason, advice }] = group;
+  const [first] = group;
+  const { rule, firstCall, reason, advice } = first;
   const hasOneReason = group.every((one) => one.reason === reason);
   const hasOneAdvice = group.every((one) => one.advice === advice);
-  const example = formatExample(firstCall);
-  const repeated = `the ${nameFunction(firstCall.function)} of ${formatCaller(firstCall)} above`;
+  const example = formatExample(first);
+  const repeated = `the ${nameFunction(firstCall.function)} of ${nameCaller(first)} above`;
   const call = shown.has(example) ? repeated : example;
   shown.add(example);
   const advices = new Set(group.map((one) => one.advice));
@@ -65,8 +82,8 @@ export function formatGroup(group: Group, shown = new Set<string>()): Block {
   return [
     formatHeading(group),
     ...(group.length > 1 ? byAdvice : []),
-    `  Why: ${hasOneReason ? reason : RULES[rule].reason}.`,
-    `  First call: ${call}`,
+    `  Why: ${hasOneReason ? reason : ALL_RULES[rule].reason}.`,
+    `  First ${isAboutRequest(first) ? 'request' : 'call'}: ${call}`,
     ...(firstCall.test === undefined ? [] : [`  In the test: ${firstCall.test}`]),
     ...(hasOneAdvice ? [`  Instead: ${advice}`] : []),
   ];
@@ -79,12 +96,17 @@ interface Section {
 }
 
 /** The sections that fail nothing. */
-export function listSections({ accepted, setup, notes }: Verdict): Section[] {
+export function listSections({ accepted, uncovered, setup, notes }: Verdict): Section[] {
   const advise = (one: Finding): string => `${one.subject}: ${one.advice}`;
   const uncertain = notes.filter(({ outcome }) => outcome === 'uncertain');
   const tolerated = notes.filter(({ outcome }) => outcome !== 'uncertain');
   const sections = [
     { title: 'Accepted by the baseline', findings: accepted, lines: accepted.map(countSubject) },
+    {
+      title: 'Refused by AWS, but not failing until you update the baseline with --report',
+      findings: uncovered,
+      lines: uncovered.map(advise),
+    },
     {
       title: 'Token set-up, which differs on CloudHSM and never fails the check',
       findings: setup,
@@ -117,7 +139,7 @@ function describeRunning(names: readonly string[]): string {
 
 /** What the check saw, and what it could not see. */
 export function listCoverage(verdict: Verdict): string[] {
-  const { programs, mechanisms, unchecked, running = [] } = verdict;
+  const { calls, requests, actions, programs, mechanisms, unchecked, running = [] } = verdict;
   const { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
   const gaps = [
     running.length > 0 && describeRunning(running),
@@ -128,9 +150,13 @@ export function listCoverage(verdict: Verdict): string[] {
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
     'code that did not run',
   ];
-  return [
+  const ofCalls = [
     `Calls by program: ${formatCounts(programs)}`,
     `Mechanisms: ${formatCounts(mechanisms)}`,
+  ];
+  return [
+    ...(calls > 0 || requests === 0 ? ofCalls : []),
+    ...(requests > 0 ? [`AWS requests: ${formatCounts(actions)}`] : []),
     `Not checked: ${gaps.filter(Boolean).join('; ')}.`,
   ];
 }
@@ -195,7 +221,8 @@ export function formatSummary(verdict: Verdict): { text: string; isWhole: boolea
   }
   // the explanations are few and must be complete, but lists and calls can have any length
   const isCut = (one: string): boolean =>
-    one.length > width && !/^(?: {2}(?:Why|Instead|In the test)|Not checked): /.test(one);
+    one.length > width &&
+    !/^(?: {2}(?:Why|First request|Instead|In the test)|Not checked): /.test(one);
   const text = lines.map((one) => (isCut(one) ? `${one.slice(0, width - 1)}…` : one)).join('\n');
   const losesNames = lines.some((one) => isCut(one) && !one.startsWith('  First call: '));
   return { text, isWhole: lines === whole && !losesNames };

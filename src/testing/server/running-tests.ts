@@ -36,6 +36,11 @@ export class RunningTests {
     return running.findLast((test) => isOneProcess || test.pid === pid)?.name;
   }
 
+  /** The test that has sent a request from this account, as far as that is known. */
+  findNameByAccount(account: string): string | undefined {
+    return this.#all().find(({ accounts }) => accounts.has(account))?.name ?? this.findName();
+  }
+
   /** @param record the audit record of a failed request, as JSON */
   noteRefusal(record: string): void {
     if (this.#tests.size === 0) return;

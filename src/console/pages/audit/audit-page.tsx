@@ -149,8 +149,8 @@ const listColumns = (
   {
     title: 'Result',
     class: 'audit-result',
-    value: ({ error }) => error,
-    cell: ({ error }) => (error ? <Mark tone="bad">{error}</Mark> : <span class="muted">OK</span>),
+    value: ({ error, awsWouldRefuse }) => error ?? awsWouldRefuse,
+    cell: (row) => <Result row={row} />,
   },
   {
     title: 'HSM',
@@ -160,13 +160,25 @@ const listColumns = (
   },
 ];
 
-function RecordDetails({ row: { record, reason, explanation } }: { row: FeedRow }) {
+function Result({ row: { error, awsWouldRefuse } }: { row: FeedRow }) {
+  if (error) return <Mark tone="bad">{error}</Mark>;
+  return awsWouldRefuse ? <Mark tone="warn">AWS would refuse</Mark> : <span class="muted">OK</span>;
+}
+
+function RecordDetails({ row }: { row: FeedRow }) {
+  const { record, reason, explanation, awsWouldRefuse } = row;
   const text = JSON.stringify(record, null, 2);
   return (
     <div class="stack">
       {reason && (
         <Notice tone="bad">
           {reason} {explanation && <a href={explanation}>Explain and fix it</a>}
+        </Notice>
+      )}
+      {awsWouldRefuse && (
+        <Notice tone="warn">
+          AWS would refuse this request, because {awsWouldRefuse}. For advice, run the program with{' '}
+          <code>keyspan check</code>.
         </Notice>
       )}
       <CodeBlock label="The whole record" text={text} />

@@ -15,6 +15,8 @@ export interface AuditRow {
   readonly error: string | undefined;
   /** why it failed */
   readonly reason: string | undefined;
+  /** why AWS would have refused a request that succeeded */
+  readonly awsWouldRefuse?: string | undefined;
   readonly hsm: string | undefined;
   /** for a denied request to KMS or S3, the address of its explanation */
   readonly explanation?: string | undefined;
@@ -39,6 +41,7 @@ interface CallRecord {
     readonly hsm?: string;
     readonly reason?: string;
     readonly denial?: { readonly reason: string };
+    readonly awsWouldRefuse?: readonly { readonly subject: string }[];
   };
 }
 
@@ -72,7 +75,7 @@ function linkToExplanation(call: CallRecord): string | undefined {
 function describeCall(record: AuditRecord, name: NameResource): AuditRow {
   const call = record as unknown as CallRecord;
   const { arn, invokedBy = 'unknown' } = call.userIdentity;
-  const { hsm, reason, denial } = call.additionalEventData ?? {};
+  const { hsm, reason, denial, awsWouldRefuse } = call.additionalEventData ?? {};
   return {
     sequence: call.sequence,
     time: call.eventTime,
@@ -81,6 +84,7 @@ function describeCall(record: AuditRecord, name: NameResource): AuditRow {
     resource: name(call.resources?.at(-1)?.ARN ?? call.requestParameters?.customKeyStoreId ?? ''),
     error: call.errorCode,
     reason: denial?.reason ?? reason ?? call.errorMessage,
+    awsWouldRefuse: awsWouldRefuse?.map(({ subject }) => subject).join(', and '),
     hsm,
     explanation: linkToExplanation(call),
     record,

@@ -1,0 +1,82 @@
+import type { ApiCallEvent } from '../../audit/api-call.js';
+import type { BreachEvent, RuleWatcher } from '../../audit/events.js';
+import type { RuleBreach } from '../../core/call.js';
+import { LIMITS } from '../../core/limits.js';
+import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
+import { FindingList } from '../../protocol/keyspan/finding-list.js';
+import type {
+  CheckedRequest,
+  Leniencies,
+  RequestFinding,
+  RequestReport,
+} from '../../protocol/keyspan/request-check.js';
+import type { RunningTests } from '../../testing/server/running-tests.js';
+import { findUncertainties } from './request-rules.js';
+
+/** The endpoints through which Keyspan calls KMS itself. */
+const INTERNAL: ReadonlySet<string> = new Set(['seed', 's3', 'load']);
+
+/** Counts the requests that AWS would refuse. During `keyspan check`, it also lists them. */
+export class RequestCheck implements RuleWatcher {
+  readonly #tests: RunningTests;
+  readonly #leniencies: Leniencies | undefined;
+  readonly #findings = new FindingList<RequestFinding>();
+  /** bounded, because all unknown actions of a service share one name */
+  readonly #actions = new Map<string, number>();
+  #isListing = false;
+
+  constructor(tests: RunningTests, leniencies: Leniencies | undefined) {
+    this.#tests = tests;
+    this.#leniencies = leniencies;
+  }
+
+  get report(): RequestReport {
+    const requests = [...this.#actions.values()].reduce((sum, count) => sum + count, 0);
+    return { requests, actions: Object.fromEntries(this.#actions), ...this.#findings.content };
+  }
+
+  startListing(): void {
+    this.#findings.clear();
+    this.#actions.clear();
+    this.#isListing = true;
+  }
+
+  noteRequest(event: ApiCallEvent): void {
+    const isRefused = event.breaches?.some(({ isUncertain }) => !isUncertain);
+    if (isRefused && this.#leniencies) this.#leniencies.requests += 1;
+    if (this.#isListing) this.#list(event);
+  }
+
+  noteBreach({ breach, action, ...request }: BreachEvent): void {
+    if (!this.#isListing) return;
+    this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
+  }
+
+  #list(event: ApiCallEvent): void {
+    const { requestId, resource, breaches = [] } = event;
+    const { arn: caller, account } = event.caller.principal;
+    const name = `${event.service}:${event.action}`;
+    if (!INTERNAL.has(event.door)) this.#actions.set(name, (this.#actions.get(name) ?? 0) + 1);
+    const uncertainties = event.code === undefined ? findUncertainties(event) : [];
+    for (const breach of [...breaches, ...uncertainties]) {
+      const test = this.#tests.findNameByAccount(account);
+      this.#add(breach, { function: name, caller, resource, requestId, test });
+    }
+  }
+
+  #add(breach: RuleBreach, request: Omit<CheckedRequest, 'time'>): void {
+    const rule = breach.rule as AwsRuleId;
+    const {
+      kind,
+      subject,
+      outcome = 'refused',
+      reason,
+      advice,
+    } = { ...AWS_RULES[rule], ...breach };
+    this.#findings.add({ subject, outcome }, () => {
+      const test = request.test?.slice(0, LIMITS.p11_check_test_name_max_chars);
+      const firstCall = { time: new Date().toISOString(), ...request, test };
+      return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+    });
+  }
+}

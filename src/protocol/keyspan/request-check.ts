@@ -1,0 +1,57 @@
+// What the daemon tells about the requests and calls that AWS would have refused.
+import type { AwsRuleId, AwsRuleKind } from '../aws/rules.js';
+import type { CheckReport, Finding } from './pkcs11-trace.js';
+
+export interface CheckedRequest {
+  /** ISO 8601 */
+  readonly time: string;
+  /** for example `kms:CreateKey` */
+  readonly function: string;
+  /** an ARN, or the name of an HSM user */
+  readonly caller: string;
+  readonly resource?: string | undefined;
+  readonly requestId: string;
+  /** the name of the test that was running, if it is known */
+  readonly test?: string | undefined;
+}
+
+export interface RequestFinding extends Omit<Finding, 'rule' | 'kind' | 'firstCall'> {
+  readonly rule: AwsRuleId;
+  readonly kind: AwsRuleKind;
+  readonly firstCall: CheckedRequest;
+}
+
+export type AnyFinding = Finding | RequestFinding;
+
+export const isAboutRequest = (finding: AnyFinding): finding is RequestFinding =>
+  'caller' in finding.firstCall;
+
+export interface RequestReport {
+  /** how many AWS requests were checked */
+  readonly requests: number;
+  /** how many of them each action had */
+  readonly actions: Readonly<Record<string, number>>;
+  readonly findings: readonly AnyFinding[];
+  readonly notes: readonly AnyFinding[];
+  readonly omitted: number;
+}
+
+/** The report of `keyspan check`, on both PKCS #11 calls and AWS requests. */
+export type WholeReport = Omit<CheckReport, keyof RequestReport> & RequestReport;
+
+/** How much has succeeded since the daemon started, but would have failed on AWS. */
+export interface Leniencies {
+  requests: number;
+  /** PKCS #11 calls */
+  calls: number;
+}
+
+/** @returns undefined if there is nothing to say */
+export function formatClosingLine(counts: Leniencies | undefined): string | undefined {
+  const { requests = 0, calls = 0 } = counts ?? {};
+  const parts = [
+    requests > 0 && `AWS would refuse ${requests} of these requests`,
+    calls > 0 && `CloudHSM would refuse at least ${calls} of these PKCS #11 calls`,
+  ].filter(Boolean);
+  return parts.length > 0 ? `${parts.join(', and ')}; keyspan check says why.` : undefined;
+}
