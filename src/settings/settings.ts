@@ -51,6 +51,8 @@ function requestQuotas(given: unknown): boolean | Record<string, number> {
 export const KMS_SETTINGS = {
   /** How long a change to a key policy or alias takes to become effective, by default 0. */
   consistencyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
+  /** How long a new key gives `NotFoundException`, by default 0. Seeded keys are never delayed. */
+  newKeyDelayMs: { type: types.integer(0, LIMITS.kms_consistency_delay_max_ms) },
   /**
    * `true` throttles requests at AWS's quotas. A map of requests per second overrides them for the
    * actions that it names.
@@ -60,6 +62,7 @@ export const KMS_SETTINGS = {
 
 const kmsSettings = strictObject({
   consistencyDelayMs: optional(KMS_SETTINGS.consistencyDelayMs.type.schema),
+  newKeyDelayMs: optional(KMS_SETTINGS.newKeyDelayMs.type.schema),
   requestQuotas: optional(KMS_SETTINGS.requestQuotas.type.schema),
 });
 

@@ -39,6 +39,7 @@ import type {
 } from './requests/request.js';
 import { repeatResult } from './actions/repeated-request.js';
 import { RequestQuotas } from './requests/request-quotas.js';
+import { Visibility } from './keys/visibility.js';
 import { explainSize, isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { toKmsError } from './requests/vault-errors.js';
@@ -183,6 +184,7 @@ export class Kms implements AsyncDisposable {
       grantDelayMs,
       step,
       faults: dependencies.faults,
+      visibility: new Visibility(settings?.newKeyDelayMs ?? 0, clock, dependencies.faults),
       attestationRoots,
     };
     if (dependencies.forward) connections.follow();
@@ -206,10 +208,10 @@ export class Kms implements AsyncDisposable {
     call: Call,
     door: string,
   ): Promise<KmsResponse> {
-    return (
-      this.#forward?.({ action, params, encoding, caller, call, door }) ??
-      this.#service.perform(action, params, encoding, caller, call, door)
-    );
+    const forwarded = this.#forward?.({ action, params, encoding, caller, call, door });
+    if (!forwarded) return this.#service.perform(action, params, encoding, caller, call, door);
+    if (!isMutating(action)) return forwarded;
+    return forwarded.then((response) => this.#parts.visibility.noteChange(response));
   }
 
   /**
@@ -249,6 +251,7 @@ export class Kms implements AsyncDisposable {
         isSeeded(parts, seed) ? undefined : await seedKey(parts, request, seed),
       ).catch(explainSize);
       if (!response) return 'present';
+      parts.records.settleKey(seed);
       this.#service.answered(arrival, response);
       return 'made';
     } catch (error) {
@@ -268,11 +271,14 @@ export class Kms implements AsyncDisposable {
 
   /** The in-memory state that taking or restoring a snapshot has to handle. */
   get memory(): KmsMemory {
-    const { usage, records } = this.#parts;
+    const { usage, records, visibility } = this.#parts;
     return {
       write: () => usage.write(),
       forget: () => usage.forgetAll(),
-      settle: () => records.settle(),
+      settle: () => {
+        records.settle();
+        visibility.settle();
+      },
     };
   }
 
@@ -329,14 +335,7 @@ export class Kms implements AsyncDisposable {
     const { action, call } = request;
     const kept = call.completion?.result;
     if (kept) return await repeatResult(this.#parts, request, kept, getDeclaration(action));
-    const response = await this.#change(request, () => this.#run(request));
-    const { KeyMetadata, GrantId } = response as {
-      KeyMetadata?: { Arn: string };
-      GrantId?: string;
-    };
-    const created = KeyMetadata?.Arn ?? GrantId;
-    if (created !== undefined) this.#parts.faults?.keys?.noteCreated(created);
-    return response;
+    return this.#parts.visibility.noteChange(await this.#change(request, () => this.#run(request)));
   }
 
   /**

@@ -59,13 +59,18 @@ export interface ApplicationCall {
   fault?: string;
 }
 
-/** What a drill does to KMS's keys and grants. */
+export type NewResource = 'key' | 'alias' | 'replica' | 'grant';
+
+/** What a drill does to KMS's resources. A grant is named by its id, the others by their ARNs. */
 export interface KeyConditions {
-  /** @param id the ARN of a key, or the id of a grant */
-  noteCreated(id: string): void;
-  /** @throws KeyspanError if the key cannot be used now */
-  useKey(action: string, key: { readonly arn: string; readonly keyStorePath: string }): void;
-  hidesGrant(action: string, id: string): boolean;
+  noteCreated(kind: NewResource, id: string): void;
+  /** Whether an action must not see a new resource yet. */
+  hides(kind: NewResource, action: string, id: string): boolean;
+  /**
+   * @param keyStorePath empty for a key that is not in a custom key store
+   * @throws KeyspanError if the key store is away
+   */
+  useKeyStore(action: string, keyStorePath: string): void;
 }
 
 export interface ApplicationFaults {

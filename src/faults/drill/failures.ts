@@ -139,10 +139,11 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     findSites: ({ keyStoreUse }) => atFirst(keyStoreUse),
   },
   'not-yet-visible': {
-    description: 'a new key or grant is not visible yet',
+    description: 'a new resource is not visible yet',
     advice:
-      'After CreateKey, retry NotFoundException for several seconds. After CreateGrant, pass ' +
-      'its token in GrantTokens.',
+      'After CreateKey or CreateAlias, retry NotFoundException for several seconds. After ' +
+      'ReplicateKey, wait until the replica is Enabled. After CreateGrant, pass its token in ' +
+      'GrantTokens.',
     findSites: ({ newResourceUse }) => atFirst(newResourceUse),
   },
   'kms-hangs': {

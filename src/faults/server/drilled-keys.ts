@@ -1,4 +1,4 @@
-import type { KeyConditions } from '../../core/faults/application-faults.js';
+import type { KeyConditions, NewResource } from '../../core/faults/application-faults.js';
 import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -23,9 +23,9 @@ export class DrilledKeys implements KeyConditions {
   newResourceUse: string | undefined;
   readonly #failure: FailureName | undefined;
   readonly #findTarget: FindTarget;
-  readonly #created = new BoundedMap<true>(LIMITS.drill_new_resources_max);
-  /** the first new key and the first new grant that were used */
-  readonly #hidden = new Map<'key' | 'grant', { id: string; until: Deadline }>();
+  readonly #created = new BoundedMap<NewResource>(LIMITS.drill_new_resources_max);
+  /** the first new resource of each kind that was used */
+  readonly #hidden = new Map<NewResource, { id: string; until: Deadline }>();
   #outageEnd: Deadline | undefined;
 
   constructor(failure: FailureName | undefined, findTarget: FindTarget) {
@@ -33,13 +33,11 @@ export class DrilledKeys implements KeyConditions {
     this.#findTarget = findTarget;
   }
 
-  noteCreated(id: string): void {
-    this.#created.set(id, true);
+  noteCreated(kind: NewResource, id: string): void {
+    this.#created.set(id, kind);
   }
 
-  useKey(action: string, { arn, keyStorePath }: Parameters<KeyConditions['useKey']>[1]): void {
-    if (this.#hides('key', action, arn))
-      throw new KeyspanError('NotFoundException', `Key '${arn}' does not exist`);
+  useKeyStore(action: string, keyStorePath: string): void {
     if (keyStorePath === '' || !CRYPTOGRAPHY.test(action)) return;
     const strike = this.#findTarget(`kms:${action}`);
     if (!strike) return;
@@ -51,12 +49,8 @@ export class DrilledKeys implements KeyConditions {
     throw new KeyspanError('KMSInvalidStateException', message);
   }
 
-  hidesGrant(action: string, id: string): boolean {
-    return this.#hides('grant', action, id);
-  }
-
-  #hides(kind: 'key' | 'grant', action: string, id: string): boolean {
-    const strike = this.#created.get(id) && this.#findTarget(`kms:${action}`);
+  hides(kind: NewResource, action: string, id: string): boolean {
+    const strike = this.#created.get(id) === kind && this.#findTarget(`kms:${action}`);
     if (!strike) return false;
     this.newResourceUse ??= `kms:${action}`;
     if (this.#failure !== 'not-yet-visible') return false;

@@ -76,7 +76,7 @@ export function authorizeKey<A extends KmsAction>(
   const action = permissionName(details.permission ?? request.action);
   const access = { kms, caller: request.caller, action, key, details };
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
-  kms.faults?.keys?.useKey(request.action, key);
+  kms.visibility.require(request, key, details.alias);
   const tokens = readTokens(kms, request);
   const decision = evaluate(toAccessRequest(access, key.arn), policiesOn(access));
   if (decision.allowed) return notePredecessor(request, access, tokens);
@@ -166,7 +166,7 @@ export function authorizeAlias(
   const questions = aliasChecks(kms, request, alias, keys);
   if (request.simulated) return endSimulation(request.simulated, questions);
   request.resource ??= alias;
-  for (const key of keys) kms.faults?.keys?.useKey(request.action, key);
+  for (const key of keys) kms.visibility.require(request, key);
   for (const { access, resource } of questions) {
     if (access.key) request.key = resource;
     const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));

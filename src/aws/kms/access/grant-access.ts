@@ -49,7 +49,7 @@ export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
     isInEffect(kms, grant, tokens) &&
     (operation !== 'CreateGrant' ||
       (question.terms !== undefined && isWithin(question.terms, grant))) &&
-    (tokens?.has(grant.path) === true || !kms.faults?.keys?.hidesGrant(operation, grant.id));
+    (tokens?.has(grant.path) === true || !kms.faults?.keys?.hides('grant', operation, grant.id));
   const isLost = ({ principalIds }: StoredGrant): boolean =>
     question.isById && isRecreated(kms.identities, principalIds, principal);
   const isGranted = (grantee: string): boolean => {

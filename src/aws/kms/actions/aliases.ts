@@ -96,6 +96,7 @@ async function createAlias(
   await kms.records.quotas.add(aliasQuota(kms, key, path), (turn) =>
     kms.records.change(request.call, joinParts(part, turn)),
   );
+  kms.faults?.keys?.noteCreated('alias', arn);
   return {};
 }
 
@@ -197,7 +198,11 @@ async function listAliases(
     ? listKeyAliases(kms, key, page)
     : listedAliases(kms, { account, region: caller.region }, page);
   const { items, fields } = paginate(found, Limit, (alias) => alias.name);
-  return { Aliases: items.map(toListEntry), ...fields };
+  const isVisible = ({ name, arn, record }: ListedAlias): boolean =>
+    !record ||
+    (kms.records.effectiveAlias(account, caller.region, name) !== undefined &&
+      !kms.faults?.keys?.hides('alias', request.action, arn));
+  return { Aliases: items.filter(isVisible).map(toListEntry), ...fields };
 }
 
 const listKeyAliases = (kms: KmsContext, key: StoredKey, { after }: PageRequest): ListedAlias[] =>

@@ -64,7 +64,8 @@ async function describeKey(
 ): Promise<KmsResponse> {
   const { key, alias } = findKey(kms.records, request, request.params.KeyId);
   authorizeKey(kms, request, key, { alias });
-  const metadata = toKeyMetadata(key, listReplicaRegions(kms.records, key));
+  const shown = kms.visibility.show(request.action, key);
+  const metadata = toKeyMetadata(shown, listReplicaRegions(kms.records, key));
   return { KeyMetadata: withKeyStore(kms, key, metadata) };
 }
 

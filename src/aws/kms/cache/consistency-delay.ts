@@ -40,9 +40,9 @@ export class ConsistencyDelay<T> {
     else this.#current.set(path, value);
   }
 
-  /** Makes all pending changes take effect now. */
-  settle(): void {
-    this.#changes.clear();
+  /** Makes pending changes take effect now, by default all. */
+  settle(paths: Iterable<string> = this.#changes.keys()): void {
+    for (const path of paths) this.#changes.delete(path);
   }
 
   /** The latest value, in effect or not. */

@@ -291,6 +291,12 @@ export class RecordCache implements AsyncDisposable {
     this.#delay?.settle();
   }
 
+  /** Does that only for one key and its aliases. */
+  settleKey({ account, region, id }: Pick<StoredKey, 'account' | 'region' | 'id'>): void {
+    const key = this.#delay && this.storedKey(account, region, id);
+    if (key) this.#delay?.settle([key.path, ...this.#index.aliasPaths(key)]);
+  }
+
   /** Waits until reads include a commit. */
   async waitFor(revision: number, deadline: Deadline): Promise<void> {
     await within(this.#cache.waitFor(revision), deadline, 'waiting until the change is visible');

@@ -15,6 +15,7 @@ import type { RecordCache } from '../cache/record-cache.js';
 import type { GrantTokens } from '../tokens/grant-tokens.js';
 import type { ImportTokens } from '../tokens/import-tokens.js';
 import type { KeyUsage } from '../cache/last-use.js';
+import type { Visibility } from '../keys/visibility.js';
 import type { StoredKey } from '../records/records.js';
 import type { Quota, QuotaSettings } from './request-quotas.js';
 import type { ApplicationFaults } from '../../../core/faults/application-faults.js';
@@ -34,6 +35,8 @@ export interface KmsCaller {
 export interface KmsSettings {
   /** delay until a changed policy or alias takes effect */
   readonly consistencyDelayMs?: number | undefined;
+  /** delay until a new key can be found */
+  readonly newKeyDelayMs?: number | undefined;
   readonly requestQuotas?: QuotaSettings | undefined;
 }
 
@@ -72,6 +75,7 @@ export interface KmsContext {
    * immediately
    */
   readonly grantDelayMs: number;
+  readonly visibility: Visibility;
   /** called after each step, for fault injection */
   readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
   /** a drill can hide keys and grants, and make key stores unavailable */
