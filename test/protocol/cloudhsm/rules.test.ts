@@ -17,7 +17,7 @@ import {
   capitalize,
   expectCurrentPage,
   fillSections,
-  wrap,
+  formatRuleItem,
 } from '../../support/manual/generated-page.js';
 
 const PAGE = 'docs/cloudhsm-rules.md';
@@ -37,18 +37,13 @@ const CLIENTS: Readonly<Record<Client, string>> = {
   api: 'the CloudHSM API',
 };
 
-const quoteNames = (text: string): string =>
-  text.replaceAll(/\bCK?[A-Z]*_\w+(?:=\w+)?|(?:configure-\w+ )?--[a-z-]+/g, '`$&`');
-
 function formatRule([id, rule]: [string, Rule]): string {
-  const { title, clients, outcome = 'refused', rv, reason, advice, source } = rule;
+  const { clients, outcome = 'refused', rv } = rule;
   const isForAll = clients.length === ALL_CLIENTS.length;
   const names = isForAll ? 'all clients' : clients.map((one) => CLIENTS[one]).join(', ');
   const code = rv && clients.includes('pkcs11') ? ` (\`CKR_${rv}\`)` : '';
   const result = `${capitalize(outcome)}${code} for ${names}`;
-  const text = `${result}: ${quoteNames(`${reason}. ${advice}`)} *Source: ${source}.*`;
-  const lines = wrap(text, { indent: 2, columns: 125 });
-  return `- **${capitalize(quoteNames(title))}** (\`${id}\`).\n  ${lines}`;
+  return formatRuleItem(id, rule, result);
 }
 
 test('the manual is generated from the rules', async () => {

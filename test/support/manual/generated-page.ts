@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
+import type { Rule } from '../../../src/protocol/cloudhsm/rule.js';
 
 /** Returns a page with new lines between each `<!-- generated: NAME -->` and `<!-- end -->`. */
 export const fillSections = (path: string, format: (name: string) => string[]): string =>
@@ -37,3 +38,20 @@ export function formatHelpText(text: string): string {
 
 export const capitalize = (text: string): string =>
   text.replace(/^(?!hsm\d|kill )./, (one) => one.toUpperCase());
+
+const quoteNames = (text: string): string =>
+  text.replaceAll(
+    /\bCK?[A-Z]*_\w+(?:=\w+)?|(?:configure-\w+ )?--[a-z-]+|\b(?:arn|cloudhsm|iam|kms):[\w:]+/g,
+    '`$&`',
+  );
+
+/** Formats one of CloudHSM's or AWS's rules as an item of a list. */
+export function formatRuleItem(
+  id: string,
+  { title, reason, advice, source }: Pick<Rule, 'title' | 'reason' | 'advice' | 'source'>,
+  result: string,
+): string {
+  const text = `${result}: ${quoteNames(`${reason}. ${advice}`)} *Source: ${source}.*`;
+  const lines = wrap(text, { indent: 2, columns: 125 });
+  return `- **${capitalize(quoteNames(title))}** (\`${id}\`).\n  ${lines}`;
+}

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { AWS_RULES, type AwsRule } from '../../../src/protocol/aws/rules.js';
+import { RULES } from '../../../src/protocol/cloudhsm/rules.js';
+import {
+  expectCurrentPage,
+  fillSections,
+  formatRuleItem,
+} from '../../support/manual/generated-page.js';
+
+const PAGE = 'docs/aws-differences.md';
+
+function formatRule([id, rule]: [string, AwsRule]): string {
+  const codes = rule.error?.replaceAll(/[A-Z]\w+/g, '`$&`');
+  return formatRuleItem(id, rule, codes ? `Refused with ${codes}` : 'Uncertain');
+}
+
+test('the manual is generated from the rules', async () => {
+  const page = fillSections(PAGE, (name) =>
+    Object.entries(AWS_RULES)
+      .filter(([, { kind, outcome = kind }]) => outcome === name)
+      .map(formatRule),
+  );
+  expect(Object.keys(AWS_RULES).filter((id) => !page.includes(`(\`${id}\`)`))).toEqual([]);
+  await expectCurrentPage(PAGE, page);
+});
+
+test("no id is also that of one of CloudHSM's rules", () => {
+  expect(Object.keys(AWS_RULES).filter((id) => id in RULES)).toEqual([]);
+});
