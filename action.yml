@@ -31,13 +31,19 @@ runs:
         # xargs splits words and removes quotes as a shell does, but expands nothing
         printf 'up --detach --ephemeral\n%s\n' "$OPTIONS" | tr -d '\r' |
           sed -e '/^[[:space:]]*#/d' -e 's/\\$//' | xargs keyspan
-        keyspan env --github >> "$GITHUB_ENV"
+    - if: inputs.run == ''
+      name: Point the following steps at Keyspan
+      shell: bash
+      run: KEYSPAN_HOME="$RUNNER_TEMP/keyspan" keyspan env --github >> "$GITHUB_ENV"
     - if: inputs.run != ''
       name: Run
       shell: bash
       env:
         COMMANDS: ${{ inputs.run }}
-      run: bash -eo pipefail -c "$COMMANDS"
+      run: |
+        variables=$(KEYSPAN_HOME="$RUNNER_TEMP/keyspan" keyspan env)
+        eval "$variables"
+        bash -eo pipefail -c "$COMMANDS"
     - if: failure()
       name: Show Keyspan's log
       shell: bash

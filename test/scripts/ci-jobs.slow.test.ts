@@ -9,10 +9,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { findHome } from '../../src/core/system/home.js';
 import { packageFile, readVersion } from '../../src/core/package-file.js';
+import { keyspan } from '../support/daemon/command.js';
 import { prepareToken } from '../support/pkcs11/softhsm-programs.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import type { ReleaseFiles } from '../support/programs/release-files.js';
@@ -34,6 +35,8 @@ interface Job {
   readonly runtime: string;
   /** the programs that were added to the PATH */
   readonly commands: readonly string[];
+  /** the lines of GITHUB_ENV, which the job's later steps get */
+  readonly variables: readonly string[];
 }
 
 type Values = Readonly<Record<string, string>>;
@@ -71,7 +74,7 @@ function runAction(inputs: Values, github: Values = { action_path: `${packageFil
     );
   const job = { steps: [] as string[], failed: false, output: '' };
   for (const step of runs.steps) {
-    const wanted = !step.if?.includes('inputs.run') || (inputs['run'] ?? '') !== '';
+    const wanted = !step.if?.includes(inputs['run'] ? "inputs.run == ''" : "inputs.run != ''");
     const due = step.if?.includes('failure()') ? job.failed : !job.failed;
     if (!wanted || !(due || step.if?.includes('always()'))) continue;
     job.steps.push(step.name ?? step.uses ?? '');
@@ -90,7 +93,9 @@ function runAction(inputs: Values, github: Values = { action_path: `${packageFil
     job.failed ||= ended.status !== 0;
   }
   const commands = lines(path).flatMap((folder) => readdirSync(folder));
-  return { ...job, commands, runtime: findHome(join(temp, 'keyspan')).runtime };
+  const home = findHome(join(temp, 'keyspan'));
+  onTestFinished(async () => void (await keyspan(['down'], { home: home.root })));
+  return { ...job, commands, variables: lines(environment), runtime: home.runtime };
 }
 
 /** The context of an action at a release's tag, whose files are served from a folder. */
@@ -122,10 +127,16 @@ test("the action runs a step's commands against the release's archive, and then 
   const run = `keyspan call GenerateRandom '{"NumberOfBytes":8}'; echo "at $AWS_ENDPOINT_URL"
     keyspan version`;
   const job = runAction({ options: '--hsms 1 --port 0', run }, createRelease());
-  expect(job, job.output).toMatchObject({ failed: false });
+  expect(job, job.output).toMatchObject({ failed: false, variables: [] });
   expect(job.output).toMatch(/"Plaintext": "[^]*at http:\/\/127[^]*\(archive in /);
   expect(job.steps.slice(-2)).toEqual(['Run', 'Stop Keyspan']);
   expect(existsSync(job.runtime)).toBe(false);
+});
+
+test('without commands, the action leaves Keyspan and its variables to the later steps', () => {
+  const job = runAction({ options: '--hsms 1 --port 0', archive: release.archive });
+  expect(job.variables).toContainEqual(expect.stringMatching(/^AWS_ENDPOINT_URL=http:/));
+  expect(existsSync(job.runtime)).toBe(true);
 });
 
 test('it reads options of several lines, takes a given archive, and adds only its commands', () => {
