@@ -12,22 +12,28 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 )
 
 const howToInstall = "Unpack Keyspan's archive, keyspan-VERSION-PLATFORM.tar.gz, and put its bin " +
 	"folder on the PATH, or set KEYSPAN_COMMAND to its bin/keyspan. In a checkout of Keyspan, " +
 	"`./scripts/package out` builds the archive"
 
+const defaultTimeout = 30 * time.Minute
+
 // An engine is a connection to `keyspan kit`, which has all the logic. Its process ends when this
 // one does.
 type engine struct {
 	mutex   sync.Mutex
+	pid     int
+	timeout time.Duration
 	input   io.WriteCloser
 	output  *bufio.Reader
 	id      int
 	err     error
 	started struct {
 		Home    string
+		Files   []string
 		PKCS11  Token
 		Account describedAccount
 	}
@@ -58,6 +64,7 @@ func findEngine(options []string) (*engine, error) {
 }
 
 func (e *engine) start(options []string) error {
+	e.timeout = readTimeout()
 	name := os.Getenv("KEYSPAN_COMMAND")
 	if name == "" {
 		name = "keyspan"
@@ -80,7 +87,30 @@ func (e *engine) start(options []string) error {
 		return fmt.Errorf("%w. %s", err, howToInstall)
 	}
 	e.output = bufio.NewReader(output)
-	return e.receive(&e.started)
+	e.pid = command.Process.Pid
+	err = e.withTimeout(func() error { return e.receive(&e.started) })
+	dependOn(append(e.started.Files, command.Path)...)
+	return err
+}
+
+// readTimeout leaves it to Keyspan to report an invalid factor.
+func readTimeout() time.Duration {
+	factor, err := strconv.ParseFloat(os.Getenv("KEYSPAN_TIMEOUT_FACTOR"), 64)
+	if err == nil && factor >= 0.01 && factor <= 100 {
+		return time.Duration(float64(defaultTimeout) * factor)
+	}
+	return defaultTimeout
+}
+
+// withTimeout kills a process that does not answer, which ends the exchange with it.
+func (e *engine) withTimeout(exchange func() error) error {
+	watchdog := time.AfterFunc(e.timeout, func() { _ = syscall.Kill(-e.pid, syscall.SIGKILL) })
+	err := exchange()
+	if !watchdog.Stop() {
+		return fmt.Errorf("KeyspanDeadlineExceeded: Keyspan did not answer within %.0f s. "+
+			"To wait longer, set KEYSPAN_TIMEOUT_FACTOR", e.timeout.Seconds())
+	}
+	return err
 }
 
 func (e *engine) call(method string, given params, result any) error {
@@ -91,9 +121,11 @@ func (e *engine) call(method string, given params, result any) error {
 	if err != nil {
 		return err
 	}
-	// if the process has gone, its last words say why
-	_, _ = e.input.Write(append(request, '\n'))
-	return e.receive(result)
+	return e.withTimeout(func() error {
+		// if the process has gone, its last words say why
+		_, _ = e.input.Write(append(request, '\n'))
+		return e.receive(result)
+	})
 }
 
 func (e *engine) receive(result any) error {

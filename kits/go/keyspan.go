@@ -142,6 +142,7 @@ func (k *Keyspan) Seed(seed any) {
 	if path, ok := seed.(string); ok {
 		if absolute, err := filepath.Abs(path); err == nil {
 			seed = absolute
+			dependOn(absolute)
 		}
 	}
 	k.call("seed", params{"seed": seed}, nil)

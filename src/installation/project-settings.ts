@@ -27,19 +27,21 @@ export interface ProjectOptions {
   readonly projectSettings?: Readonly<Record<string, unknown>>;
 }
 
+export const findProjectFile = (): string | undefined =>
+  listProjectPaths().find((path) => existsSync(path));
+
 /**
- * Looks in the current folder and, inside a repository, in its parents, because `go test` and
- * Maven run each package in its own folder.
+ * Where the project's file may be: in the current folder and, inside a repository, in its parents,
+ * because `go test` and Maven run each package in its own folder.
  */
-export function findProjectFile(): string | undefined {
+export function listProjectPaths(): string[] {
   // the current folder may have been deleted
   const current = tryOr(() => process.cwd(), undefined);
-  if (current === undefined) return undefined;
+  if (current === undefined) return [];
   const folders = [current];
   for (let at = current; dirname(at) !== at; at = dirname(at)) folders.push(dirname(at));
   const top = folders.findIndex((folder) => existsSync(join(folder, '.git')));
-  const files = folders.slice(0, Math.max(top, 0) + 1).map((folder) => join(folder, PROJECT_FILE));
-  return files.find((file) => existsSync(file));
+  return folders.slice(0, Math.max(top, 0) + 1).map((folder) => join(folder, PROJECT_FILE));
 }
 
 /**
@@ -77,7 +79,7 @@ export async function addProjectSettings<T extends DaemonOptions>(
 }
 
 /** Its paths are relative to the file. */
-async function readProjectFile(path: string): Promise<Record<string, unknown>> {
+export async function readProjectFile(path: string): Promise<Record<string, unknown>> {
   const { readSettings } = await import('../settings/read-settings.js');
   const { settings, sources } = await readSettings(
     { ...newHome(dirname(path)), config: path },

@@ -5,12 +5,14 @@ import { findHome, type Home } from '../../core/system/home.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { addSeedAndTokens, listUnmetFlags } from '../../installation/joining.js';
 import { findStatus } from '../../installation/operator-client.js';
+import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { note } from '../../terminal/output.js';
 import { Keyspan } from '../keyspan.js';
 import { startKeyspan } from '../start.js';
+import { listInputFiles, listPathSettings } from './input-files.js';
 import { shareInstallation } from './sharing.js';
 
 export interface KitOptions extends EphemeralOptions, RoutingOptions {
@@ -23,6 +25,8 @@ export interface KitInstallation {
   readonly keyspan: Keyspan;
   /** whether it is that of a surrounding command, whose variables this process has inherited */
   readonly isJoined: boolean;
+  /** a change to one of these files may change a test's result */
+  readonly files: readonly string[];
 }
 
 export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
@@ -32,12 +36,18 @@ export async function openInstallation(given: KitOptions): Promise<KitInstallati
     const home = findHome();
     const status = await findStatus(home);
     // tests must not kill the HSMs or move the clock of an installation that someone keeps
-    if (status?.ephemeral) return { keyspan: await join(home, status, options), isJoined: true };
+    if (status?.ephemeral) {
+      // the surrounding command has read files of its own, but each start rewrites this record
+      const files = [home.daemonRecord, ...listPathSettings(options)];
+      return { keyspan: await join(home, status, options), isJoined: true, files };
+    }
   }
+  const files = await listInputFiles(options);
   const start = (): Promise<Keyspan> => startKeyspan(options);
-  if (separate || share === undefined) return { keyspan: await start(), isJoined: false };
+  if (separate || share === undefined) return { keyspan: await start(), isJoined: false, files };
   const run = JSON.stringify([share, options, findProjectFile()]);
-  return { keyspan: await shareInstallation(run, start), isJoined: false };
+  const keyspan = await shareInstallation(run, start, startTimeoutMs(options));
+  return { keyspan, isJoined: false, files };
 }
 
 /** Adds the seed and the tokens, and warns of options that it is too late for. */

@@ -118,7 +118,8 @@ export class KitMethods {
   /** The result of the start. */
   describe(): object {
     const { home, accountId: id, aws, env, pkcs11 } = this.#installation.keyspan;
-    return { home, pkcs11, account: this.#describeAccount({ id, aws, env }) };
+    const { files } = this.#installation;
+    return { home, pkcs11, files, account: this.#describeAccount({ id, aws, env }) };
   }
 
   async call(wanted: unknown, given: unknown): Promise<object | void> {

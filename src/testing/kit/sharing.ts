@@ -7,7 +7,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { pause } from '../../core/deadline.js';
+import { deadlineIn, pause, within, type Deadline } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome, ownUserId } from '../../core/system/home.js';
@@ -22,11 +22,16 @@ interface Offer {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** Its `stop` leaves the installation, and waits for its removal if no other worker uses it. */
+/**
+ * The result's `stop` leaves the installation, and waits for its removal if no other worker uses it.
+ * @param timeoutMs how long to wait for another worker that is starting the installation
+ */
 export async function shareInstallation(
   run: string,
   start: () => Promise<Keyspan>,
+  timeoutMs: number,
 ): Promise<Keyspan> {
+  const deadline = deadlineIn(timeoutMs);
   const digest = createHash('sha256').update(`${ownUserId()} ${tmpdir()} ${run}`).digest('hex');
   const name = `keyspan-kit-${digest.slice(0, 24)}`;
   // an abstract socket leaves no file behind
@@ -35,7 +40,7 @@ export async function shareInstallation(
     const server = createServer({ allowHalfOpen: true });
     const isFirst = await once(server.listen(path), 'listening').then(Boolean, () => false);
     if (isFirst) return await host(server, start());
-    const keyspan = await visit(path);
+    const keyspan = await visit(path, deadline);
     if (keyspan) return keyspan;
     await pause(RETRY_MS);
   }
@@ -57,6 +62,7 @@ async function host(server: Server, starting: Promise<Keyspan>): Promise<Keyspan
     const serve = async (): Promise<void> => {
       const { home, env } = await starting;
       guest.write(`${JSON.stringify({ home, env } satisfies Offer)}\n`);
+      // this lasts as long as the guest's tests, and ends even if the guest is killed
       await left;
       await leave();
     };
@@ -76,14 +82,20 @@ async function host(server: Server, starting: Promise<Keyspan>): Promise<Keyspan
 }
 
 /** @returns undefined if the first worker has gone in the meantime */
-async function visit(path: string): Promise<Keyspan | undefined> {
+async function visit(path: string, deadline: Deadline): Promise<Keyspan | undefined> {
   const socket = connect(path).on('error', ({ code }: NodeJS.ErrnoException) => {
     if (code === 'ECONNREFUSED' && !path.startsWith('\0')) rmSync(path, { force: true });
   });
   const closed = new Promise<undefined>((resolve) =>
     socket.once('close', () => resolve(undefined)),
   );
-  const offer = await Promise.race([readOffer(socket), closed]);
+  const disconnect = (error: unknown): never => {
+    socket.destroy();
+    throw error;
+  };
+  const offered = Promise.race([readOffer(socket), closed]);
+  const what = 'Waiting for another worker to start the shared installation';
+  const offer = await within(offered, deadline, what).catch(disconnect);
   // any user can listen on an abstract socket
   if (!offer || !tryOr(() => statSync(offer.home).uid === ownUserId(), false)) {
     socket.destroy();
@@ -91,12 +103,11 @@ async function visit(path: string): Promise<Keyspan | undefined> {
   }
   const leave = async (): Promise<void> => {
     socket.end();
-    await closed;
+    // the first worker removes the installation, so its delay is no failure of this worker
+    const removal = deadlineIn(LIMITS.ephemeral_stop_timeout_ms);
+    await within(closed, removal, 'Leaving the installation').catch(() => socket.destroy());
   };
-  return await Keyspan.at(findHome(offer.home), leave, offer.env).catch((error: unknown) => {
-    socket.destroy();
-    throw error;
-  });
+  return await Keyspan.at(findHome(offer.home), leave, offer.env).catch(disconnect);
 }
 
 const readOffer = (socket: Socket): Promise<Offer | undefined> =>

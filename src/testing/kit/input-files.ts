@@ -1,0 +1,23 @@
+// A runner that caches results, such as `go test`, must know which files Keyspan reads for it.
+import { resolve } from 'node:path';
+import {
+  findProjectFile,
+  listProjectPaths,
+  readProjectFile,
+} from '../../installation/project-settings.js';
+import { ALL_SETTINGS } from '../../settings/settings.js';
+
+/** Lists the files that shape an installation, including settings files that do not exist yet. */
+export async function listInputFiles(options: object): Promise<string[]> {
+  const file = findProjectFile();
+  const settings = file === undefined ? {} : await readProjectFile(file);
+  return [...listProjectPaths(), ...listPathSettings({ ...settings, ...options })];
+}
+
+export function listPathSettings(settings: object): string[] {
+  const values = new Map<string, unknown>(Object.entries(settings));
+  return ALL_SETTINGS.flatMap(({ name, type }) => {
+    const value = values.get(name);
+    return type.kind === 'path' && typeof value === 'string' ? [resolve(value)] : [];
+  });
+}
