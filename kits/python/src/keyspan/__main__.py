@@ -4,7 +4,7 @@ import os
 import signal
 import sys
 
-from keyspan._engine import find_command
+from keyspan._engine import BUNDLED_COMMAND
 
 
 def main(*words: str) -> None:
@@ -12,8 +12,11 @@ def main(*words: str) -> None:
     # Python ignores these, and the commands that Keyspan runs would inherit that
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
-    command = find_command()
-    os.execvp(command, [command, *words, *sys.argv[1:]])
+    # KEYSPAN_COMMAND and the PATH may both lead back to this script
+    try:
+        os.execv(BUNDLED_COMMAND, [BUNDLED_COMMAND, *words, *sys.argv[1:]])
+    except OSError as error:
+        sys.exit(f"Cannot run {BUNDLED_COMMAND}: {error.strerror}. Install Keyspan's wheel again.")
 
 
 def cloudhsm_cli() -> None:

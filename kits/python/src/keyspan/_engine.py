@@ -5,12 +5,16 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
+
+BUNDLED_COMMAND = Path(__file__).parent / "archive" / "bin" / "keyspan"
+_DEFAULT_TIMEOUT_SECONDS = 1800
 
 
 class KeyspanError(Exception):
@@ -21,16 +25,27 @@ class KeyspanError(Exception):
         self.code = code
 
 
-def find_command() -> str:
-    bundled = Path(__file__).parent / "archive" / "bin" / "keyspan"
-    return os.environ.get("KEYSPAN_COMMAND") or (str(bundled) if bundled.exists() else "keyspan")
+def _find_command() -> str:
+    default = str(BUNDLED_COMMAND) if BUNDLED_COMMAND.exists() else "keyspan"
+    return os.environ.get("KEYSPAN_COMMAND") or default
+
+
+def _read_timeout() -> int:
+    # Keyspan itself reports an invalid factor
+    with contextlib.suppress(ValueError):
+        factor = float(os.environ.get("KEYSPAN_TIMEOUT_FACTOR", "1"))
+        if 0.01 <= factor <= 100:
+            return round(_DEFAULT_TIMEOUT_SECONDS * factor)
+    return _DEFAULT_TIMEOUT_SECONDS
 
 
 class Engine:
     """One process, which ends when this one does."""
 
     def __init__(self, options: Sequence[str]) -> None:
-        command = [find_command(), "kit", "--protocol", "1", *options]
+        self._timeout = _read_timeout()
+        self._has_timed_out = False
+        command = [_find_command(), "kit", "--protocol", "1", *options]
         try:
             self._process = subprocess.Popen(
                 command,
@@ -50,7 +65,8 @@ class Engine:
         self._lock = threading.Lock()
         self._id = 0
         try:
-            self.started = self._receive()
+            with self._deadline():
+                self.started = self._receive()
         except BaseException:
             self._disconnect()
             raise
@@ -58,7 +74,7 @@ class Engine:
     def call(self, method: str, **params: object) -> Any:
         __tracebackhide__ = True
         given = {name: value for name, value in params.items() if value is not None}
-        with self._lock:
+        with self._lock, self._deadline():
             if self._input.closed:
                 raise KeyspanError("Keyspan has been closed.", "KeyspanNotRunning")
             self._id += 1
@@ -76,6 +92,27 @@ class Engine:
         finally:
             self._disconnect()
 
+    @contextlib.contextmanager
+    def _deadline(self) -> Iterator[None]:
+        """Kills a process that does not answer, which ends the exchange with it."""
+        watchdog = threading.Timer(self._timeout, self._give_up)
+        watchdog.daemon = True
+        # an atexit handler may still close Keyspan, although it cannot start a thread
+        with contextlib.suppress(RuntimeError):
+            watchdog.start()
+        try:
+            yield
+        finally:
+            watchdog.cancel()
+            # the test must not find a thread of ours, for example when it forks
+            if watchdog.is_alive():
+                watchdog.join()
+
+    def _give_up(self) -> None:
+        self._has_timed_out = True
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self._process.pid, signal.SIGKILL)
+
     def _receive(self) -> Any:
         __tracebackhide__ = True
         notes = ""
@@ -91,6 +128,10 @@ class Engine:
             if "error" in reply:
                 raise KeyspanError(reply["error"]["message"], reply["error"]["code"])
             return reply["result"]
+        if self._has_timed_out:
+            message = f"Keyspan did not answer within {self._timeout} s."
+            advice = "To wait longer, set KEYSPAN_TIMEOUT_FACTOR."
+            raise KeyspanError(f"{message} {advice}", "KeyspanDeadlineExceeded")
         raise KeyspanError(notes.strip() or "Keyspan's process has ended.")
 
     def _disconnect(self) -> None:

@@ -34,6 +34,10 @@ class Fault:
     fired: int
 
 
+def _read_token(token: Mapping[str, Any]) -> Token:
+    return Token(token["module"], token["label"], token["slot"], token["pin"])
+
+
 @functools.cache
 def _boto3_session() -> Any:
     """One session for all clients, because each session parses the services' models again."""
@@ -158,7 +162,7 @@ class Keyspan:
         self.account_id, self.aws, self.env = self.root.id, self.root.aws, self.root.env
         #: the directory for `keyspan --home`
         self.home = Path(engine.started["home"])
-        self.pkcs11 = Token(**engine.started["pkcs11"])
+        self.pkcs11 = _read_token(engine.started["pkcs11"])
         self.clock = Clock(self._call)
 
     def client(self, service: str, **options: Any) -> Any:
@@ -171,7 +175,7 @@ class Keyspan:
 
     def token(self) -> Token:
         """Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys."""
-        return Token(**self._call("token"))
+        return _read_token(self._call("token"))
 
     def seed(self, seed: str | os.PathLike[str] | Mapping[str, Any]) -> None:
         """Adds what is missing of a seed, given as a path or as its content."""
@@ -213,7 +217,8 @@ class Keyspan:
         self._call("fault", when=when, nth=nth, times=times, **place, **effect)
 
     def faults(self) -> list[Fault]:
-        return [Fault(**fault) for fault in self._call("faults")["faults"]]
+        faults = self._call("faults")["faults"]
+        return [Fault(fault["operation"], fault["seen"], fault["fired"]) for fault in faults]
 
     def clear_faults(self) -> None:
         self._call("clearFaults")

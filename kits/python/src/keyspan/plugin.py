@@ -5,11 +5,39 @@ from __future__ import annotations
 import contextlib
 import shlex
 from collections.abc import Generator, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from keyspan import Account, Keyspan, KeyspanError, start
+
+_PATH_OPTIONS = ("--seed",)
+
+
+def _read_options(config: pytest.Config) -> list[str]:
+    """A path in pytest's configuration file is relative to that file."""
+    started_in = config.invocation_params.dir
+    ini_folder = config.inipath.parent if config.inipath else started_in
+    options = [
+        *_split_options(config.getini("keyspan_options"), [ini_folder, started_in]),
+        *_split_options(config.getoption("keyspan_options"), [started_in]),
+    ]
+    if worker := getattr(config, "workerinput", None):
+        options += ["--share", worker["testrunuid"]]
+    return options
+
+
+def _split_options(text: str, folders: list[Path]) -> Iterator[str]:
+    """Splits the text into words, and resolves each path in the first folder that has it."""
+    words = iter(shlex.split(text))
+    for word in words:
+        option, equals, value = word.partition("=")
+        if option in _PATH_OPTIONS and (name := value if equals else next(words, "")):
+            paths = [folder / name for folder in folders]
+            yield f"{option}={next(filter(Path.exists, paths), paths[0])}"
+        else:
+            yield word
 
 
 class _Run:
@@ -24,13 +52,8 @@ class _Run:
 
     def start(self) -> Keyspan:
         if self._started is None:
-            config = self._config
-            given = [config.getini("keyspan_options"), config.getoption("keyspan_options")]
-            options = shlex.split(" ".join(given))
-            if worker := getattr(config, "workerinput", None):
-                options += ["--share", worker["testrunuid"]]
             try:
-                self._started = start(*options)
+                self._started = start(*_read_options(self._config))
             except KeyspanError as error:
                 self._started = error
         if isinstance(self._started, KeyspanError):
