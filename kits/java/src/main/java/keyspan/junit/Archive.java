@@ -6,25 +6,25 @@ import static java.nio.file.StandardOpenOption.WRITE;
 import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
 import java.net.JarURLConnection;
 import java.net.URI;
 import java.net.URL;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Comparator;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /** Keyspan's archive, which the artifact keyspan-runtime contains. */
 final class Archive {
   private static final String LIST = "unpacked-files";
-  private static final String UNPACK =
-      "rm -rf \"$0\"; mkdir \"$0\"; tar -xzf - --strip-components 1 -C \"$0\"";
+  private static final int UNPACK_TIMEOUT_MINUTES = 10;
 
   private Archive() {}
 
-  /** Finds the command. The archive is unpacked once, beside its jar or else in the cache. */
+  /** Finds the command, and unpacks the archive if no earlier run has done so. */
   static synchronized String findCommand() throws IOException, InterruptedException {
     String given = System.getenv().getOrDefault("KEYSPAN_COMMAND", "");
     if (!given.isEmpty()) {
@@ -36,16 +36,12 @@ final class Archive {
       throw new IOException(
           "Add the dependency keyspan:keyspan-runtime with the classifier " + platform + ".");
     }
-    Path parent = Path.of(URI.create(jar.getJarFileURL().toString())).getParent();
     String name = "keyspan-%s-%08x".formatted(platform, jar.getJarEntry().getCrc());
-    if (!Files.isWritable(parent) && !isIntact(parent.resolve(name))) {
-      parent = Path.of(System.getProperty("user.home"), ".cache", "keyspan");
-    }
-    Path folder = parent.resolve(name);
+    Path folder = chooseFolder(name, Path.of(URI.create(jar.getJarFileURL().toString())));
     if (!isIntact(folder)) {
-      Files.createDirectories(parent);
-      try (FileChannel lock = FileChannel.open(parent.resolve(name + ".lock"), CREATE, WRITE)) {
-        lock.lock();
+      Path lockFile = folder.resolveSibling(name + ".lock");
+      try (FileChannel lock = FileChannel.open(lockFile, CREATE, WRITE)) {
+        acquire(lock, lockFile);
         // a parallel worker may have been faster
         if (!isIntact(folder)) {
           unpack(resource, folder);
@@ -55,25 +51,85 @@ final class Archive {
     return folder.resolve("bin/keyspan").toString();
   }
 
+  /**
+   * Prefers the user's cache, because the jar may be inside the project. A container's user may
+   * have no home, and then gets a folder beside the jar.
+   */
+  private static Path chooseFolder(String name, Path jar) {
+    Path caches = Path.of(System.getenv().getOrDefault("XDG_CACHE_HOME", ""));
+    if (!caches.isAbsolute()) {
+      caches = Path.of(System.getProperty("user.home"), ".cache");
+    }
+    Path cached = caches.resolve("keyspan").resolve(name);
+    boolean isUsable = cached.isAbsolute() && (canWriteTo(cached.getParent()) || isIntact(cached));
+    return isUsable ? cached : jar.resolveSibling(name);
+  }
+
+  private static boolean canWriteTo(Path folder) {
+    try {
+      return Files.isWritable(Files.createDirectories(folder));
+    } catch (IOException refused) {
+      return false;
+    }
+  }
+
+  private static void acquire(FileChannel lock, Path file)
+      throws IOException, InterruptedException {
+    long start = System.nanoTime();
+    while (lock.tryLock() == null) {
+      if (TimeUnit.NANOSECONDS.toMinutes(System.nanoTime() - start) >= UNPACK_TIMEOUT_MINUTES) {
+        throw new IOException("Gave up waiting for another process to unlock " + file + ".");
+      }
+      Thread.sleep(50);
+    }
+  }
+
   private static void unpack(URL resource, Path folder) throws IOException, InterruptedException {
-    Process tar =
-        new ProcessBuilder("sh", "-ec", UNPACK, folder.toString())
-            .redirectErrorStream(true)
-            .start();
-    try (InputStream archive = resource.openStream();
-        OutputStream input = tar.getOutputStream()) {
-      archive.transferTo(input);
-    } catch (IOException closed) {
-      // tar's own message follows
+    deleteRecursively(folder);
+    Path archive = Files.createDirectory(folder).resolve("archive.tar.gz");
+    try (InputStream content = resource.openStream()) {
+      Files.copy(content, archive);
     }
-    String output = new String(tar.getInputStream().readAllBytes());
-    if (tar.waitFor() != 0) {
-      throw new IOException("The archive cannot be unpacked into " + folder + ": " + output);
-    }
+    extract(archive, folder);
+    Files.delete(archive);
     try (Stream<Path> files = Files.walk(folder).filter(Files::isRegularFile)) {
       List<String> lines =
-          files.map(file -> describe(folder, "" + folder.relativize(file))).toList();
+          files.map(file -> describe(folder, folder.relativize(file).toString())).toList();
       Files.move(Files.write(folder.resolve(LIST + ".new"), lines), folder.resolve(LIST));
+    }
+  }
+
+  /** The JDK cannot read tar files. */
+  private static void extract(Path archive, Path folder) throws IOException, InterruptedException {
+    Path log = folder.resolve("tar.log");
+    Process tar =
+        new ProcessBuilder("tar", "-xzf", archive.toString(), "--strip-components", "1")
+            .directory(folder.toFile())
+            .redirectErrorStream(true)
+            .redirectOutput(log.toFile())
+            .start();
+    try {
+      String failure = "The archive cannot be unpacked into " + folder + ": ";
+      if (!tar.waitFor(UNPACK_TIMEOUT_MINUTES, TimeUnit.MINUTES)) {
+        throw new IOException(failure + "tar did not finish in time.");
+      }
+      if (tar.exitValue() != 0) {
+        throw new IOException(failure + Files.readString(log));
+      }
+    } finally {
+      tar.destroyForcibly();
+      Files.delete(log);
+    }
+  }
+
+  private static void deleteRecursively(Path folder) throws IOException {
+    if (Files.notExists(folder)) {
+      return;
+    }
+    try (Stream<Path> paths = Files.walk(folder)) {
+      for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+        Files.delete(path);
+      }
     }
   }
 

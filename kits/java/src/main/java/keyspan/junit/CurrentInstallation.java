@@ -3,7 +3,6 @@ package keyspan.junit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 
 /**
@@ -21,6 +20,8 @@ final class CurrentInstallation implements CloseableResource, AutoCloseable {
     /** Sets the system properties, which a test may have changed. */
     Keyspan use() {
       properties.forEach(System::setProperty);
+      // the token of a role that a test has assumed would invalidate the root's access key
+      System.clearProperty("aws.sessionToken");
       return keyspan;
     }
 
@@ -39,6 +40,7 @@ final class CurrentInstallation implements CloseableResource, AutoCloseable {
             "A class with the options %s cannot run while one with %s does, because they share the"
                 + " system properties. Make it a top-level class, and @Isolated if classes run in"
                 + " parallel.";
+        BuildTool.explain(message.formatted(wanted, options));
         throw new KeyspanException("KeyspanUsage", message.formatted(wanted, options));
       }
       close();
@@ -65,12 +67,12 @@ final class CurrentInstallation implements CloseableResource, AutoCloseable {
 
   private static Keyspan start(List<String> given) {
     List<String> words = new ArrayList<>(given);
-    // the forks of one run descend from the JVM of Maven or Gradle
-    Stream.iterate(ProcessHandle.current(), one -> one != null, one -> one.parent().orElse(null))
-        .skip(1)
-        .filter(one -> one.info().command().orElse("").endsWith("/java"))
-        .findFirst()
-        .ifPresent(build -> words.add("--share=" + build.pid()));
-    return Keyspan.start(words.toArray(String[]::new));
+    BuildTool.findProcess().ifPresent(build -> words.add("--share=" + build.pid()));
+    try {
+      return Keyspan.start(words.toArray(String[]::new));
+    } catch (KeyspanException error) {
+      BuildTool.explain("Keyspan did not start: " + error.getMessage());
+      throw error;
+    }
   }
 }

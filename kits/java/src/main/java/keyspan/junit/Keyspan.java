@@ -19,7 +19,7 @@ public final class Keyspan implements AutoCloseable {
       "/com/amazonaws/cloudhsm/jce/provider/CloudHsmProvider.class";
 
   private final Engine engine;
-  private final Object test;
+  private final Long test;
 
   /** The settings for a client of the AWS SDK. */
   public record Aws(URI endpoint, String region, String accessKeyId, String secretAccessKey) {}
@@ -30,6 +30,7 @@ public final class Keyspan implements AutoCloseable {
     public void setSystemProperties() {
       System.setProperty("aws.accessKeyId", aws.accessKeyId());
       System.setProperty("aws.secretAccessKey", aws.secretAccessKey());
+      System.clearProperty("aws.sessionToken");
     }
   }
 
@@ -42,7 +43,7 @@ public final class Keyspan implements AutoCloseable {
     }
   }
 
-  private Keyspan(Engine engine, Object test) {
+  private Keyspan(Engine engine, Long test) {
     this.engine = engine;
     this.test = test;
   }
@@ -54,13 +55,13 @@ public final class Keyspan implements AutoCloseable {
 
   /** Returns the installation for one test. Closing that undoes its kills and faults. */
   public Keyspan beginTest(String name) {
-    return new Keyspan(engine, engine.call("begin", Map.of("name", name)).get("test"));
+    return new Keyspan(engine, engine.call("begin", Map.of("name", name)).getLong("test"));
   }
 
   /** Like {@link #beginTest}, but other workers do not wait for it until it disturbs them. */
   Keyspan beginGroup(String name) {
     return new Keyspan(
-        engine, engine.call("begin", Map.of("name", name, "group", true)).get("test"));
+        engine, engine.call("begin", Map.of("name", name, "group", true)).getLong("test"));
   }
 
   /** Returns the settings for the installation's own account, which has a seed's keys. */
@@ -79,18 +80,18 @@ public final class Keyspan implements AutoCloseable {
 
   /** Returns the directory for {@code keyspan --home}. */
   public Path home() {
-    return Path.of((String) engine.started.get("home"));
+    return Path.of(engine.started.getString("home"));
   }
 
   /** Returns the installation's first token. */
   public Token pkcs11() {
-    return toToken((Map<?, ?>) engine.started.get("pkcs11"));
+    return toToken(engine.started.getObject("pkcs11"));
   }
 
   /** Returns the system properties that point AWS's SDK and JCE provider at the installation. */
   public Map<String, String> systemProperties() {
     boolean hasProvider = Keyspan.class.getResource(JCE_PROVIDER) != null;
-    return toStrings(call("java", Map.of("jce", hasProvider)).get("properties"));
+    return call("java", Map.of("jce", hasProvider)).getObject("properties").toStringMap();
   }
 
   /** Creates an empty account. No other account can see its keys. */
@@ -116,7 +117,7 @@ public final class Keyspan implements AutoCloseable {
 
   /** Saves keys, policies, users, tokens and the clock for {@link #restore}. */
   public String snapshot() {
-    return (String) call("snapshot", Map.of()).get("snapshot");
+    return call("snapshot", Map.of()).getString("snapshot");
   }
 
   public void restore(String snapshot) {
@@ -143,8 +144,7 @@ public final class Keyspan implements AutoCloseable {
   }
 
   public List<Fault.Status> faults() {
-    return ((List<?>) call("faults", Map.of()).get("faults"))
-        .stream().map(fault -> toStatus((Map<?, ?>) fault)).toList();
+    return call("faults", Map.of()).getObjects("faults").stream().map(Keyspan::toStatus).toList();
   }
 
   public void clearFaults() {
@@ -153,7 +153,7 @@ public final class Keyspan implements AutoCloseable {
 
   /** Says what Keyspan has refused during the test, and why. It is empty if nothing was. */
   public String refusals() {
-    return (String) call("refusals", Map.of()).get("text");
+    return call("refusals", Map.of()).getString("text");
   }
 
   /** Ends the test, or else leaves the installation, which stops if nothing else uses it. */
@@ -176,7 +176,7 @@ public final class Keyspan implements AutoCloseable {
 
     /** Returns ACTIVE, KILLED, PAUSED or another state of {@code keyspan hsm list}. */
     public String state() {
-      return (String) call("hsm", Map.of("name", name)).get("state");
+      return call("hsm", Map.of("name", name)).getString("state");
     }
 
     /** Kills its process. It stays down until {@link #start}. */
@@ -227,11 +227,11 @@ public final class Keyspan implements AutoCloseable {
     }
 
     private Instant time(String method, Map<String, ?> params) {
-      return Instant.ofEpochMilli((Long) call(method, params).get("time"));
+      return Instant.ofEpochMilli(call(method, params).getLong("time"));
     }
   }
 
-  private Map<?, ?> call(String method, Map<String, ?> given) {
+  private JsonObject call(String method, Map<String, ?> given) {
     Map<String, Object> params = new HashMap<>(given);
     if (test != null) {
       params.put("test", test);
@@ -240,32 +240,32 @@ public final class Keyspan implements AutoCloseable {
   }
 
   private Account root() {
-    return toAccount((Map<?, ?>) engine.started.get("account"));
+    return toAccount(engine.started.getObject("account"));
   }
 
-  private static Account toAccount(Map<?, ?> account) {
-    Map<String, String> aws = toStrings(account.get("aws"));
-    URI endpoint = URI.create(aws.get("endpoint"));
-    return new Account(
-        (String) account.get("id"),
-        new Aws(endpoint, aws.get("region"), aws.get("accessKeyId"), aws.get("secretAccessKey")),
-        toStrings(account.get("env")));
+  private static Account toAccount(JsonObject account) {
+    Map<String, String> env = account.getObject("env").toStringMap();
+    return new Account(account.getString("id"), toAws(account.getObject("aws")), env);
   }
 
-  private static Token toToken(Map<?, ?> token) {
-    Map<String, String> text = toStrings(token);
-    Path module = Path.of(text.get("module"));
-    return new Token(module, text.get("label"), text.get("pin"), (Long) token.get("slot"));
+  private static Aws toAws(JsonObject aws) {
+    return new Aws(
+        URI.create(aws.getString("endpoint")),
+        aws.getString("region"),
+        aws.getString("accessKeyId"),
+        aws.getString("secretAccessKey"));
   }
 
-  private static Fault.Status toStatus(Map<?, ?> fault) {
-    String operation = (String) fault.get("operation");
-    return new Fault.Status(operation, (Long) fault.get("seen"), (Long) fault.get("fired"));
+  private static Token toToken(JsonObject token) {
+    return new Token(
+        Path.of(token.getString("module")),
+        token.getString("label"),
+        token.getString("pin"),
+        token.getLong("slot"));
   }
 
-  private static Map<String, String> toStrings(Object map) {
-    Map<String, String> strings = new HashMap<>();
-    ((Map<?, ?>) map).forEach((name, value) -> strings.put((String) name, value.toString()));
-    return Map.copyOf(strings);
+  private static Fault.Status toStatus(JsonObject fault) {
+    return new Fault.Status(
+        fault.getString("operation"), fault.getLong("seen"), fault.getLong("fired"));
   }
 }

@@ -69,7 +69,7 @@ public final class KeyspanExtension
       if (test != null) {
         // the test may have selected another account
         useInstallation(context);
-        context.getExecutionException().ifPresent(failure -> addRefusals(failure, test));
+        context.getExecutionException().ifPresent(failure -> explain(failure, test, context));
       }
     }
   }
@@ -126,17 +126,21 @@ public final class KeyspanExtension
       try {
         return call.proceed();
       } catch (Throwable failure) {
-        addRefusals(failure, test);
+        explain(failure, test, context);
         throw failure;
       }
     }
   }
 
-  private static void addRefusals(Throwable failure, Keyspan test) {
+  private static void explain(Throwable failure, Keyspan test, ExtensionContext context) {
+    if (failure instanceof KeyspanException) {
+      BuildTool.explain(name(context) + ": " + failure.getMessage());
+    }
     try {
       String refusals = test.refusals();
       if (!refusals.isEmpty()) {
         failure.addSuppressed(new Refusals(refusals));
+        BuildTool.explain(name(context) + ": " + refusals);
       }
     } catch (KeyspanException error) {
       failure.addSuppressed(error);
