@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package keyspan runs Keyspan, an emulator of AWS CloudHSM and KMS, for Go's tests.
 //
 //	func TestDecryptsWhileAnHSMIsDown(t *testing.T) {
