@@ -7,7 +7,6 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/kms v1.65.2
 	github.com/aws/aws-sdk-go-v2/service/s3 v1.119.2
 	github.com/miekg/pkcs11 v1.1.2
-	keyspan.test/keyspan v0.6.0
 )
 
 require (
@@ -28,5 +27,3 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.2 // indirect
 	github.com/aws/smithy-go v1.31.2 // indirect
 )
-
-replace keyspan.test/keyspan => ./keyspan-go

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/letters/internal/keyspan"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/miekg/pkcs11"
-	"keyspan.test/keyspan"
 )
 
 var zones = []string{"a", "b", "c"}

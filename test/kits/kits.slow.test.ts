@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { currentPlatform } from '../../src/installation/native/platform.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { goProgram } from '../support/programs/go.js';
@@ -20,6 +20,7 @@ import { outputIn } from '../support/programs/installed-project.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
 import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
 import { MANY_STEPS } from '../support/step.js';
+import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
 import { SCENARIOS, type Runner } from './scenarios.js';
 
 const PUPPETS = packageFile('test/kits/puppets');
@@ -57,8 +58,8 @@ afterAll(() => rmSync(top, { recursive: true, force: true }));
 const outputOfFailure = (...command: Parameters<typeof outputIn>): Promise<string> =>
   outputIn(...command).catch(String);
 
-function runScenarios(runner: Runner): void {
-  for (const [title, scenario] of Object.entries(SCENARIOS))
+function runScenarios(runner: Runner, scenarios = { ...SCENARIOS, ...PROTOCOL_SCENARIOS }): void {
+  for (const [title, scenario] of Object.entries(scenarios))
     test(title, MANY_STEPS, () => scenario(runner, keyspan()));
 }
 
@@ -73,11 +74,14 @@ test("the README and the console show the manual's tests", async () => {
 
 describe('keyspan/testing', () => {
   const puppet = [join(PUPPETS, 'javascript/puppet.mjs'), packageFile('dist/library/testing.mjs')];
-  runScenarios((options, workers) => ({
-    command: [process.execPath, ...puppet, ...(options === '' ? [] : [`${workers}`])],
-    folder: top,
-    env: { ...process.env, PUPPET_OPTIONS: options },
-  }));
+  runScenarios(
+    (options, workers) => ({
+      command: [process.execPath, ...puppet, ...(options === '' ? [] : [`${workers}`])],
+      folder: top,
+      env: { ...process.env, PUPPET_OPTIONS: options },
+    }),
+    SCENARIOS,
+  );
 });
 
 describe('the Python kit', () => {
@@ -152,7 +156,9 @@ describe('the Go kit', () => {
     [folder, go] = [createProject('go'), goProgram()];
     execFileSync('tar', ['-xzf', kits.go], { cwd: folder });
     cpSync(join(folder, 'first'), join(folder, 'second'), { recursive: true });
-    write(join(folder, 'app_test.go'), readExample('go'));
+    // projects.slow.test.ts has the kit as an internal package
+    const example = readExample('go').replace('example.com/app/internal', 'keyspan.test');
+    write(join(folder, 'app_test.go'), example);
   }, PACK_TIMEOUT_MS);
 
   runScenarios((options, workers) => ({
@@ -190,6 +196,7 @@ describe('the Java kit', () => {
   const MAVEN_OPTS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
   beforeAll(async () => {
     folder = createProject('java');
+    vi.stubEnv('XDG_CACHE_HOME', join(top, 'cache'));
     execFileSync('tar', ['-xzf', kits.maven], { cwd: folder });
     const head = '<modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId>';
     const lint = '<compilerArgs><arg>-Xlint:all</arg><arg>-Werror</arg></compilerArgs>';
@@ -225,16 +232,24 @@ describe('the Java kit', () => {
     const run = (): Promise<string> =>
       outputIn(folder, [...mvn, 'surefire:test'], { PATH, MAVEN_OPTS });
     expect(await run()).toContain('Tests run: 2, Failures: 0, Errors: 0');
-    const files = readdirSync(join(repository, 'keyspan'), { recursive: true, encoding: 'utf8' });
+    const files = readdirSync(join(top, 'cache'), { recursive: true, encoding: 'utf8' });
     const command = files.find((file) => file.endsWith('/keyspan.cjs')) ?? expect.unreachable();
-    write(join(repository, 'keyspan', command), '');
+    write(join(top, 'cache', command), '');
     expect(await run()).toContain('Tests run: 2, Failures: 0, Errors: 0');
+  });
+
+  test('does not share with the other jobs of a CI agent', MANY_STEPS, async () => {
+    const job = [...mvn, 'surefire:test', '-Dtest=FailoverTest', '-DforkCount=0'];
+    const env = { PATH, MAVEN_OPTS, KEYSPAN_COMMAND: 'echo' };
+    const output = await outputIn(folder, ['java', 'Agent.java', ...job], env);
+    expect(output).toContain('kit --protocol=1');
+    expect(output).not.toContain('--share');
   });
 
   test('keeps the classes of one JVM apart', MANY_STEPS, async () => {
     const command = [...mvn, 'surefire:test', '-Dtest=Class?', '-Dsurefire.runOrder=alphabetical'];
     const output = await outputOfFailure(folder, command, { PATH, MAVEN_OPTS });
-    expect(output).toContain('Tests run: 10, Failures: 0, Errors: 3');
+    expect(output).toContain('Tests run: 12, Failures: 0, Errors: 3');
     expect(output).toContain('cannot run while one with [--hsms, 1] does');
     expect(output).toContain('not of a constructor');
     expect(output).toMatch(/refused during this test:\n.*C_Login/);

@@ -33,7 +33,7 @@ const GO = `package app
 import (
 \t"testing"
 
-\t"keyspan.test/keyspan"
+\t"example.com/app/internal/keyspan"
 )
 
 func TestWorksWhileAnHSMIsDown(t *testing.T) {
@@ -61,12 +61,11 @@ export const KITS = [
   {
     id: 'go',
     title: 'go test',
-    summary: `${ABOUT} It needs the Go kit of a release, and keyspan on the PATH.`,
+    summary: `${ABOUT} It needs the Go kit of a release, and keyspan on the PATH. Replace example.com/app with your module.`,
     file: { name: 'failover_test.go', text: GO },
     command: [
-      'tar -xzf go-keyspan-*.tar.gz',
-      'go mod edit -replace keyspan.test/keyspan=./keyspan-go',
-      'go mod tidy',
+      'mkdir -p internal/keyspan',
+      'tar -xzf go-keyspan-*.tar.gz -C internal/keyspan --strip-components 1 --exclude go.mod',
       'KEYSPAN_HOME= go test ./...',
     ].join('\n'),
   },

@@ -1,5 +1,6 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 
 import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
 import java.security.KeyStore;
@@ -53,6 +54,13 @@ class Class2 extends Classes {
   @Test
   void hasAllHsms(Keyspan keyspan) {
     assertEquals("ACTIVE", keyspan.hsm("b").state());
+  }
+
+  @RepeatedTest(2)
+  void sessionTokensEndWithTheirAccessKeys(Keyspan keyspan) {
+    assertNull(System.setProperty("aws.sessionToken", "first"));
+    keyspan.newAccount().setSystemProperties();
+    assertNull(System.setProperty("aws.sessionToken", "second"));
   }
 
   @Test
