@@ -1,9 +1,15 @@
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { awsProgram } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
-import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import type { RunningCommand } from '../support/daemon/run-directory.js';
+import {
+  condaPackages,
+  INSTALL_TIMEOUT_MS,
+  installOnce,
+} from '../support/programs/installed-programs.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
 import { loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -20,18 +26,46 @@ beforeAll(() => {
 const openShell = (programs = prefix): Promise<OfflineShell> =>
   OfflineShell.open({ prefix: programs, home: join(temporaryDirectory(), 'home') });
 
-test('with --per-service, KMS goes to Keyspan and the rest to moto', async () => {
-  const shell = await openShell();
+async function startMoto(shell: OfflineShell): Promise<{ moto: RunningCommand; url: string }> {
   const moto = shell.start('exec python -m moto.server -H 127.0.0.1 -p 0');
   const address = /Running on (http:\/\/127\.0\.0\.1:\d+)/;
   await expect.poll(() => moto.stdout, { timeout: 120_000 }).toMatch(address);
   const [, url = ''] = address.exec(moto.stdout) ?? [];
+  return { moto, url };
+}
+
+test('with --per-service, KMS goes to Keyspan and the rest to moto', async () => {
+  const shell = await openShell();
+  const { moto, url } = await startMoto(shell);
   const script = recipe('Beside another emulator').replace('http://127.0.0.1:5000', url);
   expect(await shell.run(script, DIRECT)).toContain('32 bytes');
   // moto logs each request: two for the secret, one for the bucket, and none for KMS
   const requests = (): string[] => moto.stdout.match(/[A-Z]+ \S+(?= HTTP\/)/g) ?? [];
   await expect.poll(requests).toEqual(['POST /', 'POST /', 'PUT /orders']);
 });
+
+test(
+  'the hierarchical keyring keeps its table on moto',
+  { timeout: INSTALL_TIMEOUT_MS },
+  async () => {
+    const venv = installOnce('encryption-sdk-4', (folder) => {
+      execFileSync(join(condaPackages('python=3.12'), 'bin/python'), ['-m', 'venv', folder]);
+      const install = [
+        '-m',
+        'pip',
+        'install',
+        '--disable-pip-version-check',
+        'aws-encryption-sdk[MPL]==4.*',
+      ];
+      execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
+    });
+    const { url } = await startMoto(await openShell());
+    const script = loadRecipes('docs/sdk-recipes.md')("The Encryption SDK's hierarchical keyring");
+    const shell = await openShell(venv);
+    const output = await shell.run(script.replace('http://127.0.0.1:5000', url), DIRECT);
+    expect(output).toContain('decrypted hello');
+  },
+);
 
 test('run --with also sends the named read-only services to Keyspan', async () => {
   const command = ['run', '--no-cluster', '--with', 'cloudtrail', '--', 'printenv'];
