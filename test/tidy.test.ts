@@ -99,6 +99,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'hsm-users': rule('core protocol auth audit cluster'),
   operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
   'faults/server': rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
+  'permissions/server': rule('core protocol auth audit operator'),
   'testing/server': rule('core protocol audit operator'),
   websocket: rule(
     'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults/server',
@@ -123,7 +124,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
       `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
       `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch ` +
       'hsm-users operator websocket console/server faults/server testing/server ' +
-      'console seeds snapshots machines/forwarding ' +
+      'console seeds snapshots permissions/server machines/forwarding ' +
       'cluster/steps installation/home installation/native',
   ),
   client: rule('core protocol', 'ws'),
@@ -139,12 +140,13 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   ),
   reports: rule(`core protocol terminal ${INSTALLATION} aws/codecs`),
   faults: rule(`core protocol terminal ${INSTALLATION} reports`),
+  permissions: rule(`core protocol terminal ${INSTALLATION} reports faults`),
   testing: rule(
     `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults`,
   ),
   cli: rule(
     `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults ` +
-      'testing cluster/steps aws/xks/client aws/xks/check',
+      'permissions testing cluster/steps aws/xks/client aws/xks/check',
     'commander',
   ),
 };

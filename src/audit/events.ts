@@ -177,7 +177,8 @@ export class Events {
   readonly #eventIdPrefix = randomUUID().slice(0, 24);
   readonly #records = new CallRecords();
   #watcher: ((request: WatchedRequest) => void) | undefined;
-  #failureWatcher: ((record: string) => void) | undefined;
+  readonly #failureWatchers: ((record: string) => void)[] = [];
+  #callWatcher: ((call: ApiCallEvent) => void) | undefined;
   #ruleWatcher: RuleWatcher | undefined;
   #calls = 0;
   #timeMs = Number.NaN;
@@ -212,8 +213,9 @@ export class Events {
     const eventId = this.getEventId(this.#calls);
     const record = this.#records.format(event, { time: toSecond(time), eventId });
     this.#log.writeLine(record, time);
-    if (event.code !== undefined) this.#failureWatcher?.(`${record}}`);
+    if (event.code !== undefined) this.#noteFailure(`${record}}`);
     this.#ruleWatcher?.noteRequest(event);
+    this.#callWatcher?.(event);
     return this.#calls;
   }
 
@@ -259,7 +261,7 @@ export class Events {
     const time = this.#now();
     const record = refusalRecord({ ...call, door, peer, code }, toSecond(time));
     this.#log.writeLine(record, time);
-    this.#failureWatcher?.(`${record}}`);
+    this.#noteFailure(`${record}}`);
   }
 
   serviceEvent(event: ServiceEvent): void {
@@ -288,9 +290,7 @@ export class Events {
 
   keyStoreFailureEvent(event: KeyStoreFailureEvent): void {
     this.#write('key-store.failed', event);
-    this.#failureWatcher?.(
-      JSON.stringify({ time: this.#now(), event: 'key-store.failed', ...event }),
-    );
+    this.#noteFailure(JSON.stringify({ time: this.#now(), event: 'key-store.failed', ...event }));
   }
 
   faultEvent(event: FaultEvent): void {
@@ -312,9 +312,14 @@ export class Events {
     return this.#watcher;
   }
 
-  /** Sets the one function that gets the record of each failed AWS request, as JSON. */
+  /** Adds a function that gets the record of each failed AWS request, as JSON. */
   watchFailures(watcher: (record: string) => void): void {
-    this.#failureWatcher = watcher;
+    this.#failureWatchers.push(watcher);
+  }
+
+  /** Sets or removes the one function that sees every AWS request. It must not throw. */
+  watchCalls(watcher: ((call: ApiCallEvent) => void) | undefined): void {
+    this.#callWatcher = watcher;
   }
 
   watchRules(watcher: RuleWatcher): void {
@@ -328,6 +333,10 @@ export class Events {
 
   daemonEvent(event: DaemonEvent): void {
     this.#record('daemon.step', event, 'keyspan_daemon_steps_total', { step: event.step });
+  }
+
+  #noteFailure(record: string): void {
+    for (const watcher of this.#failureWatchers) watcher(record);
   }
 
   /** Counts an event and writes its audit line. */

@@ -1,6 +1,7 @@
 import { StoredAccessKeys, type AccessKeyPair } from './callers/access-keys.js';
 import { PermissiveKeys, CallerKeys } from './callers/caller-keys.js';
 import { Directory } from './directory/directory.js';
+import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
 import { listEnforcedKinds, type EnforcementSettings } from './rules/enforcement.js';
 import type { Sealer } from '../store/sealed.js';
@@ -9,6 +10,7 @@ import type { Store } from '../store/store.js';
 export interface CallersOptions extends EnforcementSettings {
   readonly store: Store;
   readonly sealer: Sealer;
+  readonly deriveSecret: (purpose: string) => Uint8Array;
   /** the account whose root initially has an access key */
   readonly account: string;
   /** the region assumed for unsigned requests when `auth` is `any` */
@@ -28,6 +30,7 @@ export class Callers implements AsyncDisposable {
   readonly keys: CallerKeys;
   readonly directory: Directory;
   readonly sessions: Sessions;
+  readonly roleKeys: RoleKeys;
   readonly acceptsAny: boolean;
   readonly real: () => number;
 
@@ -41,10 +44,12 @@ export class Callers implements AsyncDisposable {
       real,
       findId: (principal) => directory.findId(principal),
     });
+    const secret = options.deriveSecret('role access keys 1');
+    this.roleKeys = new RoleKeys({ secret, directory, sessions: this.sessions });
     const { keys } = directory;
     this.keys = this.acceptsAny
-      ? new PermissiveKeys(keys, this.sessions, { account, region })
-      : new CallerKeys(keys, this.sessions);
+      ? new PermissiveKeys(keys, this.sessions, { account, region }, this.roleKeys)
+      : new CallerKeys(keys, this.sessions, this.roleKeys);
   }
 
   /** @throws StoreClosed, StoreFailed */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { localizeArn, parseArn } from '../core/arn.js';
+import { localizeArn, lastPart, parseArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 
 declare const brand: unique symbol;
@@ -22,6 +22,8 @@ export interface Principal {
   readonly root: string;
   /** set for temporary credentials */
   readonly session?: PrincipalSession | undefined;
+  /** set for the access keys of `--as`, which must have every permission that AWS asks for */
+  readonly isUnderTest?: true;
 }
 
 /** The attributes of temporary credentials, fixed when they are issued. */
@@ -101,3 +103,14 @@ export function withoutPath(arn: string): string {
 /** The canonical user id by which S3 knows an account. */
 export const toCanonicalId = (account: string): string =>
   createHash('sha256').update(account).digest('hex');
+
+/** The session name used when the operator assumes a role. */
+const SESSION_NAME = 'keyspan';
+
+/** Converts a role to a session of that role, because a role can only be used through a session. */
+export function actingAs(principal: Principal): Principal {
+  if (principal.type !== 'Role') return principal;
+  const { partition, account, arn } = principal;
+  const name = lastPart(arn);
+  return parsePrincipal(`arn:${partition}:sts::${account}:assumed-role/${name}/${SESSION_NAME}`);
+}

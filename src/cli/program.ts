@@ -81,6 +81,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
     ['run', () => import('./run/run.js')],
     ['check', () => import('./run/check-command.js')],
     ['drill', () => import('./run/drill-command.js')],
+    ['permissions', () => import('./run/permissions-command.js')],
     ['up start', () => import('./installation/up.js')],
     ['restart', () => import('./installation/restart.js')],
     ['down stop', () => import('./installation/down.js')],

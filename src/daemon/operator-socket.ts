@@ -27,6 +27,8 @@ import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { TokenContentAction } from './pkcs11/endpoint.js';
+import { RoleRuns } from '../permissions/server/role-runs.js';
+import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
 type ServiceAction =
@@ -35,6 +37,7 @@ type ServiceAction =
   | 'Seed'
   | 'TokenSeed'
   | SnapshotAction
+  | keyof RoleResults
   | keyof KeyResults;
 
 /** The actions that `prepareConsole` adds. */
@@ -132,7 +135,7 @@ export async function listenForOperator(
 }
 
 export function serviceHandlers(
-  { config, store, clock, events, cleanup }: DaemonContext,
+  { config, store, clock, simulated, events, cleanup }: DaemonContext,
   parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget },
 ): Pick<OperatorHandlers, ServiceAction> {
   const { clusters, control, account, region } = parts.hsms;
@@ -143,6 +146,13 @@ export function serviceHandlers(
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
     ...keyHandlers({ kms, callers, clusters, account, region }),
     ...credentialHandlers({ callers, account, events }),
+    ...new RoleRuns({
+      callers,
+      account,
+      events,
+      simulated,
+      isEphemeral: config.ephemeral,
+    }).handlers(),
     ...seedHandlers(parts.seedTarget),
     // nothing is set up until snapshots are first used
     ...snapshotHandlers(() => (snapshots ??= cleanup.use(new InstallationSnapshots(options)))),

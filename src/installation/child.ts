@@ -1,12 +1,14 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
+import type { Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
-import { findHome } from '../core/system/home.js';
+import { findHome, type Home } from '../core/system/home.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
 import { CALLER_VARIABLES, credentialVariables, endpointVariables } from './client-variables.js';
 import { routeServices, type RoutingOptions } from './service-endpoints.js';
+import { findOuterRole } from './role-variables.js';
 
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 const PASSED = [...FROM_TERMINAL, 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
@@ -42,9 +44,15 @@ export async function awsEnvironment({
   for (const name of CALLER_VARIABLES) delete env[name];
   const key =
     as === undefined
-      ? (await callOperator(home, 'Credentials')).rootAccessKey
+      ? await readRootKey(home)
       : await callOperator(home, 'IssueCredentials', { principal: as });
   return { endpoint, env: { ...env, ...credentialVariables(key) } };
+}
+
+/** Under `--as`, a key of its own tells set-up from an application that has the root's key. */
+async function readRootKey(home: Home): Promise<Credentials> {
+  if (findOuterRole()?.home === home.root) return await callOperator(home, 'RoleKey', {});
+  return (await callOperator(home, 'Credentials')).rootAccessKey;
 }
 
 export interface ChildOptions {

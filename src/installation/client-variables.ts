@@ -11,6 +11,7 @@ import { callOperator } from './operator-client.js';
 import { formatSocketAddress, applicationSocket } from './native/client-module.js';
 import { applicationModule } from './native/own-module.js';
 import { answersForSoftHsm, redirectVariables } from './native/redirect-variables.js';
+import { findOuterRole, readRoleVariables } from './role-variables.js';
 
 /** All variables of Keyspan's own that `readVariables` may return, in the same order. */
 export const VARIABLES = [
@@ -54,7 +55,8 @@ export const CALLER_VARIABLES = [
 ];
 
 /**
- * Fetches a running installation's status and the environment variables for its clients.
+ * Fetches a running installation's status and the environment variables for its clients. Inside a
+ * command that runs with `--as`, they have the credentials of its role.
  * @throws the same errors as `callOperator`
  */
 export async function readVariables(
@@ -63,6 +65,7 @@ export async function readVariables(
 ): Promise<{
   readonly status: InstallationStatus;
   readonly variables: Readonly<Record<string, string>>;
+  readonly root: Credentials;
 }> {
   const [status, credentials, token, module] = await Promise.all([
     callOperator(home, 'Status'),
@@ -71,12 +74,14 @@ export async function readVariables(
     // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
   ]);
+  const role = findOuterRole();
   const variables = {
     ...clientVariables({ home, status, credentials, token, module: module?.path }),
     ...(answersForSoftHsm(status) && (await redirectVariables(home))),
+    ...(role?.home === home.root && (await readRoleVariables(home, role.arn))),
+    ...(cluster !== undefined && (await clusterVariables(home, cluster))),
   };
-  if (cluster === undefined) return { status, variables };
-  return { status, variables: { ...variables, ...(await clusterVariables(home, cluster)) } };
+  return { status, variables, root: credentials.rootAccessKey };
 }
 
 /**

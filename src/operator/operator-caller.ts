@@ -1,9 +1,8 @@
-import { lastPart } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import type { AccessKeys } from '../auth/callers/credentials.js';
 import type { Sessions } from '../auth/callers/sessions.js';
 import type { Directory } from '../auth/directory/directory.js';
-import { parsePrincipal, readPrincipal, type Principal } from '../auth/principal.js';
+import { actingAs, readPrincipal, type Principal } from '../auth/principal.js';
 import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
 
 export interface CallerParts {
@@ -15,9 +14,6 @@ export interface CallerParts {
   /** the account in which user and role names are looked up */
   readonly account: string;
 }
-
-/** The session name used when the operator assumes a role. */
-const SESSION_NAME = 'keyspan';
 
 /**
  * Finds the principal that the operator names with `--as`. A role becomes a session of that role.
@@ -82,12 +78,4 @@ function findPrincipal(
   const [, kind, name = given] = /^(user|role)\/(.+)$/.exec(given) ?? [];
   const record = kind === 'role' ? directory.role(account, name) : directory.user(account, name);
   return record && readPrincipal(record.arn);
-}
-
-/** Converts a role to a session of that role, because a role can only be used through a session. */
-function actingAs(principal: Principal): Principal {
-  if (principal.type !== 'Role') return principal;
-  const { partition, account, arn } = principal;
-  const name = lastPart(arn);
-  return parsePrincipal(`arn:${partition}:sts::${account}:assumed-role/${name}/${SESSION_NAME}`);
 }

@@ -1,7 +1,7 @@
 import { isAccount } from '../core/arn.js';
 import { LIMITS } from '../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey } from '../core/ids.js';
-import type { SeededMembership } from '../auth/directory/seed.js';
+import { TRUSTS_NOBODY, type SeededMembership } from '../auth/directory/seed.js';
 import { readOrganization } from '../auth/organization.js';
 import { parseSeededPolicy } from '../auth/policies/policy-document.js';
 import { looseInt, strictObject } from '../protocol/file-schemas.js';
@@ -69,18 +69,6 @@ const userSchema = strictObject({
   ...withPolicies,
   accessKeys: optional(accessKeys),
   groups: optional(list(name, { max: LIMITS.iam_groups_per_user_max })),
-});
-/** `--as` ignores trust policies, so a role that is only used in that way needs none. */
-const TRUSTS_NOBODY = JSON.stringify({
-  Version: '2012-10-17',
-  Statement: [
-    {
-      Sid: 'SeededWithoutTrustPolicy',
-      Effect: 'Deny',
-      Principal: { AWS: '*' },
-      Action: 'sts:AssumeRole',
-    },
-  ],
 });
 const roleSchema = strictObject({
   ...withPolicies,

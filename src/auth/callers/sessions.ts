@@ -151,8 +151,14 @@ export class Sessions {
     if (known && known.expiresAtMs > now && known.principal.session.of === of) {
       return known.principal;
     }
+    return this.withNewSession(principal);
+  }
+
+  /** Gives a role a session that has no policies or tags of its own. */
+  withNewSession(principal: Principal): Principal {
+    const of = this.#options.findId(principal) ?? '';
     const session = { of, policies: [], policyArns: [], tags: new Map<string, string>() };
-    return { ...principal, session: { ...session, issuedAtMs: now } };
+    return { ...principal, session: { ...session, issuedAtMs: this.#options.real() } };
   }
 
   #open(id: string, token: string): KnownSession | undefined {

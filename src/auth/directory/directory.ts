@@ -13,6 +13,7 @@ import type { AwsRuleKind } from '../../protocol/aws/rules.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
 import type { Identities, IamIdentity, LinkedService } from '../policies/identities.js';
+import type { PermissionObserver } from '../policies/permission-observer.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 import {
   absent,
@@ -40,6 +41,12 @@ interface CachedPrincipal {
   readonly identity: IamIdentity;
 }
 
+/** An identity policy that one role or user has for a while. It is never stored. */
+interface AddedPolicy {
+  readonly arn: string;
+  readonly document: PolicyDocument;
+}
+
 type RecordOfKind<K extends DirectoryEntry['kind']> = Extract<DirectoryEntry, { readonly kind: K }>;
 const isOfKind = <K extends DirectoryEntry['kind']>(
   record: DirectoryEntry,
@@ -59,6 +66,9 @@ const DENY_ALL = JSON.stringify({
 export class Directory implements Identities, AsyncDisposable {
   readonly keys: StoredAccessKeys;
   readonly enforced: readonly AwsRuleKind[];
+  observer: PermissionObserver | undefined;
+  isUnderTest = false;
+  #added: AddedPolicy | undefined;
   readonly #store: Store;
   readonly #cache: WatchCache<DirectoryEntry>;
   /**
@@ -123,6 +133,13 @@ export class Directory implements Identities, AsyncDisposable {
   hasPrincipals(account: string): boolean {
     const hasRoles = this.roles(account).some(({ linkedService }) => linkedService === undefined);
     return hasRoles || this.users(account).length > 0;
+  }
+
+  /** Begins or ends a run of `keyspan permissions`. */
+  observe(observer: PermissionObserver | undefined, added?: AddedPolicy): void {
+    this.observer = observer;
+    this.#added = added;
+    this.#changes.count += 1;
   }
 
   organization(account: string): Organization | undefined {
@@ -262,11 +279,12 @@ export class Directory implements Identities, AsyncDisposable {
     if (!record) return { generation, id: undefined, identity: NOBODY };
     const { session, type, arn } = principal;
     const userId = type === 'AssumedRole' ? `${record.id}:${lastPart(arn)}` : record.id;
+    const added = this.#added?.arn === record.arn ? [this.#added.document] : [];
     const identity: IamIdentity = {
       arn: record.arn,
       names: type === 'AssumedRole' ? [arn, record.arn] : [arn],
       userId,
-      policies: [...this.#ownPolicies(record), ...this.#groupPolicies(record)],
+      policies: [...this.#ownPolicies(record), ...this.#groupPolicies(record), ...added],
       boundary:
         record.boundary === undefined ? undefined : this.#restrictingPolicy(record.boundary),
       session: session && this.#sessionPolicies(session),

@@ -96,6 +96,19 @@ interface Step {
   readonly writes: readonly Write[];
 }
 
+/** `--as` ignores trust policies, so a role that is only used in that way needs none. */
+export const TRUSTS_NOBODY = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [
+    {
+      Sid: 'SeededWithoutTrustPolicy',
+      Effect: 'Deny',
+      Principal: { AWS: '*' },
+      Action: 'sts:AssumeRole',
+    },
+  ],
+});
+
 const NONE: Step = { compares: [], writes: [] };
 const SESSION_SECONDS = 3_600;
 

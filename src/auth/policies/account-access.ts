@@ -84,6 +84,7 @@ export function authorize(
     policies,
     resourcePattern: permission.isPattern ? permission.resource : undefined,
   }));
+  for (const check of checks) parts.identities?.observer?.note({ ...check, link: caller.origin });
   for (const { request } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;

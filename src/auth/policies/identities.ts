@@ -1,5 +1,6 @@
 import { tryOr } from '../../core/fallback.js';
 import type { AwsRuleKind } from '../../protocol/aws/rules.js';
+import type { PermissionObserver } from './permission-observer.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { Organization } from '../organization.js';
 import type { Principal } from '../principal.js';
@@ -46,6 +47,10 @@ export type LinkedService =
 
 /** What other services need from IAM. */
 export interface Identities {
+  /** set while `keyspan permissions` records */
+  readonly observer?: PermissionObserver | undefined;
+  /** true while a command runs with `--as`, when every caller is treated as under test */
+  readonly isUnderTest?: boolean;
   /** the kinds of AWS's rules that refuse a request; the others only report it */
   readonly enforced?: readonly AwsRuleKind[];
   /**

@@ -252,6 +252,7 @@ function authorized(
     request: accessRequest(access, { action, resource, conditions }, caller),
     policies,
   }));
+  for (const check of checks) parts.directory.observer?.note({ ...check, link: call.requestId });
   for (const { request } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;

@@ -22,10 +22,13 @@ import {
 } from '../../installation/service-endpoints.js';
 import { clusterOption, withRouting } from '../shared-options.js';
 import { EXIT, note, print, printJson, printRaw } from '../../terminal/output.js';
+import { readRoleVariables } from '../../installation/role-variables.js';
 
 const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
 
 export interface EnvOptions extends ClusterOptions, RoutingOptions {
+  /** the role or user whose credentials the variables have */
+  readonly as?: string;
   readonly github?: boolean;
   /** HTTPS for the AWS endpoint */
   readonly tls?: boolean;
@@ -37,6 +40,9 @@ export function define(program: Command): void {
   withRouting(program.add('env', 'print environment variables for clients: eval "$(keyspan env)"'))
     .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
     .option('--github', 'lines for "$GITHUB_ENV"')
+    .addOption(
+      new Option('--as <who>', 'the credentials of role/NAME, a user or an ARN').conflicts('unset'),
+    )
     .addOption(clusterOption())
     .option('--tls', 'HTTPS for the AWS endpoint')
     .addOption(
@@ -63,7 +69,11 @@ async function env(options: EnvOptions): Promise<number> {
     ...found.variables,
     ...(hasClient && (await readClientVariables(home))),
     ...(options.tls && tlsVariables(home, found.status)),
+    ...(options.as !== undefined && (await readRoleVariables(home, options.as))),
   };
+  if (options.as !== undefined && found.status.settings?.['auth'] === 'any') {
+    note('Warning: with --auth any, a program that has its own access key still acts as the root.');
+  }
   const { variables, unset: endpoints } = routeServices(all, options, process.env);
   // a PIN of another cluster would count towards the lockout of this one's users
   const stale =

@@ -31,9 +31,19 @@ export async function openVenue(
   }
 }
 
-/** The command has no terminal here, so a signal stops the drill instead of being passed on. */
-export async function drill(
-  options: DrillOptions,
+export interface RoleOptions {
+  /** the role or user that the command runs as */
+  readonly as?: string | undefined;
+  /** present for `keyspan permissions` */
+  readonly permissions?: { readonly json?: boolean | undefined } | undefined;
+}
+
+/**
+ * Runs a drill or `keyspan permissions`. The command has no terminal here, so a signal stops the
+ * runs instead of being passed on.
+ */
+export async function runRepeatedly(
+  { permissions, as, ...options }: DrillOptions & RoleOptions,
   { command, logs }: { readonly command: Words; readonly logs: string | undefined },
   open: () => Promise<Venue>,
 ): Promise<ExitStatus> {
@@ -44,6 +54,11 @@ export async function drill(
     if (folder !== undefined) await copyLogs(home, folder);
     return folder;
   };
+  const runs = { as, open, keepLogs, signal: stopping.signal };
+  if (permissions) {
+    const { runPermissions } = await import('../../permissions/permissions.js');
+    return await runPermissions({ ...permissions, ...runs });
+  }
   const { runDrill } = await import('../../faults/drill/drill.js');
-  return await runDrill({ ...options, command, open, keepLogs, signal: stopping.signal });
+  return await runDrill({ ...options, ...runs, command });
 }

@@ -1,8 +1,8 @@
-// Runs a command with a temporary installation, for `keyspan run`, `check` and `drill`.
+// Runs a command with a temporary installation, for `run`, `check`, `drill` and `permissions`.
 import { delimiter } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/system/home.js';
 import { findProcesses } from '../../core/system/marked-processes.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
 import { superviseChild, type ExitStatus } from '../../installation/child.js';
@@ -18,6 +18,8 @@ import {
   EphemeralInstallation,
   type EphemeralOptions,
 } from '../../installation/ephemeral-installation.js';
+import type { StartedRole } from '../../installation/role-variables.js';
+import { describeAwsRefusals } from '../../reports/aws-refusals.js';
 import { reportOnCalls } from '../../reports/pkcs11-report.js';
 import { printClosingLine } from '../../reports/closing-line.js';
 import { addProjectSettings } from '../../installation/project-settings.js';
@@ -27,7 +29,8 @@ import { findProgram } from './program-search.js';
 import { directoryFor, copyLogs } from './kept-logs.js';
 import { RUN_MARK, type Words, type Invocation, prepareLaunch } from './launch.js';
 import { OuterInstallation } from './outer-installation.js';
-import { openVenue, drill } from './drill-execution.js';
+import { openVenue, runRepeatedly, type RoleOptions } from './drill-execution.js';
+import { beginRole, endRole } from './command-role.js';
 
 /** Signals that end a process without a core dump. */
 const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
@@ -39,9 +42,10 @@ const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
 
 const NESTED =
   'A check or drill cannot run inside another, which would then miss its calls. ' +
-  'Use keyspan run for the inner command.';
+  'The same holds for permissions, and inside run --as. Use keyspan run for the inner command.';
 
-export interface RunOptions extends EphemeralOptions, CheckOptions, DrillOptions, RoutingOptions {
+export interface RunOptions
+  extends EphemeralOptions, CheckOptions, DrillOptions, RoleOptions, RoutingOptions {
   readonly home?: string;
   /** directory for the logs of a failed run */
   readonly keepLogs?: string;
@@ -64,10 +68,11 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 
 async function runToEnd(given: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
   const [drilling, others] = takeDrillOptions(given);
-  const [checking, options] = takeCheckOptions(others);
-  const needsEveryCall = Boolean(drilling.drill ?? checking.check);
+  const [checking, { as, permissions, ...options }] = takeCheckOptions(others);
+  const hasReport = Boolean(drilling.drill ?? checking.check ?? permissions);
+  const needsEveryCall = hasReport || as !== undefined;
   const outer = await OuterInstallation.find(options);
-  if (outer && needsEveryCall) throw new KeyspanError('KeyspanUsage', NESTED);
+  if (outer && hasReport) throw new KeyspanError('KeyspanUsage', NESTED);
   const {
     command,
     home,
@@ -87,6 +92,11 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
   if (keepAws && perService) {
     throw new KeyspanError('KeyspanUsage', '--keep-aws cannot be combined with --per-service.');
   }
+  if (keepAws && (as !== undefined || permissions)) {
+    const message =
+      '--keep-aws cannot be combined with --as or permissions, which set the AWS variables.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
   const isForSoftHsm = start.softhsm ?? !watchesSoftHsm;
   const expectsCalls =
     checking.expectsCalls || isForSoftHsm || Boolean(start.cloudhsm || start.token?.length);
@@ -97,17 +107,18 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
   using _signals = holdSignals();
   const routing = { perService, except, with: extras };
   const invocation = { path, command, keepAws, isForSoftHsm, needsEveryCall, ...routing };
-  if (drilling.drill) {
+  if (drilling.drill || permissions) {
     const settings = { ...start, ...(seed && { seed: seed.path }), faults: true };
-    return await drill(drilling, { command, logs }, () => openVenue(home, settings, invocation));
+    const open = () => openVenue(home, settings, invocation);
+    return await runRepeatedly({ ...drilling, as, permissions }, { command, logs }, open);
   }
   await using installation = outer ?? (await EphemeralInstallation.prepare(home));
-  const ended = await runOn(installation, invocation, async () => {
+  const ended = await runOn(installation, { ...invocation, as }, async () => {
     await installation.start(start, seed);
     await startCheck(installation.home, checking);
   })
-    .then((status) => {
-      installation.wake();
+    .then(async (status) => {
+      if (!outer && status.code !== 0) await printAwsRefusals(installation.home);
       const left = checking.check ? [...findProcesses(RUN_MARK).values()] : [];
       return reportOnCalls(installation, { ...checking, expectsCalls }, { ended: status, left });
     })
@@ -119,13 +130,25 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
 
 async function runOn(
   installation: EphemeralInstallation | OuterInstallation,
-  invocation: Invocation,
+  { as, ...invocation }: Invocation & Pick<RoleOptions, 'as'>,
   start: () => Promise<unknown>,
 ): Promise<ExitStatus> {
-  return await superviseChild(async () => {
-    const launch = await prepareLaunch(installation, invocation, start);
-    return launch({ stdio: ['inherit', 'inherit', 'inherit'] }, {});
+  let role: StartedRole | undefined;
+  const ended = await superviseChild(async () => {
+    const launch = await prepareLaunch(installation, invocation, async () => {
+      await start();
+      role = await beginRole(installation.home, as);
+    });
+    return launch({ stdio: ['inherit', 'inherit', 'inherit'] }, role?.variables ?? {});
   });
+  installation.wake();
+  return role ? await endRole(role, ended) : ended;
+}
+
+async function printAwsRefusals(home: Home): Promise<void> {
+  // the command may have stopped the daemon
+  const refusals = await describeAwsRefusals(home).catch(() => undefined);
+  if (refusals) note(refusals);
 }
 
 async function canRedirect(): Promise<boolean> {

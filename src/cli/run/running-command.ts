@@ -1,4 +1,4 @@
-// What `keyspan run`, `check` and `drill` have in common on the command line.
+// What `keyspan run`, `check`, `drill` and `permissions` have in common on the command line.
 import { FLAGS } from '../../settings/flags.js';
 import type { Command } from '../command.js';
 import { shortenHelp } from '../help/layout.js';
@@ -12,17 +12,22 @@ export const addRunningCommand = (program: Command, name: string, description: s
     .argument('<command...>', 'the command with its arguments, after --')
     .passThroughOptions();
 
-const COMMON = 'cloudhsm token seed hsms keep-logs';
+const COMMON = 'cloudhsm token seed as hsms keep-logs';
+const HELP = {
+  as: 'run with the permissions of role/NAME, a user or an ARN',
+  common: `softhsm ${COMMON} region keep-aws per-service`,
+};
 
 /** Adds the options of the temporary installation. Add a command's own options first. */
-export function withInstallationOptions(command: Command): Command {
+export function withInstallationOptions(command: Command, help = HELP): Command {
   command
+    .option('--as <who>', help.as)
     .option('--home <path>', 'home of the cluster; by default a temporary folder')
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
     .option('--keep-aws', "leave the job's own AWS variables as they are");
   const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');
   withStartOptions(withRouting(command), flags);
-  shortenHelp(command, `softhsm ${COMMON} region keep-aws per-service`);
+  shortenHelp(command, help.common);
   // they are still parsed, so that the daemon can say why it refuses them
   const refused = MACHINE_OPTIONS.split(' ');
   for (const option of command.options) if (refused.includes(option.name())) option.hideHelp();

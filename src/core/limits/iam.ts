@@ -35,4 +35,12 @@ export const IAM_LIMITS = {
   aws_check_subject_max_chars: 400,
   /** the broken rules that one audit record lists */
   aws_check_audited_breaches_max: 5,
+  /** commands that run with `--as` on one installation at the same time */
+  role_runs_max: 256,
+  /** the other callers that such a run reports */
+  role_other_callers_max: 10,
+  /** the combinations of an action and a resource that `keyspan permissions` records in one run */
+  recorded_permissions_max: 20_000,
+  /** the different failures of AWS requests that are kept for the report of a failed run */
+  aws_failures_kept_max: 100,
 } as const;

@@ -40,7 +40,7 @@ export async function openKms(
   cloudHsm: KeyStoreConnectors['AWS_CLOUDHSM'],
   { forward, findService }: { forward?: KmsForwarder; findService?: FindService },
 ): Promise<ClientServices> {
-  const { config, store, sealer, secrets, clock, events, log, cleanup } = context;
+  const { config, store, sealer, secrets, clock, events, log, cleanup, deriveSecret } = context;
   const vaults = createVaultDirectory(clusters, config);
   const { certificate: ownCa } = await secrets.authority('operator');
   const external = openExternalKeyStores(config, { store, vaults, ownCa, log, findService });
@@ -48,7 +48,7 @@ export async function openKms(
   // read it once now, so that an unreadable file fails startup
   readAttestationRoots(config.attestationRoots);
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
-  const callers = cleanup.use(await Callers.open(callerOptions));
+  const callers = cleanup.use(await Callers.open({ ...callerOptions, deriveSecret }));
   const kms = await Kms.open({
     forward,
     collectUsage: context.collectUsage,

@@ -6,7 +6,7 @@ import { FAILURE_NAMES, type PlannedFailure } from '../../protocol/keyspan/drill
 import { describeSilent } from '../../protocol/keyspan/program-filter.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
-import { EXIT, print } from '../../terminal/output.js';
+import { EXIT, note, print } from '../../terminal/output.js';
 import { nameForJava } from '../../reports/java-names.js';
 import { keepFile } from '../../reports/leftover-files.js';
 import { explainLostDaemon } from '../../reports/lost-daemon.js';
@@ -29,9 +29,13 @@ import {
   type DrillRow,
 } from './rows.js';
 import { Stage, type ObservedRun, type Venue } from './stage.js';
+import { describeAwsRefusals } from '../../reports/aws-refusals.js';
+import { explainIdleRole, warnOfOtherCallers } from '../../reports/role-report.js';
 
 interface Drill extends DrillOptions {
   readonly command: readonly string[];
+  /** the role or user of `--as` */
+  readonly as?: string | undefined;
   /** starts an installation with fault injection */
   readonly open: () => Promise<Venue>;
   /**
@@ -70,7 +74,9 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   await using stage = new Stage(drill.open, drill.signal, extras.program);
   const givenMs = drillTimeout && drillTimeout * 1_000;
   showProgress('the normal run');
-  const normal = await stage.run(undefined, givenMs);
+  const role = drill.as === undefined ? undefined : { principal: drill.as };
+  const normal = await stage.run(undefined, givenMs, role);
+  if (stage.venue) await reportOnRole(normal, stage.venue);
   if ((normal.code !== 0 || normal.loss) && stage.venue)
     await drill.keepLogs(stage.venue.home, 'normal');
   const summary = { ...summarizeRun(normal), calls: normal.calls };
@@ -102,7 +108,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
       for (const failure of runs) {
         const position = `${planned.indexOf(failure) + 1} of ${planned.length}`;
         showProgress(`${position}, ${FAILURES[name].description}`);
-        const run = await stage.run(failure, givenMs ?? chooseLimit(failure, normal));
+        const run = await stage.run(failure, givenMs ?? chooseLimit(failure, normal), role);
         const home = stage.venue?.home;
         if (run.loss && home) await drill.keepLogs(home, name);
         if (run.loss) return explainLoss(run.loss);
@@ -123,6 +129,13 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const notHit = [...new Set(missed.map(({ call }) => nameOwnCall(call, normal)))];
   const leftOut = skipped.filter((name) => planFailure(name, normal, extras).length > 0);
   return { ...base, passed, stopped, interrupted, rows, notApplicable, leftOut, notHit };
+}
+
+async function reportOnRole({ role, code }: ObservedRun, { home }: Venue): Promise<void> {
+  if (!role) return;
+  showProgress('');
+  const refusals = code !== 0 && (await describeAwsRefusals(home));
+  for (const text of [warnOfOtherCallers(role), refusals]) if (text) note(text);
 }
 
 function chooseLimit({ name, ms = 0 }: PlannedFailure, normal: ObservedRun): number {
@@ -178,6 +191,8 @@ function findObstacle(
     const how = normal.isHung ? 'it reached the time limit' : formatExit(normal);
     return `The command fails without any injected failure (${how}), so the drill stops.`;
   }
+  const idle = normal.role && explainIdleRole(normal.role);
+  if (idle) return idle;
   const calls = Object.keys(normal.calls);
   const silent = describeSilent(normal.selection);
   if (silent && (calls.length > 0 || normal.selection?.ignored.length)) return silent;

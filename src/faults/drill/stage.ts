@@ -3,6 +3,8 @@ import type { PlannedFailure, RunObservation } from '../../protocol/keyspan/dril
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { explainLostDaemon, UNANSWERED } from '../../reports/lost-daemon.js';
 import { runCommand, type CommandRun, type Launch } from './command-run.js';
+import { startRole, type RoleRequest } from '../../installation/role-variables.js';
+import type { RoleObservation } from '../../protocol/keyspan/role-actions.js';
 
 /** A running installation, and the way to start the command against it. */
 export interface Venue extends AsyncDisposable {
@@ -16,6 +18,7 @@ export interface Venue extends AsyncDisposable {
 export interface ObservedRun extends CommandRun, RunObservation {
   /** why the run shows nothing, if the daemon has failed during it */
   readonly loss?: string;
+  readonly role?: RoleObservation | undefined;
 }
 
 const NOTHING: RunObservation = {
@@ -57,15 +60,24 @@ export class Stage implements AsyncDisposable {
     return this.#venue;
   }
 
-  async run(failure: PlannedFailure | undefined, limitMs?: number): Promise<ObservedRun> {
+  /** @param as whom the command runs as, if not as the root */
+  async run(
+    failure: PlannedFailure | undefined,
+    limitMs?: number,
+    as?: RoleRequest,
+  ): Promise<ObservedRun> {
     const { home, launch, wake } = await this.#prepare();
+    const started = as && (await startRole(home, as));
+    const launchAs: Launch = (options, variables) =>
+      launch(options, { ...variables, ...started?.variables });
     await callOperator(home, 'DrillStart', { failure, programs: this.#programs });
-    const run = await runCommand(launch, { limitMs, signal: this.#signal });
+    const run = await runCommand(launchAs, { limitMs, signal: this.#signal });
     wake();
     try {
       this.#previous = await callLongRunning(home, 'DrillFinish', {});
       const { unanswered } = await callOperator(home, 'Pkcs11Refusals');
-      return { ...run, ...this.#previous, ...(unanswered && { loss: UNANSWERED }) };
+      const role = await started?.finish();
+      return { ...run, ...this.#previous, role, ...(unanswered && { loss: UNANSWERED }) };
     } catch (error) {
       return { ...run, ...NOTHING, loss: explainLostDaemon(error) };
     }

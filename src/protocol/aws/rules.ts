@@ -198,3 +198,21 @@ export const AWS_RULES: Readonly<Record<AwsRuleId, AwsRule>> = TABLE;
 export interface AwsBreach extends RuleBreach {
   readonly rule: AwsRuleId;
 }
+
+/** The EC2 actions that AWS lists for CloudHSM's actions, with the type of their resource. */
+export const EC2_PERMISSIONS = {
+  CreateCluster: {
+    'ec2:AuthorizeSecurityGroupEgress': 'security-group',
+    'ec2:AuthorizeSecurityGroupIngress': 'security-group',
+    'ec2:CreateSecurityGroup': 'security-group',
+    'ec2:DescribeSecurityGroups': '*',
+    'ec2:DescribeSubnets': '*',
+    'ec2:RevokeSecurityGroupEgress': 'security-group',
+  },
+  CreateHsm: {
+    'ec2:CreateNetworkInterface': 'network-interface',
+    'ec2:DescribeNetworkInterfaces': '*',
+    'ec2:DescribeSecurityGroups': '*',
+    'ec2:DescribeSubnets': '*',
+  },
+} as const;

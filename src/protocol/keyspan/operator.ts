@@ -16,6 +16,7 @@ import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js
 import { tokenSpecs } from './token-specs.js';
 import { CHECK_TARGETS, type TracedCall, type TracePage } from './pkcs11-trace.js';
 import { DRILL_ACTIONS, type DrillResults } from './drill.js';
+import { ROLE_ACTIONS, type RoleResults } from './role-actions.js';
 import { TEST_ACTIONS, type TestResults } from './test-actions.js';
 import { MACHINE_ACTIONS, type MachineResults, type MachineStatus } from './machines.js';
 import type { Leniencies, WholeReport } from './request-check.js';
@@ -271,6 +272,7 @@ export const OPERATOR_ACTIONS = {
   FaultClear: object({ test: optional(int({ min: 1 })) }),
   ...DRILL_ACTIONS,
   ...TEST_ACTIONS,
+  ...ROLE_ACTIONS,
   ...MACHINE_ACTIONS,
   StoreAdopt: object({ cluster }),
   ClusterEndpoints: object({ cluster }),
@@ -340,6 +342,7 @@ export interface OperatorResults
     XksResults,
     DrillResults,
     TestResults,
+    RoleResults,
     MachineResults,
     ConsoleActionResults,
     HsmSessionResults,

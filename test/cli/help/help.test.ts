@@ -20,7 +20,7 @@ describe('the help', () => {
 
   test.each(['run', 'up', 'check', 'drill'])('of %s has only the common options', async (name) => {
     const count = async (line: string) => (await piped(line)).match(/^ {2}-/gm)?.length ?? 0;
-    expect(await count(`${name} --help`)).toBeLessThan(name === 'drill' ? 15 : 13);
+    expect(await count(`${name} --help`)).toBeLessThan(name === 'drill' ? 16 : 14);
     expect(await count(`${name} --help --all`)).toBeGreaterThan(25);
     expect(await piped(`help ${name} --all`)).toBe(await piped(`${name} --all --help`));
   });

@@ -1,5 +1,9 @@
 import { keyArn } from '../../../core/arn.js';
-import { DeniedError, explainDenial } from '../../../auth/policies/denial-advice.js';
+import {
+  DeniedError,
+  explainDenial,
+  type PermissionCheck,
+} from '../../../auth/policies/denial-advice.js';
 import {
   formatDenial,
   formatRefusal,
@@ -21,6 +25,7 @@ import {
   reliesOnPredecessor,
   selectPolicy,
 } from '../../../auth/rules/recreated-principals.js';
+import type { ObservedCheck } from '../../../auth/policies/permission-observer.js';
 import type { KmsAction } from '../../../protocol/aws/kms.js';
 import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
@@ -78,6 +83,10 @@ export function authorizeKey<A extends KmsAction>(
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
   kms.visibility.require(request, key, details.alias);
   const tokens = readTokens(kms, request);
+  kms.identities.observer?.note({
+    ...toObserved(request, { access, resource: key.arn }),
+    allows: (policies) => isAllowedUnder(policies, access, tokens),
+  });
   const decision = evaluate(toAccessRequest(access, key.arn), policiesOn(access));
   if (decision.allowed) return notePredecessor(request, access, tokens);
   if (isGranted(access, decision, tokens, BY_ID)) return;
@@ -142,6 +151,7 @@ export function authorizeAccount<A extends KmsAction>(
   const { caller } = request;
   const access = { kms, caller, action: permissionName(request.action), key: undefined, details };
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource }]);
+  kms.identities.observer?.note(toObserved(request, { access, resource }));
   const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
   if (decision.allowed) return;
   const checks: AccessCheck[] = [{ access, resource }];
@@ -169,6 +179,7 @@ export function authorizeAlias(
   for (const key of keys) kms.visibility.require(request, key);
   for (const { access, resource } of questions) {
     if (access.key) request.key = resource;
+    kms.identities.observer?.note(toObserved(request, { access, resource }));
     const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
     if (!decision.allowed)
       throw denied(denialMessage(access, resource, decision.reason), questions);
@@ -198,12 +209,13 @@ export function aliasChecks(
  */
 export function authorizeTags(
   kms: KmsContext,
-  { caller }: KmsRequest,
+  { caller, call }: KmsRequest,
   arn: string,
   details: AccessDetails,
 ): void {
   const action = permissionName('TagResource');
   const access = { kms, caller, action, key: undefined, details };
+  kms.identities.observer?.note(toObserved({ call }, { access, resource: arn, isNew: true }));
   const decision = evaluate(toAccessRequest(access, arn), policiesOn(access));
   if (decision.allowed) return;
   const message = formatRefusal({ principal: caller.principal, action }, '', decision.reason);
@@ -231,10 +243,11 @@ export function isGranted(
   access: Access & { readonly key: StoredKey },
   decision: Decision,
   tokens?: ReadonlySet<string>,
-  { isById } = { isById: matchesById(access.kms.identities) },
+  { isById = matchesById(access.kms.identities), own }: { isById?: boolean; own?: Policies } = {},
 ): boolean {
   if (decision.allowed || decision.reason.startsWith('explicit deny')) return false;
   const { kms, caller, key, action, details } = access;
+  const policies = (): Policies => own ?? callerPolicies(access);
   return grantAllows(kms, {
     caller,
     key,
@@ -243,14 +256,28 @@ export function isGranted(
     terms: details.grant,
     tokens,
     isById,
-    isDelegated: () => evaluate(toAccessRequest(access, key.arn), callerPolicies(access)).allowed,
-    isWithinLimits: () => isWithinLimits(toAccessRequest(access, key.arn), callerPolicies(access)),
+    isDelegated: () => evaluate(toAccessRequest(access, key.arn), policies()).allowed,
+    isWithinLimits: () => isWithinLimits(toAccessRequest(access, key.arn), policies()),
   });
 }
 
+/** Whether these policies, or else a grant, would allow an access. */
+function isAllowedUnder(
+  policies: Policies,
+  access: Access & { readonly key: StoredKey },
+  tokens: ReadonlySet<string> | undefined,
+): boolean {
+  const decision = evaluate(toAccessRequest(access, access.key.arn), policies);
+  const own = { ...policies, resource: undefined };
+  return decision.allowed || isGranted(access, decision, tokens, { own });
+}
+
 /** The verdict of the caller's own policies alone. */
-export function identityVerdict(access: Access & { readonly key: StoredKey }): IdentityVerdict {
-  const decision = evaluate(toAccessRequest(access, access.key.arn), callerPolicies(access));
+export function identityVerdict(
+  access: Access & { readonly key: StoredKey },
+  policies = callerPolicies(access),
+): IdentityVerdict {
+  const decision = evaluate(toAccessRequest(access, access.key.arn), policies);
   if (decision.allowed) return 'allowed';
   return decision.reason.startsWith('explicit deny') ? 'denied' : 'not allowed';
 }
@@ -293,16 +320,22 @@ const anyKeyArn = ({ caller }: Access): string =>
 
 const AWS_MANAGED = 'The policy of an AWS managed key cannot be changed.';
 
+const toPermissionCheck = ({ access, resource, isNew }: AccessCheck): PermissionCheck => ({
+  request: toAccessRequest(access, resource),
+  policies: policiesOn(access),
+  resourcePattern: isNew ? anyKeyArn(access) : undefined,
+  unchangeable: access.key?.manager === 'AWS' ? AWS_MANAGED : undefined,
+});
+
+export function toObserved({ call }: Pick<KmsRequest, 'call'>, check: AccessCheck): ObservedCheck {
+  const { key, details } = check.access;
+  const tags = key ? { keyTags: key.tags } : { requestTags: details.requestTags };
+  return { ...toPermissionCheck(check), ...tags, link: call.requestId };
+}
+
 /** Explains the denial of permissions that no grant gives. */
 export const explainChecks = (checks: readonly AccessCheck[]): DenialExplanation =>
-  explainDenial(
-    checks.map(({ access, resource, isNew }) => ({
-      request: toAccessRequest(access, resource),
-      policies: policiesOn(access),
-      resourcePattern: isNew ? anyKeyArn(access) : undefined,
-      unchangeable: access.key?.manager === 'AWS' ? AWS_MANAGED : undefined,
-    })),
-  );
+  explainDenial(checks.map(toPermissionCheck));
 
 /** Explains why the caller's own policies do not allow an access. */
 export const explainIdentityVerdict = (

@@ -115,6 +115,20 @@ function isNamed(
 /** The verdict of the caller's own policies on retiring a grant. */
 export type IdentityVerdict = 'allowed' | 'not allowed' | 'denied';
 
+export function mayRetire(
+  kms: Pick<KmsContext, 'identities'>,
+  principal: Principal,
+  grant: StoredGrant,
+  verdict: IdentityVerdict,
+): boolean {
+  if (verdict === 'denied') return false;
+  return (
+    isNamed(kms, principal, grant.retiring) ||
+    (grant.operations.includes('RetireGrant') && isNamed(kms, principal, grant.grantee)) ||
+    (verdict === 'allowed' && isInvolvedAccount(principal, grant))
+  );
+}
+
 /**
  * Authorizes retiring a grant. The key's policy does not apply.
  * @throws AccessDeniedException
@@ -127,10 +141,7 @@ export function requireRetirable(
 ): void {
   const { principal } = request.caller;
   if (verdict === 'allowed' && isInvolvedAccount(principal, grant)) return;
-  const mayRetire =
-    isNamed(kms, principal, grant.retiring) ||
-    (grant.operations.includes('RetireGrant') && isNamed(kms, principal, grant.grantee));
-  if (verdict !== 'denied' && mayRetire) {
+  if (mayRetire(kms, principal, grant, verdict)) {
     if (!isRecreated(kms.identities, grant.principalIds, principal)) return;
     if (!matchesById(kms.identities)) return noteRecreated(kms.identities, request, 'grant');
   }

@@ -13,9 +13,10 @@ import {
   findAuthorized,
   explainIdentityVerdict,
   identityVerdict,
+  toObserved,
 } from '../access/authorize.js';
 import { dryRun } from './dry-run.js';
-import { hasEnded, requireRetirable } from '../access/grant-access.js';
+import { hasEnded, mayRetire, requireRetirable } from '../access/grant-access.js';
 import {
   addGrant,
   digestGrantTerms,
@@ -182,6 +183,13 @@ async function retireGrant(
   const encryptionContext = getConstraintContext(grant);
   const details = { encryptionContext, keys: () => constraintType(grant) };
   const access = { kms, caller, action: 'kms:RetireGrant', key, details };
+  kms.identities.observer?.note({
+    ...toObserved(request, { access, resource: key.arn }),
+    allows: (policies) => {
+      const verdict = identityVerdict(access, { ...policies, resource: undefined });
+      return mayRetire(kms, caller.principal, grant, verdict);
+    },
+  });
   requireRetirable(kms, request, grant, {
     verdict: identityVerdict(access),
     explain: () => explainIdentityVerdict(access),

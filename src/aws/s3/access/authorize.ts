@@ -81,7 +81,8 @@ export function buildCheck(
     isOptional: true,
   };
   const request = { principal, action, resource, context };
-  return { request, policies: { ...ownPolicies(identity), resource: policy } };
+  const resourcePattern = name === '*' ? name : undefined;
+  return { request, policies: { ...ownPolicies(identity), resource: policy }, resourcePattern };
 }
 
 function findPolicy(
@@ -105,6 +106,7 @@ const checkFor = (s3: AccessParts, request: S3Request, permission: Permission): 
 
 export function isAllowed(s3: AccessParts, request: S3Request, permission: Permission): boolean {
   const check = checkFor(s3, request, permission);
+  s3.identities.observer?.note({ ...check, link: request.id, isOptional: true });
   return evaluate(check.request, check.policies).allowed;
 }
 
@@ -116,6 +118,7 @@ export function isAllowed(s3: AccessParts, request: S3Request, permission: Permi
 export function authorize(s3: AccessParts, request: S3Request, permission: Permission): void {
   const check = checkFor(s3, request, permission);
   if (!check.policies.resource && !request.caller.signature) throw new S3Error('AccessDenied');
+  s3.identities.observer?.note({ ...check, link: request.id });
   const decision = evaluate(check.request, check.policies);
   if (decision.allowed) {
     const ids = typeof permission.bucket === 'string' ? undefined : permission.bucket.principalIds;

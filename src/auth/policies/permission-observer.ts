@@ -1,0 +1,24 @@
+import type { Tags } from '../../protocol/keyspan/role-actions.js';
+import type { PermissionCheck } from './denial-advice.js';
+import type { Policies } from './evaluate.js';
+
+export interface ObservedCheck extends PermissionCheck {
+  /** links it to the request's audit record: the request's id, or else its origin */
+  readonly link: string | object | undefined;
+  /** decides it under other policies, where grants count too; by default `evaluate` does */
+  readonly allows?: (policies: Policies) => boolean;
+  /** the request succeeds without it */
+  readonly isOptional?: boolean;
+  /** present if the resource is a KMS key that exists */
+  readonly keyTags?: Tags | undefined;
+  /** the tags for a KMS key that is being created */
+  readonly requestTags?: Tags | undefined;
+}
+
+/**
+ * Is told of each permission that a real request needs. `evaluate` cannot do that, because advice
+ * and simulations call it too.
+ */
+export interface PermissionObserver {
+  note(check: ObservedCheck): void;
+}

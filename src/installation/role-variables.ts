@@ -1,0 +1,83 @@
+// The environment of a program that acts as a role or a user, and not as the root.
+import { existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readVariable } from '../core/system/environment.js';
+import type { Home } from '../core/system/home.js';
+import type { RoleObservation } from '../protocol/keyspan/role-actions.js';
+import { leaveToOwner } from './home/home-owner.js';
+import { OUTER_HOME } from './joining.js';
+import { callOperator } from './operator-client.js';
+
+/** Names the role or user of a surrounding command, so that nothing inside it becomes the root. */
+const OUTER_ROLE = 'KEYSPAN_OUTER_ROLE';
+
+/** The role or user of the surrounding command, and the home of that command's installation. */
+export function findOuterRole(): { readonly arn: string; readonly home: string } | undefined {
+  const [arn, home] = [readVariable(OUTER_ROLE), readVariable(OUTER_HOME)];
+  return arn !== undefined && home !== undefined ? { arn, home } : undefined;
+}
+
+export type RoleVariables = Readonly<
+  Record<
+    'AWS_ACCESS_KEY_ID' | 'AWS_SECRET_ACCESS_KEY' | 'KEYSPAN_CERTIFICATE' | 'KEYSPAN_PRIVATE_KEY',
+    string
+  >
+>;
+
+/**
+ * The variables that replace the root's access key and client certificate.
+ * @param account where a name is looked up; by default in the installation's account
+ * @throws ServiceError KeyspanUsage if there is no such role or user
+ */
+export async function readRoleVariables(
+  home: Home,
+  principal: string,
+  account?: string,
+): Promise<RoleVariables> {
+  const key = await callOperator(home, 'RoleKey', { principal, account });
+  const folder = join(home.runtime, key.accessKeyId);
+  if (!existsSync(folder)) await writeCertificate(home, { principal: key.caller, folder });
+  return {
+    AWS_ACCESS_KEY_ID: key.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: key.secretAccessKey,
+    KEYSPAN_CERTIFICATE: join(folder, 'client.crt'),
+    KEYSPAN_PRIVATE_KEY: join(folder, 'client.key'),
+  };
+}
+
+/** Both files appear at once, because parallel workers may ask for the same role. */
+async function writeCertificate(
+  home: Home,
+  { principal, folder }: { principal: string; folder: string },
+): Promise<void> {
+  const { certificate, privateKey } = await callOperator(home, 'IssueCertificate', { principal });
+  const draft = mkdtempSync(`${folder}-`);
+  try {
+    writeFileSync(join(draft, 'client.crt'), certificate);
+    writeFileSync(join(draft, 'client.key'), privateKey, { mode: 0o600 });
+    renameSync(draft, folder);
+    for (const name of ['client.crt', 'client.key', '.']) leaveToOwner(join(folder, name));
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true });
+    if (!existsSync(folder)) throw error;
+  }
+}
+
+/** See `RoleStart`. */
+export interface RoleRequest {
+  readonly principal?: string | undefined;
+  readonly record?: boolean;
+  readonly policy?: string | undefined;
+}
+
+export interface StartedRole {
+  readonly variables: Readonly<Record<string, string>>;
+  readonly finish: () => Promise<RoleObservation>;
+}
+
+/** Has the daemon watch a command that is about to run as a role or a user. */
+export async function startRole(home: Home, request: RoleRequest): Promise<StartedRole> {
+  const { id, arn } = await callOperator(home, 'RoleStart', request);
+  const variables = { ...(await readRoleVariables(home, arn)), [OUTER_ROLE]: arn };
+  return { variables, finish: () => callOperator(home, 'RoleFinish', { id }) };
+}

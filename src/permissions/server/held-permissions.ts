@@ -1,0 +1,44 @@
+import type { AccessRequest } from '../../auth/policies/evaluate.js';
+import { explain } from '../../auth/policies/explain.js';
+import type { PolicyDocument } from '../../auth/policies/policy-document.js';
+import type { PatternMatch, Statement } from '../../auth/policies/statement.js';
+import { matchesPattern, readPattern } from '../../auth/policies/wildcard.js';
+import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
+
+const listEntries = ({ texts, negated }: PatternMatch): readonly string[] =>
+  negated ? [`* except ${texts.join(', ')}`] : texts;
+
+const covers = (entry: string, action: string): boolean =>
+  matchesPattern(readPattern(entry.toLowerCase()), action.toLowerCase());
+
+/** Finds out which parts of a role's policies its requests use. */
+export class HeldPermissions {
+  readonly #policies: readonly PolicyDocument[];
+  readonly #statements: readonly { statement: Statement; used: Set<string> }[];
+
+  constructor(policies: readonly PolicyDocument[]) {
+    this.#policies = policies;
+    this.#statements = policies
+      .flatMap(({ statements }) => statements)
+      .map((statement) => ({ statement, used: new Set() }));
+  }
+
+  note(request: AccessRequest): void {
+    const { policies } = explain(request, { identity: this.#policies });
+    for (const [at, { applies }] of policies.flatMap(({ statements }) => statements).entries()) {
+      if (applies) this.#statements[at]?.used.add(request.action);
+    }
+  }
+
+  list(): HeldPermission[] {
+    return this.#statements
+      .filter(({ statement }) => statement.effect === 'Allow')
+      .flatMap(({ statement: { actions, resources }, used }) =>
+        listEntries(actions).map((action) => ({
+          action,
+          resources: listEntries(resources),
+          usedFor: [...used].filter((one) => actions.negated || covers(action, one)),
+        })),
+      );
+  }
+}

@@ -1,0 +1,119 @@
+// The operator's actions behind `--as` and `keyspan permissions`.
+import { LIMITS } from '../../core/limits.js';
+import type { PolicyCondition } from '../aws/policy-explanation.js';
+import { flag, int, object, optional, orElse, text } from '../schema.js';
+
+/** an ARN, a user name, `user/NAME` or `role/NAME` */
+const principal = text({ max: 2_048 });
+
+export const ROLE_ACTIONS = {
+  /** by default for the root; `account` is where a name is looked up */
+  RoleKey: object({ principal: optional(principal), account: optional(text({ max: 12 })) }),
+  /** begins to watch a command that runs as a role or a user */
+  RoleStart: object({
+    /** if absent, a new role that has no policies */
+    principal: optional(principal),
+    /** whether to record the permissions that are used */
+    record: orElse(flag, false),
+    /** an identity policy that the principal has in addition, until `RoleFinish` */
+    policy: optional(text({ max: LIMITS.iam_document_max_chars })),
+  }),
+  RoleFinish: object({ id: int({ min: 1 }) }),
+  /** the latest AWS requests that have failed, oldest first */
+  AwsRefusals: object({}),
+} as const;
+
+export const ALLOW_EVERYTHING = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }],
+});
+
+export interface RoleResults {
+  /** an access key that needs no token and never expires; `caller` is the ARN that it acts as */
+  RoleKey: {
+    readonly caller: string;
+    readonly accessKeyId: string;
+    readonly secretAccessKey: string;
+  };
+  RoleStart: { readonly id: number; readonly arn: string };
+  RoleFinish: RoleObservation;
+  /** audit records, as JSON */
+  AwsRefusals: { readonly records: readonly string[] };
+}
+
+/** How often each action occurred. */
+export type ActionCounts = Readonly<Record<string, number>>;
+
+export interface RoleObservation {
+  /** of the role or user */
+  readonly arn: string;
+  /** how many requests it made */
+  readonly requests: number;
+  /** the requests that were signed with the access key of a root or another user, by its ARN */
+  readonly others: Readonly<Record<string, ActionCounts>>;
+  readonly recording?: Recording | undefined;
+}
+
+export interface Recording {
+  readonly uses: readonly PermissionUse[];
+  /** whether there were more different uses than could be kept */
+  readonly isTruncated: boolean;
+  /** how many of the role's requests needed each action */
+  readonly counts: ActionCounts;
+  /** the actions that the role was denied only because its identity policies lack them */
+  readonly missed: readonly string[];
+  /** whether another policy, or an explicit Deny, has denied the role something */
+  readonly hasOtherDenials: boolean;
+  /** whether the command began a multipart upload */
+  readonly hasUploads: boolean;
+  /** what the role's own policies allow */
+  readonly held: readonly HeldPermission[];
+}
+
+export type Tags = readonly { readonly key: string; readonly value: string }[];
+
+/** A permission that a request needed and had. */
+export interface PermissionUse {
+  /** the ARN of the role or user */
+  readonly holder: string;
+  readonly action: string;
+  /** an ARN, or `*` */
+  readonly resource: string;
+  /** whether a `*` in `resource` is a wildcard that stands for a new id */
+  readonly isPattern: boolean;
+  /** what allowed it: a resource's policy or grant, the holder's own policies, or the added one */
+  readonly source: 'resource' | 'own' | 'added';
+  /** without it the request still succeeds, but the response lacks something */
+  readonly isOptional?: boolean | undefined;
+  /** a KMS key, as it was at that moment */
+  readonly key?: UsedKey | undefined;
+  /** the tags for a key that is being created */
+  readonly requestTags?: Tags | undefined;
+  readonly viaService?: string | undefined;
+  /** the names in the encryption context */
+  readonly contextKeys?: readonly string[] | undefined;
+  /** the restrictions of the nearest statement in the holder's own policies */
+  readonly condition?: PolicyCondition | undefined;
+  /** why a statement that is meant for this request does not apply */
+  readonly unmetCondition?: string | undefined;
+  /** false if all requests that needed it failed later */
+  readonly hasSucceeded: boolean;
+}
+
+export interface UsedKey {
+  readonly aliases: readonly string[];
+  /** the alias by which the request named it */
+  readonly requestAlias?: string | undefined;
+  readonly tags: Tags;
+  /** whether the command has created it, and not the set-up */
+  readonly isNew: boolean;
+}
+
+/** One entry of the `Action` of an Allow statement. */
+export interface HeldPermission {
+  /** as written, so it may have wildcards */
+  readonly action: string;
+  readonly resources: readonly string[];
+  /** the actions that it has allowed */
+  readonly usedFor: readonly string[];
+}

@@ -1,0 +1,63 @@
+// What `keyspan run` says about its command's AWS requests if the command fails.
+import { parseArn, type Arn } from '../core/arn.js';
+import type { Home } from '../core/system/home.js';
+import { line } from '../core/text/printable-text.js';
+import { callOperator } from '../installation/operator-client.js';
+import { formatAuditLine } from './audit-line.js';
+import { explainEntry, isDenied, type DeniedEntry } from './denials.js';
+
+const SHOWN_MAX = 5;
+const MISSING_KEY = /^(?:Key '(\S+)' does not exist|Alias (\S+) is not found)/;
+
+/** Lists the last requests that were denied or named an unknown key, each with its remedy. */
+export async function describeAwsRefusals(home: Home): Promise<string | undefined> {
+  const { records } = await callOperator(home, 'AwsRefusals');
+  // a call that S3 makes to KMS fails twice with the same explanation
+  const headings = new Map<string, string>();
+  for (const record of records) {
+    const entry = JSON.parse(record) as DeniedEntry;
+    const missing = findMissingKey(entry);
+    if (!missing && !isDenied(entry) && entry.errorCode !== 'NotFoundException') continue;
+    const lines = missing ? await explainMissingKey(home, missing) : explainEntry(entry);
+    headings.set(lines.join('\n    '), formatAuditLine(record));
+  }
+  const entries = [...headings].slice(-SHOWN_MAX).map(([why, what]) => `  ${what}\n    ${why}`);
+  if (entries.length === 0) return undefined;
+  return ['The last AWS requests that were refused:', ...entries].join('\n');
+}
+
+/** For a key in another account, only the denial's reason says that it does not exist. */
+function findMissingKey({ additionalEventData, errorMessage }: DeniedEntry): Arn | undefined {
+  const message = additionalEventData?.denial?.reason ?? String(errorMessage);
+  const [, key, alias] = MISSING_KEY.exec(message) ?? [];
+  return parseArn(key ?? alias ?? '');
+}
+
+async function explainMissingKey(
+  home: Home,
+  { account, region, resource }: Arn,
+): Promise<string[]> {
+  const missing = line`There is no ${resource} in the account ${account} in ${region}.`;
+  const { keys } = await callOperator(home, 'KeyList', { search: resource });
+  const named = keys.filter(({ id, aliases }) => [`key/${id}`, ...aliases].includes(resource));
+  if (named.some((key) => key.account === account && key.region === region)) {
+    return [line`${resource} did not exist yet. It was created later.`];
+  }
+  const [found] = named;
+  if (found?.account === account) return [missing, line`It is in the region ${found.region}.`];
+  if (found) {
+    return [missing, line`It is in another account. Name it by its ARN, ${found.arn}`];
+  }
+  if (resource.startsWith('alias/aws/'))
+    return [missing, 'Only its service can create and use it.'];
+  const own = await callOperator(home, 'Status');
+  const fields = [
+    resource.startsWith('key/')
+      ? `id: ${resource.slice('key/'.length)}`
+      : `aliases: [${JSON.stringify(resource)}]`,
+    ...(account === own.account ? [] : [`account: '${account}'`]),
+    ...(region === own.region ? [] : [`region: ${region}`]),
+  ];
+  const entry = line`    - { ${fields.join(', ')} }`;
+  return [missing, 'To create it, add this to the file of --seed:', '  keys:', entry];
+}
