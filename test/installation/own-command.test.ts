@@ -11,7 +11,7 @@ test('suggests npx only in a project that has keyspan installed', () => {
   const within = join(project, 'src', 'deep');
   for (const folder of [binaries, within]) mkdirSync(folder, { recursive: true });
   writeFileSync(join(binaries, 'keyspan'), '', { mode: 0o755 });
-  expect(ownCommand(within, {})).toBe('npx keyspan');
+  expect(ownCommand(within, {})).toBe('npx --no -- keyspan');
   expect(ownCommand(within, { PATH: packageFile('bin') })).toBe('keyspan');
   const elsewhere = temporaryDirectory();
   const program = `node ${packageFile('dist/cli/keyspan.cjs')}`;
