@@ -131,6 +131,7 @@ export const ERRORS = {
   HsmMtlsRefused: 'the trust anchors or the enforcement of mutual TLS cannot be changed this way',
   HsmMtlsRequired: 'the cluster enforces mutual TLS, and the client has no trusted certificate',
   HsmNotLoggedIn: 'the request needs a logged-in session',
+  HsmPartMissing: 'a part of Keyspan is missing or damaged; run keyspan doctor',
   HsmPhase: 'the operation is not allowed in the present state of the HSM',
   HsmProtocol: 'hello frames do not match: version, HSM id or cluster id',
   HsmQuorumRefused: 'Quorum Failed',

@@ -1,6 +1,9 @@
 import { once } from 'node:events';
 import { existsSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
+import { loadAllAlgorithms } from '../../core/algorithm-packages.js';
+import { isArchive } from '../../core/system/distribution.js';
+import { listArchiveDamage } from '../../installation/archive-check.js';
 import { LIMITS } from '../../core/limits.js';
 import { isOnPath, readVariable, type Environment } from '../../core/system/environment.js';
 import { isKeyspanError } from '../../core/errors.js';
@@ -77,13 +80,31 @@ async function machine(): Promise<Finding[]> {
   const onPath = 'keyspan run adds it to the PATH of its command.';
   return [
     fine(`Keyspan ${describeVersion().text}`),
+    ...(isArchive() ? [checkArchive()] : []),
     await look(() => `the HSMs' PKCS #11 module is ${findModuleLibrary()}`),
     ...(cache ? [fine(`softhsm2-util is in ${cache.programs}`, onPath)] : []),
     await look(async () => {
       await loadModules();
       return 'the native modules can be loaded';
     }),
+    checkAlgorithms(),
   ];
+}
+
+function checkArchive(): Finding {
+  const damage = listArchiveDamage();
+  if (damage.length === 0) return fine('the archive is complete');
+  return wrong(damage.join('; '), 'Unpack the archive again, or reinstall the kit that has it.');
+}
+
+function checkAlgorithms(): Finding {
+  try {
+    loadAllAlgorithms();
+    return fine('ML-DSA, ML-KEM and Ed25519ph can be loaded');
+  } catch (error) {
+    if (!isKeyspanError(error)) throw error;
+    return wrong('ML-DSA, ML-KEM or Ed25519ph will fail', error.message);
+  }
 }
 
 async function fetchStatus(home: Home): Promise<InstallationStatus | undefined> {

@@ -49,7 +49,7 @@ const VAULT_CODES: { readonly [code in ErrorCode]?: ErrorCode } = {
 function asVaultError(error: unknown): unknown {
   if (!isKeyspanError(error) || error.code.startsWith('Vault')) return error;
   // the HSMs are fine, and the operator must learn what is not
-  if (error.code === 'StoreFull') return error;
+  if (error.code === 'StoreFull' || error.code === 'HsmPartMissing') return error;
   const code = VAULT_CODES[error.code] ?? 'VaultUnavailable';
   return new KeyspanError(code, undefined, { cause: error });
 }

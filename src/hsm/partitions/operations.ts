@@ -6,6 +6,7 @@ import type { Session } from '../authority/authority.js';
 import { listenForApplications } from '../direct/permit.js';
 import type { Hsm } from '../state/hsm.js';
 import type { PartitionHost } from './host.js';
+import { partMissing } from '../../core/algorithm-packages.js';
 
 type Operation = keyof PartitionResults;
 type Result<Op extends Operation> = HsmResults[Op] | Promise<HsmResults[Op]>;
@@ -18,7 +19,9 @@ type Handler<Op extends Operation> = (
 
 /** The host and its FFI library are loaded on first use, because most HSMs never need them. */
 async function loadHost(hsm: Hsm, session: Session): Promise<PartitionHost> {
-  const { PartitionHost: Host } = await import('./host.js');
+  const { PartitionHost: Host } = await import('./host.js').catch((cause: unknown) => {
+    throw partMissing('The code for tokens', cause);
+  });
   const directory = hsm.partitionDirectory;
   if (directory === undefined) throw new KeyspanError('HsmPhase', 'this HSM serves no partitions');
   if (!hsm.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');

@@ -63,6 +63,8 @@ function translate(
         code: 'UnsupportedOperationException',
         message: 'The HSMs that hold the key do not support this operation.',
       };
+    case 'HsmPartMissing':
+      return { code: 'KMSInternalException', message: error.message };
     case 'StoreFull':
       return { code: 'KMSInternalException', message: ERRORS.StoreFull };
     case 'VaultNotDurable':
