@@ -2,6 +2,7 @@ import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
 import { findAwsCli } from './test/support/aws/aws-cli.js';
+import { ARCHIVE_SAMPLE } from './test/support/runner/archive-tests.js';
 import { findRun, linkDeclaredPrograms } from './test/support/runner/declared-programs.js';
 import { listFollowerTests, FOLLOWER_SAMPLE } from './test/support/runner/follower-tests.js';
 import { ImportGraph } from './test/support/runner/import-graph.js';
@@ -31,12 +32,12 @@ const WORKER_FLAGS = [
   ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
 ];
 
-type Kind = 'mocking' | 'alone' | 'sharing' | 'follower';
+type Kind = 'mocking' | 'alone' | 'sharing' | 'follower' | 'archive';
 
 /** Set by `scripts/test --follower`. */
 const isFollowerRun = Boolean(process.env['TESTS_FOLLOWER']);
 
-/** Set by `scripts/test`: quick, slow or all. Without it, each file is run once. */
+/** Set by `scripts/test`: quick, slow, all or archive. Without it, each file is run once. */
 const RUN = process.env['TESTS_RUN'];
 
 /**
@@ -51,6 +52,7 @@ function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
 }
 
 function isWanted({ path }: SourceFile): boolean {
+  if (RUN === 'archive') return ARCHIVE_SAMPLE.includes(path);
   return path.endsWith('.test.ts') && (!RUN || RUN === 'all' || RUN === findRun(path));
 }
 
@@ -58,11 +60,20 @@ function isWanted({ path }: SourceFile): boolean {
 function groupTests(): Readonly<Record<Kind, readonly string[]>> {
   const files = readFiles(import.meta.dirname, ['src', 'test']);
   const graph = new ImportGraph(files);
-  const groups: Record<Kind, string[]> = { mocking: [], alone: [], sharing: [], follower: [] };
+  const groups: Record<Kind, string[]> = {
+    mocking: [],
+    alone: [],
+    sharing: [],
+    follower: [],
+    archive: [],
+  };
   const wanted = isFollowerRun ? listFollowerTests(files, graph) : files.filter(isWanted);
   for (const file of wanted) groups[kindOf(graph, file)].push(file.path);
-  // a follower needs etcd, which only the slow run installs
-  if (!isFollowerRun && (RUN === 'slow' || RUN === 'all')) groups.follower = [...FOLLOWER_SAMPLE];
+  // only the slow run installs etcd for a follower, and the tools that pack the archive
+  if (!isFollowerRun && (RUN === 'slow' || RUN === 'all')) {
+    groups.follower = [...FOLLOWER_SAMPLE];
+    if (!process.env['TESTS_ARCHIVE']) groups.archive = [...ARCHIVE_SAMPLE];
+  }
   return groups;
 }
 
@@ -146,6 +157,11 @@ export default defineConfig({
         extends: true,
         plugins: [compiled],
         test: { ...group('follower'), env: { TESTS_FOLLOWER: '1' } },
+      },
+      {
+        extends: true,
+        plugins: [compiled],
+        test: { ...group('archive'), setupFiles: ['test/support/runner/own-archive.ts'] },
       },
     ],
   },

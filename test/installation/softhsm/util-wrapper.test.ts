@@ -1,12 +1,12 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { outputIn } from '../../support/programs/installed-project.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { testedFile, testedNode } from '../../support/daemon/tested-copy.js';
 
-const KEYSPAN = [process.execPath, packageFile('dist/cli/keyspan.cjs')];
+const KEYSPAN = [testedNode(), testedFile('dist/cli/keyspan.cjs')];
 const RUN = [...KEYSPAN, 'run', '--hsms', '1', '--pkcs11-profile', 'softhsm', '--'];
 
 /** Like a CI script, it has a configuration of its own. `try` prints each command's outcome. */

@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
+import { currentPython } from '../programs/current-python.js';
 
 interface ModelField {
   readonly shape: string;
@@ -20,6 +22,7 @@ export interface ModelShape {
   readonly min?: number;
   readonly max?: number;
   readonly pattern?: string;
+  readonly exception?: boolean;
 }
 
 export interface ServiceModel {
@@ -43,4 +46,15 @@ export function serviceModel(service: string, version: string): ServiceModel {
   const bytes = readFileSync(path);
   const text = path.endsWith('.gz') ? gunzipSync(bytes) : bytes;
   return JSON.parse(text.toString('utf8')) as ServiceModel;
+}
+
+const PRINT_MODEL = `
+import botocore.loaders, json, sys
+json.dump(botocore.loaders.Loader().load_service_model(sys.argv[1], "service-2"), sys.stdout)`;
+
+/** Loads a model from a current botocore, which only slow tests may install. */
+export function currentServiceModel(service: string): ServiceModel {
+  const options = { encoding: 'utf8', maxBuffer: 64 << 20 } as const;
+  const text = execFileSync(currentPython(), ['-c', PRINT_MODEL, service], options);
+  return JSON.parse(text) as ServiceModel;
 }

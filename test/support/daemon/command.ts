@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { packageFile } from '../../../src/core/package-file.js';
+import { testedFile, testedNode } from './tested-copy.js';
 
 export interface Outcome {
   readonly code: number | null;
@@ -27,7 +27,7 @@ async function run(entry: string, args: readonly string[], options: RunOptions):
   const env = { ...process.env, ...options.env };
   delete env['KEYSPAN_HOME'];
   if (options.home !== undefined) env['KEYSPAN_HOME'] = options.home;
-  const child = spawn(process.execPath, [packageFile(entry), ...args], { env });
+  const child = spawn(testedNode(), [testedFile(entry), ...args], { env });
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
   child.stdout.on('data', (chunk: Buffer) => stdout.push(chunk));

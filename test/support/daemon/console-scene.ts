@@ -3,8 +3,8 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import { packageFile } from '../../../src/core/package-file.js';
 import { Installation } from './installation.js';
+import { testedCommand } from './tested-copy.js';
 
 export const ROOT = 'arn:aws:iam::123456789012:root';
 export const PASSWORDS = { ADMIN_PASSWORD: 'admin-password', KMSUSER_PASSWORD: 'kms-password' };
@@ -64,7 +64,7 @@ export class ConsoleScene {
     const programs = installation.path('shell/bin');
     mkdirSync(programs, { recursive: true });
     for (const name of ['keyspan', 'cloudhsm-cli']) {
-      symlinkSync(packageFile(`dist/cli/${name}.cjs`), join(programs, name));
+      symlinkSync(testedCommand(name), join(programs, name));
     }
     writeFileSync(installation.path('seed.json'), JSON.stringify(buildSeed(fillers)));
     const seeded = await installation.keyspan(

@@ -23,12 +23,12 @@ import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { KeyspanClient, type ConnectOptions } from '../../../src/client/client.js';
 import { deadlineIn, hasPassed, pause } from '../../../src/core/deadline.js';
 import { DAEMON_FLAGS } from '../../../src/core/node-flags.js';
-import { packageFile } from '../../../src/core/package-file.js';
 import { findHome, type Home } from '../../../src/core/system/home.js';
 import type { HsmStatus, StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { THROUGH_FOLLOWER } from '../machines/follower.js';
 import { Leader } from '../machines/leader.js';
 import { RawSocket, type RawSocketOptions } from './raw-socket.js';
+import { testedFile, testedNode } from './tested-copy.js';
 
 /** How long a test waits for anything before it gives up. Allows for slow machines. */
 const PATIENCE_MS = 40_000;
@@ -99,11 +99,11 @@ export class DaemonFixture implements AsyncDisposable {
 
   /** Like `up`, but never starts a leader. */
   async launch(options: FixtureOptions): Promise<StatusDocument> {
-    const { env, program = packageFile('dist/daemon/program.cjs'), ...settings } = options;
+    const { env, program = testedFile('dist/daemon/program.cjs'), ...settings } = options;
     mkdirSync(this.home.logs, { recursive: true, mode: 0o700 });
     const log = openSync(this.home.daemonLog, 'a', 0o600);
     const args = [...DAEMON_FLAGS, program, ...daemonArgs(this.home, settings)];
-    const child = spawn(process.execPath, args, {
+    const child = spawn(testedNode(), args, {
       stdio: ['ignore', log, log, 'pipe'],
       // HSM processes inherit HOME, which shows which fixture they belong to
       env: { ...process.env, HOME: this.home.root, ...env },

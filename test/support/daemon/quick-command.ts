@@ -1,7 +1,8 @@
 import type { EventEmitter } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { runProgram } from '../../../src/cli/program.js';
-import type { Outcome, RunOptions } from './command.js';
+import { keyspan, type Outcome, type RunOptions } from './command.js';
+import { isArchiveTested } from './tested-copy.js';
 
 /**
  * Like `keyspan` in `command.ts`, but runs in the test's own process, where a command takes a tenth
@@ -9,6 +10,7 @@ import type { Outcome, RunOptions } from './command.js';
  * exits need a real process.
  */
 export function quickKeyspan(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
+  if (isArchiveTested()) return keyspan(args, options);
   const outcome = previous.then(() => run(args, options));
   previous = outcome.catch(() => undefined);
   return outcome;

@@ -2,8 +2,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { packageFile } from '../../../src/core/package-file.js';
 import { eventually } from './daemon-fixture.js';
+import { testedFile, testedNode } from './tested-copy.js';
 
 export interface RunOutcome {
   readonly code: number | null;
@@ -32,9 +32,9 @@ export class RunDirectory implements Disposable {
 
   /** Starts the command in a process group of its own. */
   start(words: readonly string[], env: NodeJS.ProcessEnv = {}): RunningCommand {
-    const args = [packageFile('dist/cli/keyspan.cjs'), this.#command, ...words];
+    const args = [testedFile('dist/cli/keyspan.cjs'), this.#command, ...words];
     const options = { env: { ...this.environment, ...env }, detached: true } as const;
-    return new RunningCommand(spawn(process.execPath, args, options));
+    return new RunningCommand(spawn(testedNode(), args, options));
   }
 
   async run(words: readonly string[], env?: NodeJS.ProcessEnv): Promise<RunOutcome> {

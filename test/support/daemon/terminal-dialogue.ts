@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { packageFile } from '../../../src/core/package-file.js';
+import { testedFile, testedNode } from './tested-copy.js';
 
 /** Acts as a person at a terminal: waits for each prompt to appear, then types its reply. */
 const PLAYER = `
@@ -54,7 +54,7 @@ export async function atTerminal(
 ): Promise<Dialogue> {
   const { home, steps } = options;
   const env = { ...process.env, KEYSPAN_HOME: home, TERM: 'xterm', ...options.env };
-  const program = [process.execPath, packageFile(entry), ...args];
+  const program = [testedNode(), testedFile(entry), ...args];
   const child = spawn('python3', ['-c', PLAYER, JSON.stringify(steps), ...program], { env });
   let stdout = '';
   let stderr = '';

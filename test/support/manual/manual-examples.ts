@@ -2,6 +2,7 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { packageFile } from '../../../src/core/package-file.js';
 import { temporaryDirectory } from '../temporary-directory.js';
+import { testedCommand } from '../daemon/tested-copy.js';
 
 /** The fenced code blocks of one language in a page of the documentation. */
 export function blocks(page: string, language: string): string[] {
@@ -10,10 +11,12 @@ export function blocks(page: string, language: string): string[] {
   return [...text.matchAll(fence)].map(([, block = '']) => block);
 }
 
-/** A PATH that has this checkout's `keyspan` and `cloudhsm-cli`, as the manual expects. */
+const COMMANDS = ['keyspan', 'cloudhsm-cli'];
+
+/** A PATH that has the tested `keyspan` and `cloudhsm-cli`, as the manual expects. */
 export function withoutNpm(): { PATH: string } {
   const folder = temporaryDirectory();
-  linkCommands(packageFile('.'), folder);
+  for (const name of COMMANDS) symlinkSync(testedCommand(name), join(folder, name));
   // outside a project, the real one would download whatever package has the name
   const refusal = '#!/bin/sh\necho "Examples say keyspan, without npx." >&2; exit 1\n';
   writeFileSync(join(folder, 'npx'), refusal, { mode: 0o755 });
@@ -22,7 +25,7 @@ export function withoutNpm(): { PATH: string } {
 
 /** Links the commands of the package at `root` into a folder. */
 export function linkCommands(root: string, folder: string): void {
-  for (const name of ['keyspan', 'cloudhsm-cli']) {
+  for (const name of COMMANDS) {
     symlinkSync(join(root, `dist/cli/${name}.cjs`), join(folder, name));
   }
 }

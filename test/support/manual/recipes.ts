@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { packageFile } from '../../../src/core/package-file.js';
 import { javaOptions } from '../programs/java.js';
 import { RunningCommand } from '../daemon/run-directory.js';
+import { testedFile, testedNode } from '../daemon/tested-copy.js';
 
 /** The code blocks of a page, grouped by the heading above them. */
 export function blocksByHeading(page: string, language: string): ReadonlyMap<string, string[]> {
@@ -64,10 +65,10 @@ export class RecipeFolder implements Disposable {
   /** @param module the module that applications load: Keyspan's own, or p11-kit's client */
   constructor(home: string, module: 'own' | 'stock' = 'own') {
     this.#home = home;
-    const program = packageFile('dist/cli/keyspan.cjs');
+    const program = testedFile('dist/cli/keyspan.cjs');
     const choice =
       module === 'own' ? '' : 'case "$2" in env | config) set -- "$@" --stock ;; esac\n';
-    const command = `${choice}exec '${process.execPath}' '${program}' "$@"\n`;
+    const command = `${choice}exec '${testedNode()}' '${program}' "$@"\n`;
     this.write('keyspan', `#!/bin/sh\n${command}`);
     symlinkSync(packageFile('node_modules'), join(this.path, 'node_modules'));
   }

@@ -7,6 +7,7 @@ import { expect } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';
 import { installClient, type InstalledClient } from '../pkcs11/client-layout.js';
+import { testedFile, testedNode } from '../daemon/tested-copy.js';
 
 export const QUICK_START = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
 /** What the programs sign. */
@@ -69,7 +70,7 @@ export class JavaScene implements AsyncDisposable {
   }
 
   keyspan(line: string): Promise<string> {
-    return this.run(process.execPath, [packageFile('dist/cli/keyspan.cjs'), ...line.split(' ')]);
+    return this.run(testedNode(), [testedFile('dist/cli/keyspan.cjs'), ...line.split(' ')]);
   }
 
   /**

@@ -76,7 +76,9 @@ export async function packRelease(): Promise<ReleaseFiles> {
   const folder = join(CACHE, key);
   mkdirSync(CACHE, { recursive: true });
   const pack = ['flock', `${CACHE}.lock`, 'bash', '-ec', PACK, 'pack', CACHE, key, ...context];
-  if (!existsSync(folder)) await outputIn(packageFile('.'), pack);
+  // packing belongs to the slow run, even if the archive then serves a quick test
+  const env = { PATH: process.env['TESTS_SLOW_PATH'] };
+  if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   const name = join(folder, `keyspan-${readVersion()}`);
   return { folder, tarball: `${name}.tgz`, archive: `${name}-${currentPlatform()}.tar.gz` };
 }

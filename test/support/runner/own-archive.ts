@@ -1,0 +1,15 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll } from 'vitest';
+import { packRelease, unpackArchive } from '../programs/release-files.js';
+
+/**
+ * Runs before each test file that the slow run repeats with the archive. The archive is unpacked
+ * outside the checkout, so that Node.js does not find the checkout's packages.
+ */
+const release = await packRelease();
+const root = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+unpackArchive(release, root);
+process.env['TESTS_ARCHIVE'] = root;
