@@ -1,8 +1,7 @@
 // Usage: node scripts/archive/main.mjs TARBALL FOLDER
 // Turns Keyspan's npm tarball into the archive for this platform, and prints its path.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
-import { renameSync, rmSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
+import { renameSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { ARTIFACTS, MODULE_FOLDER } from '../../dist/installation/native/artifacts.js';
@@ -10,7 +9,10 @@ import { hasValidDigest } from '../../dist/installation/native/build.js';
 import { existsForPlatform } from '../../dist/installation/native/lookup.js';
 import { currentPlatform } from '../../dist/installation/native/platform.js';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
-import { hasBuiltInSqlite } from '../../dist/core/system/built-in-sqlite.js';
+import { CHECKSUMS_FILE, hashFile } from '../../dist/installation/archive-check.js';
+import { writeComponents } from './components.mjs';
+import { checkNodeSupport } from './node-support.mjs';
+import { addPackages } from './packages.mjs';
 import { addRuntime, copyProgram, write } from './runtime.mjs';
 import { findOldestSystem, IS_MACOS, run } from './system-files.mjs';
 
@@ -40,29 +42,6 @@ function selectNativeFiles(root) {
   });
 }
 
-/** Copies an installed package, and those that it depends on. */
-function addPackage(root, name, from = packageFile('.')) {
-  const folders = createRequire(join(from, 'package.json')).resolve.paths(name);
-  const source = folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
-  if (source === undefined) throw new Error(`The package ${name} is not installed.`);
-  const target = join(root, 'node_modules', name);
-  const filter = (path) => path !== join(source, 'node_modules');
-  cpSync(source, target, { recursive: true, dereference: true, filter });
-  const { dependencies = {} } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
-  for (const dependency of Object.keys(dependencies)) addPackage(root, dependency, source);
-  const licence = readdirSync(target).find((file) => /^licen[cs]e/i.test(file));
-  if (licence)
-    cpSync(join(target, licence), join(root, 'licenses', `${name.replace('/', '-')}.txt`));
-}
-
-/** The binaries of koffi and libsql. Their licences are those of the packages that load them. */
-function addPackages(root) {
-  addPackage(root, `@koromix/koffi-${process.platform}-${process.arch}`);
-  if (hasBuiltInSqlite()) return;
-  addPackage(root, 'libsql');
-  addPackage(root, `@libsql/${PLATFORM.replace('glibc', 'gnu')}`);
-}
-
 function addScripts(root, binaries) {
   const read = (name) => readFileSync(packageFile(`scripts/archive/${name}`), 'utf8');
   const start = read('start-node')
@@ -74,11 +53,23 @@ function addScripts(root, binaries) {
   }
 }
 
+/** For `keyspan doctor`. Users may delete the manual, and change the examples. */
+function addChecksums(root) {
+  const lines = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((path) => !/^(?:docs|examples)\/|\.md$/.test(path))
+    .filter((path) => statSync(join(root, path)).isFile())
+    .toSorted()
+    .map((path) => `${hashFile(join(root, path))}  ${path}\n`);
+  write(join(root, CHECKSUMS_FILE), lines.join(''));
+}
+
 /** Proves that the archive works, and fills the code cache, which a read-only copy cannot do. */
 function runOnce(root) {
   const keyspan = join(root, 'bin/keyspan');
   const script = 'echo hello | "$0" encrypt - --key "$("$0" key create)" >/dev/null';
   const env = { PATH: process.env.PATH, HOME: dirname(root), TMPDIR: tmpdir() };
+  // the archive has SoftHSM2, so this installs nothing
+  run(keyspan, ['doctor', '--fix'], { env });
   run(keyspan, ['run', '--hsms', '1', '--', 'sh', '-ec', script, keyspan], { env });
 }
 
@@ -88,10 +79,11 @@ function packArchive(tarball, folder, scratch) {
   renameSync(join(scratch, 'package'), root);
   // JavaScript projects import the library from the tarball
   remove(join(root, 'dist/library'));
-  const binaries = [...selectNativeFiles(root), ...addRuntime(root)];
-  addPackages(root);
+  const { binaries, components } = addRuntime(root);
   renameSync(join(root, 'dist/LICENSES.txt'), join(root, 'licenses/bundled-npm-packages.txt'));
-  addScripts(root, binaries);
+  writeComponents(root, { runtime: components, packages: addPackages(root) });
+  addScripts(root, [...selectNativeFiles(root), ...binaries]);
+  addChecksums(root);
   runOnce(root);
   run('chmod', ['-R', 'a+rX,go-w', root]);
   mkdirSync(folder, { recursive: true });
@@ -107,8 +99,10 @@ const scratch = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
 try {
   const [tarball, folder] = process.argv.slice(2).map((path) => resolve(path));
   process.stdout.write(`${packArchive(tarball, folder, scratch)}\n`);
+  const warning = checkNodeSupport();
+  if (warning) process.stderr.write(`keyspan: warning: ${warning}\n`);
 } catch (error) {
-  process.stderr.write(`keyspan: cannot pack the archive: ${error.message}\n`);
+  process.stderr.write(`keyspan: cannot pack the archive: ${error.message}\n${error.stdout ?? ''}`);
   process.exitCode = 1;
 } finally {
   remove(scratch);

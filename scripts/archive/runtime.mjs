@@ -6,6 +6,7 @@ import { packageFile } from '../../dist/core/package-file.js';
 import { findUsualLibrary, readModuleProfile } from '../../dist/core/system/module-profile.js';
 import { locateSoftHsmCache, nameCacheFiles } from '../../dist/core/system/softhsm-cache.js';
 import { locateSoftHsm } from '../../dist/core/system/softhsm-library.js';
+import { describeNode, describeSystemFile } from './components.mjs';
 import { findLicence, findLicenceAbove, IS_MACOS } from './system-files.mjs';
 import { listLibraries, readDebianLicence, run } from './system-files.mjs';
 
@@ -70,7 +71,7 @@ function relink(file, folder) {
   run('codesign', ['--force', '--sign', '-', file]);
 }
 
-/** @returns the binary files that it has added */
+/** @returns the binary files that it has added, and the components that they belong to */
 export function addRuntime(root) {
   const ofNode = listLibraries(process.execPath);
   const shared = ofNode.find(({ name }) => !COMPILER_LIBRARY.test(name));
@@ -98,11 +99,14 @@ export function addRuntime(root) {
   for (const { name, path } of [...ofNode, ...ofSoftHsm]) {
     files.set(join(copy.dependencies, basename(name)), path);
   }
+  const components = [describeNode()];
   for (const [to, from] of files) {
+    const [name] = basename(to).split('.');
+    components.push(describeSystemFile(name, from));
     copyProgram(from, to);
-    addLicence(root, basename(to).split('.')[0], readLicence(realpathSync(from)));
+    addLicence(root, name, readLicence(realpathSync(from)));
     if (IS_MACOS) relink(to, copy.dependencies);
   }
   copyProgram(packageFile(`native-config/bin/cached-${UTIL}`), join(copy.programs, UTIL));
-  return [node, ...files.keys()];
+  return { binaries: [node, ...files.keys()], components };
 }

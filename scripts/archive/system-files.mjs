@@ -1,5 +1,5 @@
 // Asks the packing machine about the programs that go into the archive: which libraries they load,
-// and under which licences.
+// under which licences, and where their source is.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -54,12 +54,14 @@ export function readDebianLicence(path) {
   return `${text}\n${readAll([...common].filter((one) => existsSync(one)))}`;
 }
 
-function askDpkg(path) {
+function findDebianPackage(path) {
   // dpkg may know the file by its path from before /lib became a link
   const pattern = `*/${basename(dirname(path))}/${basename(path)}`;
   const [name] = /^[^:\s]+(?=:)/m.exec(run('dpkg-query', ['--search', pattern])) ?? [];
-  return readDebianLicence(`/usr/share/doc/${name}/copyright`);
+  return name;
 }
+
+const askDpkg = (path) => readDebianLicence(`/usr/share/doc/${findDebianPackage(path)}/copyright`);
 
 function askRpm(path) {
   const files = run('rpm', ['--query', '--file', path, '--licensefiles']).split('\n');
@@ -85,15 +87,43 @@ export function findLicenceAbove(path) {
   return readAll(names.map((name) => join(folder, name))) || findLicenceAbove(folder);
 }
 
-/** @returns the licence of an installed file, or an empty string */
-export function findLicence(file) {
-  const path = realpathSync(file);
-  const managers = { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk };
-  const [, ask] = Object.entries(managers).find(([program]) => isOnPath(program)) ?? [];
+/** @param questions a function for each package manager, by the name of its program */
+function askPackageManager(file, questions) {
+  const [, ask] = Object.entries(questions).find(([program]) => isOnPath(program)) ?? [];
   try {
-    return ask?.(path) || findLicenceAbove(path);
+    return ask?.(realpathSync(file));
   } catch {
     // no package has the file
-    return findLicenceAbove(path);
+    return undefined;
   }
 }
+
+/** @returns the licence of an installed file, or an empty string */
+export const findLicence = (file) =>
+  askPackageManager(file, { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk }) ||
+  findLicenceAbove(realpathSync(file));
+
+function askDpkgForSource(path) {
+  const format = '--showformat=${source:Package}/${source:Version}\\n';
+  const [source] = run('dpkg-query', ['--show', format, findDebianPackage(path)]).split('\n');
+  return /^ID(?:_LIKE)?=.*ubuntu/m.test(readFileSync('/etc/os-release', 'utf8'))
+    ? `https://launchpad.net/ubuntu/+source/${source}`
+    : `https://snapshot.debian.org/package/${source}/`;
+}
+
+const askRpmForSource = (path) =>
+  run('rpm', ['--query', '--file', path, '--queryformat', '%{SOURCERPM} from %{VENDOR}']);
+
+function askApkForSource(path) {
+  const [, name] = /owned by (\S+)$/m.exec(run('apk', ['info', '--who-owns', path]));
+  const [release] = /^\d+\.\d+/.exec(readFileSync('/etc/alpine-release', 'utf8'));
+  return `https://gitlab.alpinelinux.org/alpine/aports/-/tree/${release}-stable (${name})`;
+}
+
+/** @returns where the distribution keeps the source of an installed file, if a package has it */
+export const findSource = (path) =>
+  askPackageManager(path, {
+    'dpkg-query': askDpkgForSource,
+    rpm: askRpmForSource,
+    apk: askApkForSource,
+  });
