@@ -4,8 +4,9 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
+import { COMPONENTS_FILE } from '../archive/components.mjs';
 import { run } from '../archive/system-files.mjs';
-import { buildRepository, compileExtension } from './maven.mjs';
+import { buildPortableJars, buildRepository } from './maven.mjs';
 import { buildWheel } from './wheel.mjs';
 
 const VERSION = readVersion();
@@ -25,7 +26,7 @@ function packGo(scratch, out) {
 }
 
 /** The archive may be that of another platform. */
-function packAround(file, { scratch, extension, out }) {
+function unpack(file, scratch) {
   const platform = basename(file, '.tar.gz').replace(`keyspan-${VERSION}-`, '');
   const work = join(scratch, platform);
   const root = join(work, 'archive');
@@ -33,18 +34,27 @@ function packAround(file, { scratch, extension, out }) {
   // -m: a zip file cannot hold every date
   run('tar', ['-xzmf', file, '-C', root, '--strip-components', '1']);
   const start = readFileSync(join(root, 'runtime/start-node'), 'utf8');
-  const archive = { file, root, platform, oldest: /keyspan_oldest=(\S*)/.exec(start)[1] };
-  buildRepository(archive, extension, join(work, 'keyspan-maven'));
+  const components = JSON.parse(readFileSync(join(root, COMPONENTS_FILE), 'utf8'));
+  return { file, work, root, platform, components, oldest: /keyspan_oldest=(\S*)/.exec(start)[1] };
+}
+
+function packAround(archive, shared, out) {
+  const { work, platform } = archive;
+  buildRepository(archive, shared, join(work, 'keyspan-maven'));
   const maven = join(out, `maven-keyspan-${VERSION}-${platform}.tar.gz`);
   return [packFolder(work, 'keyspan-maven', maven), buildWheel(archive, join(work, 'wheel'), out)];
 }
 
 const scratch = mkdtempSync(join(tmpdir(), 'keyspan-kits-'));
 try {
-  const [out, ...archives] = process.argv.slice(2).map((path) => resolve(path));
+  const [out, ...paths] = process.argv.slice(2).map((path) => resolve(path));
   mkdirSync(out, { recursive: true });
-  const extension = compileExtension(join(scratch, 'junit'));
-  const files = archives.flatMap((file) => packAround(file, { scratch, extension, out }));
+  const archives = paths.map((path) => unpack(path, scratch));
+  const shared = {
+    jars: buildPortableJars(join(scratch, 'jars')),
+    components: archives.flatMap(({ components }) => components),
+  };
+  const files = archives.flatMap((archive) => packAround(archive, shared, out));
   process.stdout.write(`${[...files, packGo(scratch, out)].join('\n')}\n`);
 } catch (error) {
   process.stderr.write(`keyspan: cannot pack the kits: ${error.message}\n`);

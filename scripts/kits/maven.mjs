@@ -2,68 +2,94 @@
 import { createHash } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ARTIFACTS } from '../../dist/installation/native/artifacts.js';
+import { ARTIFACTS, JAVA_TABLES_FOLDER } from '../../dist/installation/native/artifacts.js';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';
+import { formatPom, GROUP, KIT_POM } from './pom.mjs';
 
 const VERSION = readVersion();
 const SOURCES = packageFile('kits/java/src/main/java');
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies';
 
-/** Compiles the extension with all of javac's warnings as errors, and returns its two jars. */
-export function compileExtension(folder) {
-  const [junit, classes, jar, sources] = ['junit', 'classes', 'main.jar', 'sources.jar'].map(
-    (name) => join(folder, name),
-  );
-  const pom = packageFile('kits/java/pom.xml');
-  run('mvn', ['--quiet', '--batch-mode', '-f', pom, COPY_JARS, `-DoutputDirectory=${junit}`]);
-  const files = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
+const listJavaFiles = (folder) =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.java'))
-    .map((name) => join(SOURCES, name));
-  const options = ['--release', '17', '-g', '-parameters', '-Xlint:all', '-Werror'];
-  run('javac', [...options, '-cp', `${junit}/*`, '-d', classes, ...files]);
-  run('jar', ['-cf', jar, '-C', classes, '.']);
-  run('jar', ['-cf', sources, '-C', SOURCES, '.']);
-  return { '': jar, '-sources': sources };
+    .map((name) => join(folder, name));
+
+function packJar(folder) {
+  run('jar', ['-cf', `${folder}.jar`, '-C', folder, '.']);
+  return `${folder}.jar`;
 }
 
-/** No artifact has dependencies: a project brings its own JUnit. */
-const formatPom = (artifact, description) => `<?xml version="1.0" encoding="UTF-8"?>
-<project xmlns="http://maven.apache.org/POM/4.0.0">
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>keyspan</groupId>
-  <artifactId>${artifact}</artifactId>
-  <version>${VERSION}</version>
-  <description>${description}</description>
-  <licenses><license><name>Apache-2.0</name></license></licenses>
-</project>
-`;
+/** Builds the jars of sources and Javadoc, which Maven Central demands for each library. */
+function packDocumentation(folder, roots, options = []) {
+  const [sources, pages] = [join(folder, 'sources'), join(folder, 'javadoc')];
+  for (const root of roots) cpSync(root, sources, { recursive: true });
+  const quiet = ['-quiet', '-Xdoclint:none', '-notimestamp', '-encoding', 'UTF-8'];
+  run('javadoc', [...quiet, ...options, '-d', pages, ...listJavaFiles(sources)]);
+  return { '-sources': packJar(sources), '-javadoc': packJar(pages) };
+}
 
-/** @param jars their paths, by the suffix of their classifier */
-function addArtifact(repository, { artifact, description, jars }) {
+/** Compiles the extension with all of javac's warnings as errors. */
+function compileExtension(folder) {
+  const [junit, classes] = [join(folder, 'junit'), join(folder, 'classes')];
+  run('mvn', ['--quiet', '--batch-mode', '-f', KIT_POM, COPY_JARS, `-DoutputDirectory=${junit}`]);
+  const options = ['--release', '17', '-g', '-parameters', '-Xlint:all', '-Werror'];
+  const classPath = ['-cp', `${junit}/*`];
+  run('javac', [...options, ...classPath, '-d', classes, ...listJavaFiles(SOURCES)]);
+  return { '': packJar(classes), ...packDocumentation(folder, [SOURCES], classPath) };
+}
+
+/** The jars that are the same for all platforms. */
+export const buildPortableJars = (folder) => ({
+  extension: compileExtension(join(folder, 'extension')),
+  provider: packDocumentation(
+    join(folder, 'provider'),
+    ['jce', JAVA_TABLES_FOLDER].map(packageFile),
+  ),
+});
+
+/** @param entry its `jars` are paths, by the suffix of their classifier */
+function addArtifact(repository, entry) {
+  const { artifact, jars } = entry;
+  const folder = join(repository, ...GROUP.split('.'), artifact, VERSION);
   const add = (ending, content) => {
-    const path = join(repository, 'keyspan', artifact, VERSION, `${artifact}-${VERSION}${ending}`);
-    write(path, content, 0o644);
-    write(`${path}.sha1`, createHash('sha1').update(content).digest('hex'), 0o644);
+    const path = join(folder, `${artifact}-${VERSION}${ending}`);
+    write(path, content);
+    for (const hash of ['md5', 'sha1']) {
+      write(`${path}.${hash}`, createHash(hash).update(content).digest('hex'));
+    }
   };
-  add('.pom', formatPom(artifact, description));
+  add('.pom', formatPom(entry));
   for (const [suffix, path] of Object.entries(jars)) add(`${suffix}.jar`, readFileSync(path));
 }
 
-/** The repositories of several platforms can be unpacked into one folder. */
-export function buildRepository({ file, root, platform }, extension, repository) {
+/**
+ * The repositories of several platforms can be unpacked into one folder. They share the runtime's
+ * POM, so `components` are those of all platforms.
+ */
+export function buildRepository({ file, root, platform }, { jars, components }, repository) {
   const content = join(dirname(repository), 'runtime');
   const runtime = `${content}.jar`;
   cpSync(file, join(content, `keyspan/runtime/${platform}.tar.gz`));
   run('jar', ['-c0f', runtime, '-C', content, '.']);
-  const provider = join(root, 'dist/native/any', ARTIFACTS.jce.file);
-  const artifacts = [
-    ['keyspan-junit', 'Runs JUnit 5 tests with Keyspan', extension],
-    ['keyspan-jce', "Keyspan's stand-in for CloudHSM's JCE provider", { '': provider }],
-    ['keyspan-runtime', "Keyspan's archive for one platform", { [`-${platform}`]: runtime }],
-  ];
-  for (const [artifact, description, jars] of artifacts) {
-    addArtifact(repository, { artifact, description, jars });
-  }
+  addArtifact(repository, {
+    artifact: 'keyspan-junit',
+    description: 'Runs JUnit 5 tests with Keyspan',
+    jars: jars.extension,
+  });
+  addArtifact(repository, {
+    artifact: 'keyspan-jce',
+    description: "Keyspan's stand-in for CloudHSM's JCE provider",
+    jars: { '': join(root, 'dist/native/any', ARTIFACTS.jce.file), ...jars.provider },
+  });
+  addArtifact(repository, {
+    artifact: 'keyspan-runtime',
+    description:
+      "Keyspan's archive, which bundles Node.js and SoftHSM2. " +
+      'Its file licenses/README.txt says where to get the source of each part.',
+    jars: { [`-${platform}`]: runtime },
+    components,
+  });
 }

@@ -5,27 +5,56 @@ import { basename, join } from 'node:path';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { write } from '../archive/runtime.mjs';
 import { run } from '../archive/system-files.mjs';
+import { groupByLicence, REPOSITORY } from './project.mjs';
 
 /** Python writes 1.0.0-rc.1 as 1.0.0rc1. */
 const VERSION = readVersion().replace(/-(\w+)\.?/, '$1');
 
-const METADATA = `Metadata-Version: 2.1
-Name: keyspan
-Version: ${VERSION}
-Summary: An emulator of AWS CloudHSM and KMS, with a pytest plugin
-License: Apache-2.0
-Requires-Python: >=3.9
-Classifier: Framework :: Pytest
-Classifier: Typing :: Typed
-`;
+const READ_PROJECT = `
+import json, sys
+try:
+    import tomllib
+except ImportError:  # before Python 3.11
+    from pip._vendor import tomli as tomllib
+print(json.dumps(tomllib.load(sys.stdin.buffer)["project"]))`;
 
-const ENTRY_POINTS = `[console_scripts]
-keyspan = keyspan.__main__:main
-cloudhsm-cli = keyspan.__main__:cloudhsm_cli
+function readProject() {
+  const input = readFileSync(packageFile('kits/python/pyproject.toml'));
+  return JSON.parse(run('python3', ['-c', READ_PROJECT], { input }));
+}
 
-[pytest11]
-keyspan = keyspan.plugin
-`;
+function formatMetadata(project, components, licenceFiles) {
+  const groups = groupByLicence(components);
+  return [
+    'Metadata-Version: 2.4',
+    `Name: ${project.name}`,
+    `Version: ${VERSION}`,
+    `Summary: ${project.description}`,
+    `Keywords: ${project.keywords.join(',')}`,
+    `Requires-Python: ${project['requires-python']}`,
+    `License-Expression: ${groups.map(({ license }) => license).join(' AND ')}`,
+    ...licenceFiles.map((name) => `License-File: ${name}`),
+    ...project.classifiers.map((classifier) => `Classifier: ${classifier}`),
+    ...(REPOSITORY ? [`Project-URL: Source, ${REPOSITORY.url}`] : []),
+    'Description-Content-Type: text/markdown',
+    '',
+    `${project.description}. This wheel bundles the software below.`,
+    'Its file `licenses/README.txt` says where to get the source of each part.',
+    '',
+    ...groups.map(({ license, names }) => `- ${license}: ${names}`),
+    '',
+  ].join('\n');
+}
+
+function formatEntryPoints(project) {
+  const groups = Object.entries({ console_scripts: project.scripts, ...project['entry-points'] });
+  const lines = groups.flatMap(([group, entries]) => [
+    `[${group}]`,
+    ...Object.entries(entries).map((entry) => entry.join(' = ')),
+    '',
+  ]);
+  return lines.join('\n');
+}
 
 /** The tag with which pip refuses a wheel on a system that is too old for the archive. */
 export function formatPlatformTag({ platform, oldest }) {
@@ -54,10 +83,13 @@ export function buildWheel(archive, folder, out) {
   const tag = `py3-none-${formatPlatformTag(archive)}`;
   const info = `keyspan-${VERSION}.dist-info`;
   const add = (name, content) => write(join(folder, info, name), content, 0o644);
-  add('METADATA', METADATA);
+  const licences = join(folder, info, 'licenses');
+  cpSync(join(folder, 'keyspan/archive/licenses'), licences, { recursive: true });
+  cpSync(packageFile('LICENSE'), join(licences, 'LICENSE'));
+  const project = readProject();
+  add('METADATA', formatMetadata(project, archive.components, readdirSync(licences)));
   add('WHEEL', `Wheel-Version: 1.0\nGenerator: keyspan\nRoot-Is-Purelib: false\nTag: ${tag}\n`);
-  add('entry_points.txt', ENTRY_POINTS);
-  add('LICENSE', readFileSync(packageFile('LICENSE')));
+  add('entry_points.txt', formatEntryPoints(project));
   add('RECORD', `${listRecords(folder).join('')}${info}/RECORD,,\n`);
   const wheel = join(out, `keyspan-${VERSION}-${tag}.whl`);
   run('python3', ['-m', 'zipfile', '-c', wheel, 'keyspan', info], { cwd: folder });
