@@ -1,7 +1,12 @@
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
 import { explainDenial, type PermissionCheck } from '../../../auth/policies/denial-advice.js';
 import { formatRefusal } from '../../../auth/policies/denial.js';
-import { evaluate, ownPolicies, type DenyReason } from '../../../auth/policies/evaluate.js';
+import {
+  evaluate,
+  isWithinLimits,
+  ownPolicies,
+  type DenyReason,
+} from '../../../auth/policies/evaluate.js';
 import type { Identities, IamIdentity } from '../../../auth/policies/identities.js';
 import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { indexStatements } from '../../../auth/policies/policy-index.js';
@@ -108,6 +113,18 @@ export function isAllowed(s3: AccessParts, request: S3Request, permission: Permi
   const check = checkFor(s3, request, permission);
   s3.identities.observer?.note({ ...check, link: request.id, isOptional: true });
   return evaluate(check.request, check.policies).allowed;
+}
+
+/** Whether no policy allows a request, but no Deny, boundary or session policy forbids it either. */
+export function lacksOnlyAllow(
+  s3: AccessParts,
+  request: S3Request,
+  permission: Permission,
+): boolean {
+  const check = checkFor(s3, request, permission);
+  const decision = evaluate(check.request, check.policies);
+  if (decision.allowed || decision.reason.startsWith('explicit deny')) return false;
+  return isWithinLimits(check.request, check.policies);
 }
 
 /**

@@ -17,7 +17,7 @@ import { formatResult } from '../formats/xml-writer.js';
 import type { Content, UploadRecord, Version } from '../records/schemas.js';
 import type { Part, Upload } from '../records/uploads.js';
 import { readChoice, type S3Request, type S3Response } from '../request.js';
-import { openTarget } from './lookup.js';
+import { openTarget, openBucket } from './lookup.js';
 import {
   checksumFields,
   openChecksum,
@@ -176,6 +176,7 @@ export const COMPLETE_UPLOAD_ACTIONS: S3Actions = {
     'POST object?uploadId',
     [OBJECT_SIZE, CHECKSUM_TYPE, ...CONDITIONAL, ...CUSTOMER_KEY_HEADERS, ...BODY_PARTS],
     async (s3, request) => {
+      await openBucket(s3, request);
       // here the checksum headers are about the object, not about the body
       const headers = new Map([...request.headers].filter(([name]) => name === 'content-md5'));
       const listed = readPartList(await readXmlBody({ headers, body: request.body }, ...ROOTS));

@@ -9,7 +9,13 @@ import { formatResult } from '../formats/xml-writer.js';
 import type { Bucket } from '../records/buckets.js';
 import { NO_CONTENT, type ResponseHeaders, type S3Request } from '../request.js';
 import { setting } from './bucket-settings.js';
-import { accessBucket, accessObject, versionHeader, type FoundObject } from './lookup.js';
+import {
+  accessBucket,
+  accessObject,
+  openBucket,
+  versionHeader,
+  type FoundObject,
+} from './lookup.js';
 
 const readTagging = async (request: S3Request, of: 'Object' | 'Bucket'): Promise<readonly Tag[]> =>
   readTagSet((await readXmlBody(request, 'Tagging')).only('TagSet').require('TagSet'), of);
@@ -71,6 +77,7 @@ export const TAGGING_ACTIONS: S3Actions = {
     return { body: formatResult('AbacStatus', { Status: hasAbac ? 'Enabled' : 'Disabled' }) };
   }),
   TagResource: action('POST control', ['x-amz-account-id', ...BODY_PARTS], async (s3, request) => {
+    await openBucket(s3, request);
     const root = await readXmlBody(request, 'TagResourceRequest');
     const added = readTagSet(root.only('Tags').require('Tags'), 'Bucket');
     const conditions = describeTagChange({ requestTags: added });
@@ -96,6 +103,7 @@ export const TAGGING_ACTIONS: S3Actions = {
     return NO_CONTENT;
   }),
   PutObjectTagging: action('PUT object?tagging', [VERSION, ...BODY_PARTS], async (s3, request) => {
+    await openBucket(s3, request);
     const tags = await readTagging(request, 'Object');
     const conditions = describeRequestTags(tags);
     const found = await accessObject(s3, request, { action: 'PutObjectTagging', conditions });

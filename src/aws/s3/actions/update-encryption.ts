@@ -4,7 +4,7 @@ import { KMS_KEY_ID, requireKmsTransport } from '../encryption/encryption-header
 import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { readXmlBody } from '../formats/stated-checksums.js';
 import type { S3Request } from '../request.js';
-import { accessObject } from './lookup.js';
+import { accessObject, openBucket } from './lookup.js';
 
 async function readNewEncryption(
   request: S3Request,
@@ -37,6 +37,7 @@ export const UPDATE_ENCRYPTION_ACTIONS: S3Actions = {
     [VERSION, ...BODY_PARTS],
     async (s3, request) => {
       requireKmsTransport(request, s3);
+      await openBucket(s3, request);
       const { keyId, bucketKey } = await readNewEncryption(request);
       const conditions = [[`s3:${KMS_KEY_ID}`, [keyId]]] as const;
       const found = await accessObject(s3, request, {

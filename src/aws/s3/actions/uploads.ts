@@ -1,7 +1,8 @@
 import { LIMITS } from '../../../core/limits.js';
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
+import { readPrincipal, type Principal } from '../../../auth/principal.js';
 import { action, CHECKSUM_ALGORITHM, NEW_OBJECT, query, type S3Actions } from '../action.js';
-import { authorize } from '../access/authorize.js';
+import { authorize, lacksOnlyAllow } from '../access/authorize.js';
 import { describeEncryptionHeaders, describeUploadEncryption } from '../access/conditions.js';
 import type { S3Context } from '../context.js';
 import { CUSTOMER_KEY_HEADERS, readCustomerKey } from '../encryption/customer-key.js';
@@ -55,13 +56,13 @@ export interface FoundUpload {
 export async function findUpload<T>(
   s3: S3Context,
   request: S3Request,
-  authorizeWith: (target: Target, conditions: Conditions) => T,
+  authorizeWith: (target: Target, conditions: Conditions, upload: Upload | undefined) => T,
 ): Promise<FoundUpload & { readonly authorized: T }> {
   const target = await openTarget(s3, request);
   const UploadId = request.query.get('uploadId') ?? '';
   const upload = await s3.uploads.find(target, UploadId);
   const first = upload?.conditions ?? (await recallConditions(s3, target, UploadId));
-  const authorized = authorizeWith(target, describeUploadEncryption(request, first));
+  const authorized = authorizeWith(target, describeUploadEncryption(request, first), upload);
   if (!upload) throw s3Error('NoSuchUpload', { UploadId });
   return { target, upload, authorized };
 }
@@ -78,8 +79,24 @@ async function recallConditions(
   return headers.flatMap(([name, value]) => (value ? [[`s3:${name}`, String(value)]] : []));
 }
 
-const accessUpload = (s3: S3Context, request: S3Request, action: string): Promise<FoundUpload> =>
-  findUpload(s3, request, (target) => authorize(s3, request, { action, ...target }));
+/**
+ * Whoever began an upload may abort it, unless a policy forbids that (S3 User Guide, "Multipart
+ * upload API and permissions"). An upload that no longer exists may have been the caller's too.
+ */
+const findAbortable = (s3: S3Context, request: S3Request): Promise<FoundUpload> =>
+  findUpload(s3, request, (target, _conditions, upload) => {
+    const { signature, principal } = request.caller;
+    const permission = { action: 'AbortMultipartUpload', ...target };
+    const mayBeOwn = signature && (!upload || isInitiator(principal, upload));
+    if (mayBeOwn && lacksOnlyAllow(s3, request, permission)) return;
+    authorize(s3, request, permission);
+  });
+
+/** An account's root counts as the initiator of its users' uploads. */
+function isInitiator({ arn }: Principal, upload: Upload): boolean {
+  const initiator = readPrincipal(upload.initiator);
+  return arn === upload.initiator || (initiator?.type === 'User' && arn === initiator.root);
+}
 
 /** ListParts and CompleteMultipartUpload need the data key only to read the parts' checksums. */
 export async function openUploadKey(
@@ -169,7 +186,7 @@ export const UPLOAD_ACTIONS: S3Actions = {
     },
   ),
   AbortMultipartUpload: action('DELETE object?uploadId', [], async (s3, request) => {
-    const { upload } = await accessUpload(s3, request, 'AbortMultipartUpload');
+    const { upload } = await findAbortable(s3, request);
     await s3.uploads.abort(upload);
     await removeParts(s3, upload);
     return NO_CONTENT;
@@ -182,7 +199,9 @@ export const UPLOAD_ACTIONS: S3Actions = {
         parseCount(name, request.query.get(name) || undefined);
       const MaxParts = Math.min(count('max-parts') ?? Infinity, LIMITS.s3_page_max);
       const PartNumberMarker = count('part-number-marker') ?? 0;
-      const found = await accessUpload(s3, request, 'ListMultipartUploadParts');
+      const found = await findUpload(s3, request, (target) =>
+        authorize(s3, request, { action: 'ListMultipartUploadParts', ...target }),
+      );
       const { target, upload } = found;
       const algorithm = upload.checksum?.algorithm;
       using dataKey = await openUploadKey(s3, request, found, {
