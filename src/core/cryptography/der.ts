@@ -32,13 +32,18 @@ export function splitElements(element: Uint8Array): Buffer[] {
   const bytes = asBuffer(element);
   const found: Buffer[] = [];
   for (let at = valueStart(bytes, 0); at < bytes.length;) {
-    const start = valueStart(bytes, at);
-    const size = start - at - 2;
-    const length = size === 0 ? (bytes[at + 1] ?? 0) : bytes.readUIntBE(at + 2, size);
-    found.push(bytes.subarray(at, start + length));
-    at = start + length;
+    const end = elementEnd(bytes, at);
+    found.push(bytes.subarray(at, end));
+    at = end;
   }
   return found;
+}
+
+/** The offset just after the well-formed element at `at`. */
+export function elementEnd(bytes: Buffer, at: number): number {
+  const start = valueStart(bytes, at);
+  const size = start - at - 2;
+  return start + (size === 0 ? (bytes[at + 1] ?? 0) : bytes.readUIntBE(at + 2, size));
 }
 
 /** The offset of the value of the element at `at`. */

@@ -11,6 +11,7 @@ import {
   type RsaExponents,
   type RsaPrimes,
 } from '../../core/cryptography/rsa-primes.js';
+import { extractPrivateValue } from '../../core/cryptography/private-value.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
@@ -304,8 +305,8 @@ export function splitSecretAttributes(
   }
   if (type !== 'rsa' && type !== 'ec') return new Map([[CKA.VALUE, value]]);
   const key = createPrivateKey({ key: asBuffer(value), ...PKCS8 });
+  if (type === 'ec') return new Map([[CKA.VALUE, extractPrivateValue(key)]]);
   const jwk = key.export({ format: 'jwk' }) as Readonly<Record<string, string | undefined>>;
   const part = (name: string): Buffer => Buffer.from(jwk[name] ?? '', 'base64url');
-  if (type === 'ec') return new Map([[CKA.VALUE, part('d')]]);
   return new Map(RSA_PRIVATE.map(([name, one]) => [one, part(name)]));
 }

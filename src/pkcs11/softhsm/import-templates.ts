@@ -1,7 +1,8 @@
 // The objects of `keyspan token import`.
 import { createPublicKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { CURVES, curveNamed } from '../../core/cryptography/curves.js';
-import { octetString, splitElements, valueStart } from '../../core/cryptography/der.js';
+import { octetString, splitElements } from '../../core/cryptography/der.js';
+import { extractPrivateValue } from '../../core/cryptography/private-value.js';
 import { computeKeyIdentifier, extractPublicKeyBits } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
@@ -100,14 +101,9 @@ function splitEc(key: KeyObject): Halves {
   const curve = isEdwards ? 'ed25519' : curveNamed(key.asymmetricKeyDetails?.namedCurve);
   if (!curve)
     throw usage(`Only RSA, EC and Ed25519 keys can be imported, not ${describeKey(key)}.`);
-  const encoded = key.export({ format: 'der', type: isEdwards ? 'pkcs8' : 'sec1' });
-  const [, number = encoded] = splitElements(encoded);
-  const VALUE = isEdwards
-    ? encoded.subarray(-CURVES[curve].bytes)
-    : number.subarray(valueStart(number, 0));
   return [
     { KEY_TYPE: isEdwards ? CKK.EC_EDWARDS : CKK.EC, EC_PARAMS: CURVES[curve].parameters },
-    { VALUE, DERIVE: !isEdwards },
+    { VALUE: extractPrivateValue(key), DERIVE: !isEdwards },
     { EC_POINT: octetString(extractPublicKeyBits(exportSpki(createPublicKey(key)))) },
   ];
 }

@@ -3,7 +3,7 @@ import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { CURVES, ecCurveNamed } from '../../core/cryptography/curves.js';
-import { splitElements, valueStart } from '../../core/cryptography/der.js';
+import { extractPrivateValue } from '../../core/cryptography/private-value.js';
 import { deriveSpki } from '../../core/cryptography/spki.js';
 import type { KeyKind } from '../key-kind.js';
 import type { Handle, Token } from '../token.js';
@@ -21,13 +21,12 @@ const RSA_BITS = { min: 2_048, max: 4_096, step: 256 };
  */
 function checkPrivateNumber(key: KeyObject): void {
   // this throws for a number that is too long, on which asymmetricKeyDetails aborts the process
-  const sec1 = key.export({ format: 'der', type: 'sec1' });
+  const number = extractPrivateValue(key);
   try {
-    const [, number = sec1] = splitElements(sec1);
     const { namedCurve } = key.asymmetricKeyDetails ?? {};
-    if (namedCurve) createECDH(namedCurve).setPrivateKey(number.subarray(valueStart(number, 0)));
+    if (namedCurve) createECDH(namedCurve).setPrivateKey(number);
   } finally {
-    wipe(sec1);
+    wipe(number);
   }
 }
 

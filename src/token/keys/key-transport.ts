@@ -1,4 +1,5 @@
 import { unwrapPadded, wrapPadded } from '../../core/cryptography/aes-key-wrap.js';
+import { elementEnd } from '../../core/cryptography/der.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import type { KeyKind } from '../key-kind.js';
@@ -74,7 +75,9 @@ export function openWrappedBytes(
   const template = withoutTrustedWrapping(storedKey(kind, { place: 'session' }));
   const open = unwrapInMemory(token, maskWrap, masked, template);
   try {
-    return unwrapPadded(by, wrapKey(token, handle, open));
+    const bytes = unwrapPadded(by, wrapKey(token, handle, open));
+    // SoftHSM appends zeros to PKCS #8 before it wraps it, and strict parsers refuse them
+    return kind.class === 'private-key' ? bytes.subarray(0, elementEnd(bytes, 0)) : bytes;
   } catch (cause) {
     if (cause instanceof KeyspanError) throw cause;
     throw new KeyspanError('HsmDeviceError', undefined, { cause });

@@ -211,6 +211,10 @@ function requireBytes({ bytes }: WrappingKey): Uint8Array {
 const SEMIBLOCK = 8;
 const KW_IV = Buffer.alloc(SEMIBLOCK, 0xa6);
 
+/** Copies a payload and appends zeros until `aes-no-pad` can wrap it. The caller wipes the copy. */
+export const alignWithZeros = (payload: Uint8Array): Buffer =>
+  Buffer.concat([payload], Math.ceil(payload.length / SEMIBLOCK) * SEMIBLOCK);
+
 function requireAligned(payload: Uint8Array): Uint8Array {
   if (payload.length % SEMIBLOCK === 0 && payload.length >= 2 * SEMIBLOCK) return payload;
   const message =

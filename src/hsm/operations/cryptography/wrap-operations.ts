@@ -3,6 +3,7 @@ import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import {
+  alignWithZeros,
   unwrapPayload,
   wrapPayload,
   type WrapMechanism,
@@ -14,6 +15,7 @@ import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import type { Hsm } from '../../state/hsm.js';
+import { getKeyKind } from '../../state/proofs.js';
 import { readContent, keyFromBytes } from '../objects/object-content.js';
 import { finishObject, planObject, type CreationOptions } from '../objects/object-creation.js';
 
@@ -62,6 +64,18 @@ async function withWrappingKey<T>(
   }
 }
 
+/**
+ * The bytes to wrap, which the caller wipes. RFC 3394 takes only whole blocks, so it gets RSA and
+ * EC keys padded with zeros, as in SoftHSM2.
+ */
+function readPayload(hsm: Hsm, held: HeldKey, { name }: WrapMechanism): Buffer {
+  const bytes = readContent(hsm, held);
+  if (name !== 'aes-no-pad' || getKeyKind(held.record)?.class !== 'private-key') return bytes;
+  const aligned = alignWithZeros(bytes);
+  wipe(bytes);
+  return aligned;
+}
+
 /** Wraps a key with another key. */
 export async function wrap(
   hsm: Hsm,
@@ -82,7 +96,7 @@ export async function wrap(
     service,
     approval: fields.wrappingApproval,
   });
-  const bytes = readContent(hsm, payload);
+  const bytes = readPayload(hsm, payload, mechanism);
   try {
     return await withWrappingKey(hsm, wrapping, mechanism, (key) =>
       wrapPayload(hsm.token, key, mechanism, bytes),
