@@ -2,6 +2,8 @@ import type { Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
 import { ExplainedError } from '../core/errors/explained-error.js';
+import { tryOr } from '../core/fallback.js';
+import { InjectedError } from '../core/faults/application-faults.js';
 import type { Logger } from '../core/logs/log.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
@@ -36,6 +38,15 @@ export interface Arrival<C extends ApiCaller, R> {
   request: R | undefined;
 }
 
+/** A request that an injected fault has failed before its service saw it. */
+export interface FaultedRequest<C extends ApiCaller> extends Pick<
+  Arrival<C, never>,
+  'action' | 'params' | 'caller' | 'call'
+> {
+  readonly encoding: Encoding;
+  readonly error: InjectedError;
+}
+
 /** The service-specific steps of request processing. */
 export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A extends object> {
   readonly service: ApiCallEvent['service'];
@@ -49,6 +60,8 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
    * @param params as received
    */
   readonly parse: (arrival: Arrival<C, R>, params: unknown, encoding: Encoding) => R;
+  /** replaces `parse` for a request that is only audited and will not run */
+  readonly describe?: ServiceSteps<C, R, A>['parse'] | undefined;
   /** absent if each operation does its own authorization */
   readonly authorize?: ((request: R) => Promise<void> | void) | undefined;
   readonly run: (request: R) => Promise<A>;
@@ -149,8 +162,17 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
     return answered;
   }
 
+  /** Writes the audit line of a request without running it. */
+  auditFault({ encoding, error, ...given }: FaultedRequest<C>, door: string): void {
+    const { parse, describe = parse } = this.#steps;
+    const arrival: Arrival<C, R> = { ...given, door, beganMs: monotonic(), request: undefined };
+    arrival.request = tryOr(() => describe(arrival, given.params, encoding), undefined);
+    this.#audit(arrival, undefined, error);
+  }
+
   /** What the audit line adds to AWS's message. */
   #explain(error: KeyspanError, { params, request }: Arrival<C, R>): string | undefined {
+    if (error instanceof InjectedError) return undefined;
     return (
       (isAboutValue(error.code) ? findFileName(params) : undefined) ??
       (error instanceof ExplainedError ? error.reason : undefined) ??
@@ -163,7 +185,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
     const steps = this.#steps;
     const { requestId, servedBy: hsm, vaultAskedAt } = call;
     const code = isKeyspanError(error) ? error.code : error && 'InternalFailure';
-    if (code && FAULTS.has(code)) {
+    if (code && FAULTS.has(code) && !(error instanceof InjectedError)) {
       this.#log.error({ err: error, requestId, action }, 'a request failed');
     }
     const known = steps.isKnown(action) ? action : 'Unknown';

@@ -2,7 +2,11 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { RawData, WebSocket } from 'ws';
 import type { Events } from '../audit/events.js';
-import { DroppedResponse, type ApplicationFaults } from '../core/faults/application-faults.js';
+import {
+  DroppedResponse,
+  isInjectedBefore,
+  type ApplicationFaults,
+} from '../core/faults/application-faults.js';
 import { wipe } from '../core/bytes.js';
 import type { Call } from '../core/call.js';
 import { deadlineIn, pause, remainingMs } from '../core/deadline.js';
@@ -237,22 +241,42 @@ export class Connection {
         return performFault(faults, principal, { action, params }, applicationFaults);
       }
     }
-    const { applicationFaults: faults, socket } = this.#options;
-    if (!faults?.isArmed) return this.#performKms(request, call);
+    const { applicationFaults: faults } = this.#options;
+    return faults?.isArmed
+      ? this.#performWithFaults(faults, request, call)
+      : this.#performKms(request, call);
+  }
+
+  async #performWithFaults(
+    faults: ApplicationFaults,
+    request: ClientRequest,
+    call: Call,
+  ): Promise<Result> {
+    const { action, params } = request;
+    const { kms, socket } = this.#options;
     // an injected delay does not count toward the request's deadline
     const leftMs = remainingMs(call.deadline);
     const arrived = { name: `kms:${action}`, requestId: call.requestId, socket, isShared: true };
-    return faults.perform(arrived, () =>
-      this.#performKms(request, Object.assign(call, { deadline: deadlineIn(leftMs) })),
-    );
+    try {
+      return await faults.perform(arrived, () =>
+        this.#performKms(request, Object.assign(call, { deadline: deadlineIn(leftMs) })),
+      );
+    } catch (error) {
+      const failed = { action, params, encoding: this.#encoding, caller: this.#caller, call };
+      if (isInjectedBefore(error)) kms.auditFault({ ...failed, error }, 'websocket');
+      throw error;
+    }
+  }
+
+  get #encoding(): 'cbor' | 'json' {
+    return this.#options.subprotocol === 'keyspan.v1.cbor' ? 'cbor' : 'json';
   }
 
   #performKms(request: ClientRequest, call: Call): Promise<Result> {
     const { action, params } = request;
-    const { kms, subprotocol } = this.#options;
-    const encoding = subprotocol === 'keyspan.v1.cbor' ? 'cbor' : 'json';
+    const { kms } = this.#options;
     const work = (): Promise<Record<string, unknown>> =>
-      kms.perform(action, params, encoding, this.#caller, call, 'websocket');
+      kms.perform(action, params, this.#encoding, this.#caller, call, 'websocket');
     if (!isMutating(action)) return work();
     const { region } = this.#options;
     return this.#once(request, call, { content: [region, action, params] }, work);

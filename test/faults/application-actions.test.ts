@@ -68,6 +68,37 @@ test('on the WebSocket, the client gets the error, and repeats a lost change onc
   expect(await keyspan.faults()).toMatchObject([{ fired: 1 }, { fired: 1 }]);
 });
 
+/** Waits until `audit tail` shows this many requests that a fault has failed. */
+const findFailed = (count: number, ...filter: string[]): Promise<unknown[]> =>
+  eventually(async () => {
+    const { stdout } = await run(['audit', 'tail', '--json', ...filter], { home: keyspan.home });
+    const lines = stdout.toString().split('\n');
+    const failed = lines.filter((line) => line.includes('"errorMessage":"injected by'));
+    return failed.length >= count ? failed.map((line): unknown => JSON.parse(line)) : undefined;
+  }, 'the audit log has the failed requests');
+const BY_ROOT = { userIdentity: { arn: 'arn:aws:iam::123456789012:root' } };
+
+test('a failed request does not run, and is audited with its caller and key', async () => {
+  const { kms } = await keyspan.client();
+  const { KeyId } = (await kms.createKey()).KeyMetadata;
+  await kms.createAlias({ AliasName: 'alias/faulty', TargetKeyId: KeyId });
+  const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.of(1) });
+  const requests = {
+    DescribeKey: () => once.send(new sdk.DescribeKeyCommand({ KeyId: 'alias/faulty' })),
+    Decrypt: () => once.send(new sdk.DecryptCommand({ CiphertextBlob })),
+    DeleteAlias: () => once.send(new sdk.DeleteAliasCommand({ AliasName: 'alias/faulty' })),
+    DisableKey: () => kms.disableKey({ KeyId }),
+  };
+  for (const [action, send] of Object.entries(requests)) {
+    await keyspan.fault({ action: `kms:${action}`, error: 'NotFoundException' });
+    await expect(send()).rejects.toThrow('injected by');
+  }
+  expect(await findFailed(4, '--key', KeyId)).toMatchObject(
+    Object.keys(requests).map((eventName) => ({ eventName, ...BY_ROOT })),
+  );
+  expect((await requests.DescribeKey()).KeyMetadata?.Enabled).toBe(true);
+});
+
 const BOTO = `
 import boto3, botocore, os, sys
 config = botocore.config.Config(retries={"total_max_attempts": 1})
@@ -95,6 +126,9 @@ test('boto3 gets the errors of each service with their statuses', async () => {
   const words = ['-c', BOTO, ...cases.map(([, method]) => method)];
   const { stdout } = await promisify(execFile)(PYTHON, words, { env: keyspan.env });
   expect(stdout).toBe(cases.map(([, , code, status]) => `${code} ${status}\n`).join(''));
+  await findFailed(1, '--event', 'ListBuckets');
+  const failed = (await findFailed(cases.length, '-n', '100')).slice(-cases.length);
+  expect(failed).toMatchObject(cases.map(([, , errorCode]) => ({ errorCode, ...BY_ROOT })));
 }, 60_000);
 
 test.each([

@@ -52,8 +52,9 @@ export function auditedOperations<R extends ServiceRequest>(
 /** Adapts a service to the AWS endpoint. */
 export const operationsAt = (
   door: string,
-  service: Pick<AuditedService<AwsCaller, ServiceRequest, object>, 'perform'>,
+  service: Pick<AuditedService<AwsCaller, ServiceRequest, object>, 'perform' | 'auditFault'>,
 ): AwsOperations => ({
   perform: (action, params, caller, call, encoding = 'json') =>
     service.perform(action, params, encoding, caller, call, door),
+  auditFault: (request) => service.auditFault(request, door),
 });

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AccessKeys } from '../../auth/callers/credentials.js';
 import type { RequestOrigin } from '../../auth/request-origin.js';
+import type { InjectedError } from '../../core/faults/application-faults.js';
 import type { RequestHead } from './request-head.js';
 import type { AwsAnswer, Failure } from './response.js';
 
@@ -27,6 +28,8 @@ export interface Codec<Verified extends object = object, Failed extends Failure 
   verify(exchange: Exchange, keys: AccessKeys, nowMs: number): Verified;
   /** Passes the request to its service, which authorizes, runs and audits it. */
   perform(request: Verified): Promise<AwsAnswer>;
+  /** Lets the service audit a request that a fault has failed, without running it. */
+  auditFault(request: Verified, error: InjectedError): Promise<void> | void;
   /** What a refused request asked for, or undefined if it names no known service. */
   readAction(received: Received): { service: string; action: string } | undefined;
   /** Returns the error that the caller sees. An internal error becomes its cause. */

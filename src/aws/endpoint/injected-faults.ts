@@ -1,4 +1,4 @@
-import type { ApplicationFaults } from '../../core/faults/application-faults.js';
+import { isInjectedBefore, type ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { Codec, Exchange } from './codec.js';
 import type { AwsAnswer } from './response.js';
 
@@ -18,7 +18,8 @@ export async function performWithFaults(
   try {
     return await faults.perform(call, async () => (answer = await codec.perform(verified)));
   } catch (error) {
-    // the fault came after the work, whose stream nobody will send
+    if (isInjectedBefore(error)) await codec.auditFault(verified, error);
+    // if the fault came after the work, nobody will send its stream
     const body = answer?.body;
     if (typeof body === 'object' && Symbol.asyncDispose in body) await body[Symbol.asyncDispose]();
     throw error;

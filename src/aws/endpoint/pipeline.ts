@@ -1,11 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Events } from '../../audit/events.js';
 import type { AccessKeys } from '../../auth/callers/credentials.js';
-import {
-  DroppedResponse,
-  InjectedError,
-  type ApplicationFaults,
-} from '../../core/faults/application-faults.js';
+import { DroppedResponse, type ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { Clock } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
@@ -102,8 +98,7 @@ export class Pipeline {
       } catch (cause) {
         if (cause instanceof DroppedResponse) return void response.destroy();
         const error = this.#toPublicError(codec, cause, requestId);
-        const isEarly = !verified || (cause instanceof InjectedError && cause.when === 'before');
-        if (isEarly) this.#auditRefusal(codec, exchange, error);
+        if (!verified) this.#auditRefusal(codec, exchange, error);
         answer = codec.encodeError(error, exchange);
       }
       const sending = sendAnswer(response, answer);

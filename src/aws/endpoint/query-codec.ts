@@ -15,7 +15,13 @@ import {
 } from './query-dialects.js';
 import { isQueryRequest, readSigningName, readTarget, type RequestHead } from './request-head.js';
 import { publicError, toAnswer, type AwsAnswer, type Failure } from './response.js';
-import { performAction, toAwsCaller, type ActionRequest, type AwsService } from './service.js';
+import {
+  auditFault,
+  performAction,
+  toAwsCaller,
+  type ActionRequest,
+  type AwsService,
+} from './service.js';
 
 interface QueryRequest extends ActionRequest {
   readonly api: QueryApi;
@@ -50,6 +56,7 @@ export const queryCodec = (services: readonly AwsService[]): Codec<QueryRequest>
     return { requestId, api, service, action, params, caller: toAwsCaller(key, region, origin) };
   },
   perform: (request) => performAction(request, encodeResult),
+  auditFault,
   readAction(received) {
     const api = findQueryApi(received);
     return (

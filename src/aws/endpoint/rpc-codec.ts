@@ -6,6 +6,7 @@ import type { Codec, Received } from './codec.js';
 import type { RequestHead } from './request-head.js';
 import { publicError, type AwsAnswer, type Failure } from './response.js';
 import {
+  auditFault,
   performAction,
   toAwsCaller,
   type ActionRequest,
@@ -63,6 +64,7 @@ export function rpcCodec(
       return { requestId, service, action, params, encoding, caller };
     },
     perform: (request) => performAction(request, encodeResult),
+    auditFault,
     readAction({ head }) {
       const { target, action } = protocol.readOperation(head);
       const service = findService(target);

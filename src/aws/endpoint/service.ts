@@ -1,8 +1,10 @@
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { CredentialAttributes } from '../../audit/api-call.js';
+import type { FaultedRequest } from '../../audit/audited-service.js';
 import type { Call } from '../../core/call.js';
 import { deadlineIn, within } from '../../core/deadline.js';
+import type { InjectedError } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
 import type { Encoding } from '../codecs/parser.js';
@@ -59,6 +61,8 @@ export interface AwsOperations {
     call: Call,
     encoding?: Encoding,
   ): Promise<object>;
+  /** Audits a request without running it. */
+  readonly auditFault?: (request: FaultedRequest<AwsCaller>) => void;
   /** The fields of an action's result, from which CBOR learns which numbers are times. */
   readonly findResultFields?: ((action: string) => Fields | undefined) | undefined;
 }
@@ -89,6 +93,12 @@ export async function performAction<R extends ActionRequest>(
   const work = operations.perform(action, params, caller, { requestId, deadline }, encoding);
   const result = await (service.keepsDeadlines ? work : within(work, deadline, action));
   return encode(result, request, operations);
+}
+
+export async function auditFault(request: ActionRequest, error: InjectedError): Promise<void> {
+  const { requestId, service, action, params, encoding = 'json', caller } = request;
+  const call = { requestId, deadline: deadlineIn(0) };
+  (await service.load()).auditFault?.({ action, params, encoding, caller, call, error });
 }
 
 /**

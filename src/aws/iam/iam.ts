@@ -58,6 +58,8 @@ export function iamService(parts: IamParts, options: AuditOptions): AwsOperation
   return {
     perform: (action, params, caller, ...rest) =>
       service.perform(action, params, { ...caller, region }, ...rest),
+    auditFault: (request) =>
+      service.auditFault?.({ ...request, caller: { ...request.caller, region } }),
   };
 }
 

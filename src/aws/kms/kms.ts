@@ -1,4 +1,4 @@
-import { AuditedService, type Arrival } from '../../audit/audited-service.js';
+import { AuditedService, type Arrival, type FaultedRequest } from '../../audit/audited-service.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
 import { rootArn } from '../../core/arn.js';
@@ -22,6 +22,7 @@ import { checkCluster } from './actions/key-stores.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { KeyInventory } from './keys/key-inventory.js';
+import { findNamedKeys } from './keys/named-keys.js';
 import { takeMaterialTag } from './formats/custom-tags.js';
 import { RecordCache } from './cache/record-cache.js';
 import { GrantTokens } from './tokens/grant-tokens.js';
@@ -126,8 +127,15 @@ export class Kms implements AsyncDisposable {
       isKnown: isKmsAction,
       isReadOnly: (action: string) => !isMutating(action),
       principalId: ({ principal }: KmsCaller) => findUserId(parts.identities, principal),
-      parse: (arrival: KmsArrival, params: unknown, encoding: Encoding) =>
-        this.#parse(arrival, params, encoding),
+      parse: (arrival: KmsArrival, params: unknown, encoding: Encoding) => {
+        this.#takeQuota(arrival, params);
+        return this.#parse(arrival, params, encoding);
+      },
+      describe: (arrival: KmsArrival, params: unknown, encoding: Encoding) => {
+        const request = this.#parse(arrival, params, encoding);
+        const [resource, key] = findNamedKeys(parts.records, request);
+        return { ...request, resource, key };
+      },
       // each operation does its own authorization, after finding the key and its policy
       authorize: undefined,
       run: (request: KmsRequest) => this.#serve(request),
@@ -214,6 +222,11 @@ export class Kms implements AsyncDisposable {
     return forwarded.then((response) => this.#parts.visibility.noteChange(response));
   }
 
+  /** Audits a request that a fault has failed, without running it. */
+  auditFault(request: FaultedRequest<KmsCaller>, door: string): void {
+    this.#service.auditFault(request, door);
+  }
+
   /**
    * Explains to the operator how a request would be decided.
    * @throws the errors of `explainAccess`
@@ -289,11 +302,13 @@ export class Kms implements AsyncDisposable {
     await this.#parts.records[Symbol.asyncDispose]();
   }
 
+  #takeQuota({ action, caller }: KmsArrival, params: unknown): void {
+    if (!this.#quotas || !isKmsAction(action)) return;
+    const place = { account: caller.principal.account, region: caller.region };
+    this.#quotas.take(place, action, getDeclaration(action).quota, params);
+  }
+
   #parse({ action, caller, call }: KmsArrival, params: unknown, encoding: Encoding): KmsRequest {
-    if (this.#quotas && isKmsAction(action)) {
-      const place = { account: caller.principal.account, region: caller.region };
-      this.#quotas.take(place, action, getDeclaration(action).quota, params);
-    }
     const custom = takeMaterialTag(action, params);
     const parsed = parseKmsRequest(action, custom?.params ?? params, encoding);
     const request: KmsRequest = {

@@ -1,5 +1,6 @@
 import type { Events } from '../../audit/events.js';
 import { monotonic } from '../../core/clock.js';
+import type { InjectedError } from '../../core/faults/application-faults.js';
 import type { Logger } from '../../core/logs/log.js';
 import { findUserId, type Identities } from '../../auth/policies/identities.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
@@ -92,9 +93,18 @@ export class S3 implements AsyncDisposable {
       return response;
     } catch (cause) {
       const error = toS3Error(cause);
+      if (error.code === 'InternalError') {
+        this.#options.log.error({ err: error, requestId: request.id, action }, 'a request failed');
+      }
       this.#audit(request, { action, beganMs, error });
       throw error;
     }
+  }
+
+  /** Audits a request that a fault has failed, without running it. */
+  auditFault(request: S3Request, error: InjectedError): void {
+    const action = findRoute(request)?.name ?? 'Unknown';
+    this.#audit(request, { action, beganMs: monotonic(), error: toS3Error(error) });
   }
 
   /** @throws the errors of `explainS3Access` */
@@ -138,11 +148,8 @@ export class S3 implements AsyncDisposable {
     outcome: { action: string; beganMs: number; response?: S3Response; error?: S3Error },
   ): void {
     const { action, beganMs, response, error } = outcome;
-    const { events, identities, log } = this.#options;
+    const { events, identities } = this.#options;
     const { id: requestId, caller } = request;
-    if (error?.code === 'InternalError') {
-      log.error({ err: error, requestId, action }, 'a request failed');
-    }
     events.apiCallEvent({
       requestId,
       service: 's3',

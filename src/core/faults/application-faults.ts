@@ -109,6 +109,10 @@ export class InjectedError extends KeyspanError {
   }
 }
 
+/** Whether a fault has failed a call before its service saw it. */
+export const isInjectedBefore = (error: unknown): error is InjectedError =>
+  error instanceof InjectedError && error.when === 'before';
+
 /** Tells an endpoint not to respond. */
 export class DroppedResponse extends Error {
   override readonly name = 'DroppedResponse';

@@ -8,7 +8,12 @@ import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
 import { parseCiphertext, type ParsedCiphertext } from '../formats/ciphertext.js';
 import { wasConvertedToText } from '../keys/ciphertext-diagnosis.js';
 import { requireUse } from '../keys/key.js';
-import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
+import {
+  findCiphertextKey,
+  findKey,
+  type FoundKey,
+  type LookupContext,
+} from '../keys/key-lookup.js';
 import { invalid, isSymmetric } from '../formats/key-spec.js';
 import {
   reencryptData,
@@ -237,18 +242,9 @@ function findSource(
     return { ...findKey(kms.records, lookup, keyId), ...common, isOfCiphertext: false };
   }
   if (!blob || !ciphertext) throw invalidCiphertext();
-  const key = findCiphertextKey(kms, lookup, ciphertext);
+  const key = findCiphertextKey(kms.records, lookup, ciphertext);
   if (key) return { key, ...common, isOfCiphertext: true };
   throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(lookup);
-}
-
-function findCiphertextKey(
-  kms: KmsContext,
-  { caller }: LookupContext,
-  { keyId }: ParsedCiphertext,
-): StoredKey | undefined {
-  const account = kms.records.findKeyAccount(keyId);
-  return account === undefined ? undefined : kms.records.key(account, caller.region, keyId);
 }
 
 /** A bare key id refers to the caller's account, unless the ciphertext names the same key. */
@@ -257,7 +253,7 @@ function otherAccountsKey(
   lookup: LookupContext,
   ciphertext: ParsedCiphertext,
 ): StoredKey | undefined {
-  const key = findCiphertextKey(kms, lookup, ciphertext);
+  const key = findCiphertextKey(kms.records, lookup, ciphertext);
   return key?.account === lookup.caller.principal.account ? undefined : key;
 }
 

@@ -5,6 +5,7 @@ import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
 import type { RecordCache } from '../cache/record-cache.js';
+import type { ParsedCiphertext } from '../formats/ciphertext.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsCaller, KmsRequest } from '../requests/request.js';
 
@@ -60,6 +61,16 @@ export function findKeyById(
   if (account === caller.principal.account || rules.scope === 'any key') return key;
   request.resource ??= key.arn;
   throw undisclosed(request, `${describeAccountLimit(`kms:${action}`)}.`);
+}
+
+/** Finds the key of a ciphertext in the caller's region, whichever account owns it. */
+export function findCiphertextKey(
+  records: RecordCache,
+  { caller }: LookupContext,
+  { keyId }: ParsedCiphertext,
+): StoredKey | undefined {
+  const account = records.findKeyAccount(keyId);
+  return account === undefined ? undefined : records.key(account, caller.region, keyId);
 }
 
 /** Whether a KeyId parameter is the name or the ARN of an alias. */

@@ -21,7 +21,7 @@ import { verifyVersion4, type SignatureCheck, type Signed } from './signature-v4
  * @param names the host names under which `BUCKET.NAME` names a bucket, in lower case
  */
 export const restXmlCodec = (
-  s3: Pick<S3, 'perform'>,
+  s3: Pick<S3, 'perform' | 'auditFault'>,
   names: readonly string[],
 ): Codec<S3Request, S3Error> => ({
   verify(exchange, keys, nowMs) {
@@ -35,6 +35,7 @@ export const restXmlCodec = (
     return { ...address, id: exchange.requestId, method: head.method, url, caller, call: {}, body };
   },
   perform: async (request) => encodeResponse(await s3.perform(request), request.id),
+  auditFault: (request, error) => s3.auditFault(request, error),
   readAction({ head }) {
     const address = tryOr(() => readAddress(toOriginForm(head), names), undefined);
     const route = address && findRoute({ ...address, method: head.method });
