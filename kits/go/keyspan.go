@@ -12,6 +12,7 @@
 package keyspan
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -71,6 +72,11 @@ func Start(t testing.TB, options ...string) *Keyspan {
 		var refusals struct{ Text string }
 		if t.Failed() && e.call("refusals", params{"test": k.test}, &refusals) == nil && refusals.Text != "" {
 			t.Log(refusals.Text)
+		}
+		// Go has no hook after the last test, so each test reports what is new
+		var closing struct{ Text string }
+		if e.call("closingLine", params{}, &closing) == nil && closing.Text != "" {
+			fmt.Fprintf(os.Stderr, "%s: %s\n", t.Name(), closing.Text)
 		}
 		k.call("end", params{}, nil)
 	})

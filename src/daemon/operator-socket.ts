@@ -102,7 +102,7 @@ export const daemonHandlers = (
   status: OperatorParts['status'],
 ): Pick<
   OperatorHandlers,
-  'Status' | 'StartSettings' | 'AuditHead' | 'Leniencies' | 'Shutdown'
+  'Status' | 'StartSettings' | 'AuditHead' | 'LenienciesTake' | 'Shutdown'
 > => ({
   Status: status,
   StartSettings: async () => config.startedWith,
@@ -110,7 +110,12 @@ export const daemonHandlers = (
     await events.flushed();
     return events.auditHead;
   },
-  Leniencies: async () => leniencies ?? { requests: 0, calls: 0 },
+  LenienciesTake: async () => {
+    const none = { requests: 0, calls: 0 };
+    const taken = { ...none, ...leniencies };
+    if (leniencies) Object.assign(leniencies, none);
+    return taken;
+  },
   Shutdown: async () => {
     setImmediate(() => ending.abort());
     return { pid: process.pid, leniencies };

@@ -10,6 +10,7 @@ import {
 import { addProjectSettings } from '../installation/project-settings.js';
 import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
+import { printClosingLine } from '../reports/closing-line.js';
 import { Keyspan } from './keyspan.js';
 
 /**
@@ -41,8 +42,9 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
     const profile = (await hasTokens(seed)) && { pkcs11Profile: 'softhsm' };
     await installation.start({ faults: true, ...profile, ...start });
     const added = await installTemporaryClient(installation, process.env);
-    const connect = (): Promise<Keyspan> =>
-      Keyspan.at(installation.home, () => installation.stop(), added);
+    const stop = (): Promise<void> =>
+      printClosingLine(installation.home).then(() => installation.stop());
+    const connect = (): Promise<Keyspan> => Keyspan.at(installation.home, stop, added);
     const keyspan = await connect();
     if (clock instanceof Date) await keyspan.clock.set(clock);
     else if (clock !== undefined) await keyspan.clock.advance(clock);

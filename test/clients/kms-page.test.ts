@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { blocksByHeading, RecipeFolder } from '../support/manual/recipes.js';
@@ -31,6 +32,10 @@ describe("the page's commands, run in order,", { tags: 'aws-cli' }, () => {
   });
   afterAll(async () => {
     await daemon?.[Symbol.asyncDispose]();
+  });
+
+  test('send nothing that AWS would refuse', async () => {
+    expect(await callOperator(daemon.leader.home, 'LenienciesTake')).toMatchObject({ requests: 0 });
   });
 
   test('encrypt and decrypt', () => {

@@ -9,6 +9,7 @@ import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { KEY_SPECS } from '../../src/protocol/aws/kms-fields.js';
+import { callOperator } from '../../src/installation/operator-client.js';
 import { awsCli } from '../support/aws/aws-cli.js';
 import { CloudHsmAccount, REGION } from '../support/aws/cloudhsm-account.js';
 import { Ec2Client } from '../support/aws/ec2-client.js';
@@ -121,7 +122,7 @@ async function runConfiguration(): Promise<void> {
   }
   await terraform('destroy -auto-approve', 2);
   await expectKeysDeleted(kmsClient(account));
-  await expectNothingLeft(account, []);
+  await expectNothingLeft(account, ['AWSServiceRoleForKeyManagementServiceMultiRegionKeys']);
 }
 
 /** Runs the commands of the example's README, and looks at the account before the last one. */
@@ -149,6 +150,7 @@ async function runExample(): Promise<void> {
     'AWSServiceRoleForCloudHSM',
     'AWSServiceRoleForKeyManagementServiceCustomKeyStores',
   ];
+  expect(await callOperator(account.daemon.home, 'LenienciesTake')).toMatchObject({ requests: 0 });
   await expectNothingLeft(account, roles);
   expect(await account.clusters()).toEqual([]);
   const { Backups } = await account.client.send(new DescribeBackupsCommand({}));

@@ -65,10 +65,15 @@ function copyExample(name: string, kit: string, addition: string): string {
   return project;
 }
 
-function followReadme(project: string, env: Variables): Promise<string> {
+async function followReadme(project: string, env: Variables): Promise<string> {
   const readme = readFileSync(join(project, 'README.md'), 'utf8');
   const [, script = 'false'] = /```sh\n([^`]+)```/.exec(readme) ?? [];
-  return outputIn(project, ['bash', '-ec', script], { KEYSPAN_HOME: '', ...env });
+  const output = await outputIn(project, ['bash', '-ec', `exec 2>&1\n${script}`], {
+    KEYSPAN_HOME: '',
+    ...env,
+  });
+  expect(output).not.toContain('would refuse');
+  return output;
 }
 
 const pathWith = (...folders: string[]): string =>

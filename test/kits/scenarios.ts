@@ -28,6 +28,16 @@ const createKey = async (client: kms.KMS): Promise<string> =>
 const listKeys = async (client: kms.KMS): Promise<unknown[]> =>
   ((await client.listKeys({})).Keys ?? []).map(({ KeyId }) => KeyId);
 
+async function grantToMissingRole(test: Puppet): Promise<void> {
+  const client = await connect(test);
+  const GranteePrincipal = 'arn:aws:iam::123456789012:role/absent';
+  await client.createGrant({
+    KeyId: await createKey(client),
+    GranteePrincipal,
+    Operations: ['Decrypt'],
+  });
+}
+
 /** Runs pkcs11-tool without any of Keyspan's variables. */
 function useToken(token: string, ...words: string[]): string {
   const [module = '', label = '', slot = '', pin = ''] = token.split(' ');
@@ -124,11 +134,13 @@ async function isolatesAndReports(runner: Runner): Promise<void> {
   });
   await expect((await connect(test)).describeKey({ KeyId: 'alias/missing' })).rejects.toThrow();
   useToken(await test.ask('pkcs11'), ...BAD_KEY);
+  await grantToMissingRole(test);
   test.fail();
   const { code, output } = await run.ended;
   expect(code).toBe(1);
   expect(output).toMatch(/refused during this test:\n.*DescribeKey.*NotFound.*\n.*alias\/missing/);
   expect(output).toContain('AES takes 16, 24 or 32');
+  expect(output.match(/AWS would refuse 1 of these requests/g)).toHaveLength(1);
   expect(output).not.toMatch(/alias\/seeded|ThrottlingException|CKR_DEVICE_ERROR/);
   await expectNoLeftovers(run);
 }

@@ -43,4 +43,6 @@ export const IAM_LIMITS = {
   recorded_permissions_max: 20_000,
   /** the different failures of AWS requests that are kept for the report of a failed run */
   aws_failures_kept_max: 100,
+  /** how long the end of a run waits for the counts of its closing line */
+  closing_line_timeout_ms: 5_000,
 } as const;

@@ -16,7 +16,7 @@ export interface AwsRule extends Pick<Rule, 'title' | 'reason' | 'advice' | 'sou
 }
 
 const issue = (repository: string, number: number): string =>
-  `[${repository}#${number}](https://github.com/${repository}/issues/${number})`;
+  `[a user's report](https://github.com/${repository}/issues/${number})`;
 
 const MISSING = {
   kind: 'principal',

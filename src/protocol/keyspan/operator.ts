@@ -318,7 +318,7 @@ export const OPERATOR_ACTIONS = {
   /** checks all later calls against CloudHSM's rules, and forgets earlier findings */
   Pkcs11CheckStart: object({ target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm') }),
   Pkcs11CheckReport: empty,
-  Leniencies: empty,
+  LenienciesTake: empty,
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
   ClockReset: object({ force: orElse(flag, false) }),
@@ -395,7 +395,7 @@ export interface OperatorResults
   };
   Pkcs11CheckStart: Record<string, never>;
   Pkcs11CheckReport: WholeReport;
-  Leniencies: Leniencies;
+  LenienciesTake: Leniencies;
   ClockShow: ClockStatus;
   ClockAdvance: ClockStatus;
   ClockReset: ClockStatus;

@@ -39,7 +39,7 @@ export interface RequestReport {
 /** The report of `keyspan check`, on both PKCS #11 calls and AWS requests. */
 export type WholeReport = Omit<CheckReport, keyof RequestReport> & RequestReport;
 
-/** How much has succeeded since the daemon started, but would have failed on AWS. */
+/** How much has succeeded that would have failed on AWS, and has not been reported yet. */
 export interface Leniencies {
   requests: number;
   /** PKCS #11 calls */

@@ -2,6 +2,7 @@
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
+import { findHome } from '../../core/system/home.js';
 import {
   anything,
   flag,
@@ -20,6 +21,8 @@ import {
   toJavaProperties,
   type RoutingOptions,
 } from '../../installation/service-endpoints.js';
+import { takeClosingLine } from '../../reports/closing-line.js';
+import { note } from '../../terminal/output.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
 import type { Runner } from '../test-scope.js';
 import type { KitInstallation } from './installation.js';
@@ -152,7 +155,15 @@ export class KitMethods {
   async #close(): Promise<void> {
     for (const test of [...this.#tests.values()].reverse())
       await test.stop().catch(() => undefined);
+    const closingLine = await this.#takeClosingLine();
+    if (closingLine !== undefined) note(closingLine);
     await this.#installation.keyspan.stop();
+  }
+
+  /** A surrounding command prints the line itself. */
+  async #takeClosingLine(): Promise<string | undefined> {
+    const { keyspan, isJoined } = this.#installation;
+    return isJoined ? undefined : await takeClosingLine(findHome(keyspan.home));
   }
 
   #ownMethods(): Record<string, Method> {
@@ -170,6 +181,7 @@ export class KitMethods {
         await keyspan.stop();
       }),
       account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
+      closingLine: method(none, async () => ({ text: (await this.#takeClosingLine()) ?? '' })),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
         properties: {
           ...toJavaProperties(this.#route(keyspan.env), process.env),

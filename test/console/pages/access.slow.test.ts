@@ -63,6 +63,19 @@ test('Access takes an alias without alias/', async () => {
   await tab.sees('Saved', tab.panel('Key policy'));
 });
 
+test('the audit log marks a request that AWS would refuse', async () => {
+  await run('keyspan key create --user arn:aws:iam::123456789012:role/absent');
+  await tab.go('audit');
+  await tab.field('Filter').fill('awsWouldRefuse absent');
+  await tab.sees(/^AWS would refuse$/, tab.panel('Records'));
+  await tab.page
+    .getByRole('button', { name: /\d CreateKey$/ })
+    .first()
+    .click();
+  await tab.sees(/because a key policy names the missing role\/absent/);
+  await tab.expectAccessible();
+});
+
 test('the audit log samples heavy traffic, and says so', async () => {
   await tab.go('audit?load=shown');
   await tab.sees('Live');

@@ -10,6 +10,8 @@ export interface Step {
 
 const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```\n)?/gm;
 const END_OF_STEP = '<end of step>\n';
+/** An example breaks one of AWS's rules only if its page shows that. */
+const FINDING = 'AWS would refuse';
 
 export function readSteps(page: string): Step[] {
   const found = readFileSync(packageFile(page), 'utf8').matchAll(STEP);
@@ -42,6 +44,7 @@ export async function expectWalkthrough(
   const printed = (await run(`exec 2>&1\n${script}`)).split(END_OF_STEP);
   expect(printed).toHaveLength(steps.length + 1);
   for (const [index, { commands, output }] of steps.entries()) {
+    if (!output?.includes(FINDING)) expect.soft(printed[index], commands).not.toContain(FINDING);
     if (output === undefined) continue;
     expect.soft(normalize(printed[index] ?? ''), commands).toMatch(outputPattern(output));
   }

@@ -231,6 +231,10 @@ class Keyspan:
         """Returns the installation for one test. Closing that undoes its kills and faults."""
         return Keyspan(self._engine, self._engine.call("begin", name=name)["test"])
 
+    def take_closing_line(self) -> str:
+        """Says how many requests AWS would have refused, if any. Otherwise `close` prints that."""
+        return str(self._engine.call("closingLine")["text"])
+
     def close(self) -> None:
         """Ends the test, or else leaves the installation, which stops if nothing else uses it."""
         if self._test is None:

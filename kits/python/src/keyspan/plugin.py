@@ -48,6 +48,7 @@ class _Run:
         self._started: Keyspan | KeyspanError | None = None
         self._ending = contextlib.ExitStack()
         self._name = self._refused = ""
+        self._closing_lines: list[str] = []
         self.test: Keyspan | None = None
 
     def start(self) -> Keyspan:
@@ -111,8 +112,18 @@ class _Run:
         with contextlib.suppress(KeyspanError):
             self._ending.close()
         if isinstance(self._started, Keyspan):
-            with contextlib.suppress(KeyspanError):
-                self._started.close()
+            with contextlib.suppress(KeyspanError), self._started:
+                self._closing_lines.append(self._started.take_closing_line())
+        # a worker of pytest-xdist has no terminal, and sends this to its controller
+        getattr(self._config, "workeroutput", {})["keyspan"] = self._closing_lines
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: object) -> None:
+        self._closing_lines += getattr(node, "workeroutput", {}).get("keyspan", [])
+
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        for line in filter(None, self._closing_lines):
+            terminalreporter.write_line(line, yellow=True)
 
 
 _RUN = pytest.StashKey[_Run]()

@@ -1,0 +1,265 @@
+// Sends the same requests to two installations, of which one enforces AWS's rules.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { AwsRuleId } from '../../../src/protocol/aws/rules.js';
+import {
+  prepare,
+  RuleScene,
+  settle,
+  type Actor,
+  type Story,
+} from '../../support/aws/rule-scene.js';
+import { allow, policy } from '../../support/aws/s3-scene.js';
+import { keyspan } from '../../support/daemon/command.js';
+
+let lenient: RuleScene;
+let strict: RuleScene;
+beforeAll(async () => {
+  [lenient, strict] = [new RuleScene(), new RuleScene()];
+  await Promise.all([lenient.start(), strict.start({ enforce: true })]);
+});
+afterAll(() => Promise.all([lenient, strict].map((one) => one[Symbol.asyncDispose]())));
+
+async function appWith(root: Actor, ...statements: object[]): Promise<Actor> {
+  await root.permit('app', ...statements);
+  return await root.assume('app');
+}
+
+const createCluster = (actor: Actor): Promise<unknown> =>
+  actor.json('cloudhsm', 'CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: 'FIPS',
+    SubnetIds: ['subnet-0123456a'],
+  });
+const toStandard = (arn: string): string => arn.replace('aws-us-gov', 'aws');
+const when = (key: string, value: string): object => ({
+  Resource: '*',
+  Condition: { StringEquals: { [key]: value } },
+});
+const READ_ONLY = 'arn:aws:iam::aws:policy/IAMReadOnlyAccess';
+const INVALID = /^MalformedPolicyDocumentException: .* one or more invalid principals\.$/;
+
+const BREACHES: [AwsRuleId, RegExp, Story][] = [
+  ['key-policy-principal', INVALID, ({ share, absent }) => share(absent)],
+  [
+    'key-policy-principal',
+    INVALID,
+    async ({ root, absent }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      await root.kms('ReplicateKey', {
+        KeyId,
+        ReplicaRegion: 'us-gov-east-1',
+        Policy: root.keyPolicy(absent),
+      });
+    },
+  ],
+  [
+    'grant-principal',
+    /^InvalidArnException: ARN does not refer to a valid principal: .*absent$/,
+    ({ root, KeyId, app, absent }) => root.grant(KeyId, app, { RetiringPrincipal: absent }),
+  ],
+  [
+    'trust-policy-principal',
+    /^MalformedPolicyDocument: Invalid principal in policy: "AWS":".*absent"$/,
+    ({ root, absent }) => root.createRole('next', absent),
+  ],
+  [
+    'bucket-policy-principal',
+    /^MalformedPolicy: Invalid principal in policy$/,
+    ({ root, absent }) => root.shareBucket(absent),
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:Encrypt /,
+    async ({ root, app }) => {
+      const key = await root.createKey({ Policy: root.keyPolicy(app) });
+      await (await root.recreate('app')).encrypt(key);
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:Encrypt /,
+    async ({ root, KeyId, app }) => {
+      await root.grant(KeyId, app);
+      await (await root.recreate('app')).encrypt(KeyId);
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:RetireGrant /,
+    async ({ root, KeyId, app }) => {
+      const { GrantId } = await root.grant(KeyId, app, { RetiringPrincipal: app });
+      await (await root.recreate('app')).kms('RetireGrant', { KeyId, GrantId });
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDenied: .* s3:ListBucket /,
+    async ({ root, app }) => {
+      await root.shareBucket(app);
+      await (await root.recreate('app')).s3('GET');
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDenied: .* sts:AssumeRole /,
+    async ({ root, app }) => {
+      await root.createRole('next', app);
+      await (await root.recreate('app')).assume('next');
+    },
+  ],
+  [
+    'deleted-principal',
+    INVALID,
+    async ({ root, KeyId, share, app }) => {
+      await share(app);
+      await root.iam('DeleteRole', { RoleName: 'app' });
+      await root.kms('PutKeyPolicy', { KeyId, ...(await root.kms('GetKeyPolicy', { KeyId })) });
+    },
+  ],
+  [
+    'principal-partition',
+    INVALID,
+    async ({ root, KeyId, share, app }) => {
+      await share(toStandard(app));
+      await (await root.assume('app')).encrypt(KeyId);
+    },
+  ],
+  [
+    'resource-partition',
+    /^MalformedPolicyDocument: Partition "aws" is not valid for resource "arn:aws:kms:/,
+    async ({ root, KeyId }) =>
+      (await appWith(root, allow('kms:*', { Resource: toStandard(KeyId) }))).encrypt(KeyId),
+  ],
+  [
+    'resource-partition',
+    /^MalformedPolicy: Policy has invalid resource$/,
+    ({ root, app }) => root.shareBucket(app, 'aws'),
+  ],
+  [
+    'parameter-partition',
+    /^NotFoundException/,
+    ({ root, KeyId }) => root.encrypt(toStandard(KeyId)),
+  ],
+  [
+    'parameter-partition',
+    /^NoSuchEntity/,
+    ({ root }) => root.iam('AttachRolePolicy', { RoleName: 'app', PolicyArn: READ_ONLY }),
+  ],
+  [
+    'multi-region-permission',
+    /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
+    async ({ root }) => {
+      await root.createKey({ MultiRegion: true });
+      await (await appWith(root, allow('kms:*'))).createKey({ MultiRegion: true });
+    },
+  ],
+  [
+    'cluster-permission',
+    /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
+    async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'))),
+  ],
+];
+
+test.each(BREACHES)('%s is reported, or refused with %s (%#)', async (rule, error, story) => {
+  await story(await prepare(lenient));
+  expect((await lenient.report()).findings).toMatchObject([{ rule, outcome: 'refused', count: 1 }]);
+  expect(await settle(story(await prepare(strict)))).toMatch(error);
+  expect((await strict.report()).findings).toEqual([]);
+});
+
+const UNCERTAINTIES: [AwsRuleId, Story][] = [
+  ['other-account', ({ share }) => share('arn:aws-us-gov:iam::999999999999:role/partner')],
+  [
+    'service-principal',
+    ({ root }) => {
+      const Service = ['logs.us-gov-west-1.amazonaws.com', 'lamda.amazonaws.com'];
+      const Principal = { AWS: root.account, Service };
+      return root.createKey({ Policy: policy(allow('kms:*', { Principal, Resource: '*' })) });
+    },
+  ],
+  [
+    'ec2-permission',
+    async ({ root }) => {
+      await root.iam('CreateServiceLinkedRole', { AWSServiceName: 'cloudhsm.amazonaws.com' });
+      await createCluster(await appWith(root, allow('cloudhsm:*')));
+    },
+  ],
+  [
+    'via-service-suffix',
+    ({ root }) =>
+      root.permit('app', allow('kms:*', when('kms:ViaService', 's3.cn-north-1.amazonaws.com.cn'))),
+  ],
+  [
+    'condition-partition',
+    ({ root, app }) =>
+      root.permit('app', allow('kms:*', when('aws:PrincipalArn', toStandard(app)))),
+  ],
+  [
+    'replica-region',
+    async ({ root }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      await root.kms('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
+    },
+  ],
+  ['unknown-region', ({ root }) => root.in('us-gov-north-9').kms('ListKeys', {})],
+];
+
+test.each(UNCERTAINTIES)('%s is only mentioned, even with --enforce', async (rule, story) => {
+  await story(await prepare(strict));
+  const notes = [{ rule, outcome: 'uncertain' }];
+  expect(await strict.report()).toMatchObject({ findings: [], notes });
+});
+
+const CORRECT: Record<string, Story> = {
+  'saving the same policy for a recreated role': async ({ root, KeyId, share, app }) => {
+    await share(app);
+    const again = await root.recreate('app');
+    await share(app);
+    await again.encrypt(KeyId);
+  },
+  'repeating a named grant for a recreated role': async ({ root, KeyId, share, app }) => {
+    await share(app);
+    await root.grant(KeyId, app, { Name: 'own' });
+    const again = await root.recreate('app');
+    await root.grant(KeyId, app, { Name: 'own' });
+    await again.encrypt(KeyId);
+  },
+  'a recreated role that has a policy of its own': async ({ root, KeyId, share, app }) => {
+    await share(app);
+    await root.recreate('app');
+    await (await appWith(root, allow('kms:*', { Resource: 'arn:*:kms:*:*:key/*' }))).encrypt(KeyId);
+  },
+  'naming a service-linked role': async ({ root, share }) => {
+    const AWSServiceName = 'autoscaling.amazonaws.com';
+    await root.iam('CreateServiceLinkedRole', { AWSServiceName, CustomSuffix: 'a' });
+    await share(root.arn(`role/aws-service-role/${AWSServiceName}/AWSServiceRoleForAutoScaling_a`));
+  },
+  'a multi-Region key, with the narrowest permission': async ({ root }) => {
+    const onlyKms = when('iam:AWSServiceName', 'mrk.kms.amazonaws.com');
+    const app = await appWith(root, allow('kms:*'), allow('iam:CreateServiceLinkedRole', onlyKms));
+    await app.createKey({ MultiRegion: true });
+  },
+  'a request that fails for another reason': async ({ root, absent }) => {
+    expect(await settle(root.createRole('app', absent))).not.toBe('ok');
+  },
+};
+
+test.each(Object.entries(CORRECT))('%s has no finding', async (_, story) => {
+  for (const scene of [lenient, strict]) {
+    await story(await prepare(scene));
+    expect(await scene.report()).toMatchObject({ findings: [], notes: [] });
+  }
+});
+
+test('a role that is created after the policy matches by name', async () => {
+  const { root, KeyId, share, absent } = await prepare(lenient);
+  await share(absent);
+  await root.createRole('absent');
+  await (await root.recreate('absent')).encrypt(KeyId);
+  expect((await lenient.report()).findings).toMatchObject([{ rule: 'key-policy-principal' }]);
+});
+
+test("keyspan key create writes its policy in the installation's partition", async () => {
+  const words = ['key', 'create', '--user', '444455556666'];
+  expect(await keyspan(words, { home: strict.daemon.home.root })).toMatchObject({ code: 0 });
+});
