@@ -106,7 +106,6 @@ const SEED = 'seed';
 export class Kms implements AsyncDisposable {
   readonly #parts: KmsContext;
   readonly #service: AuditedService<KmsCaller, KmsRequest, KmsResponse>;
-  readonly #quotas: RequestQuotas | undefined;
   readonly #conflicts = new KeyedQueue();
   readonly #forward: KmsForwarder | undefined;
 
@@ -115,13 +114,10 @@ export class Kms implements AsyncDisposable {
   readonly inventory: KeyInventory;
 
   private constructor(dependencies: KmsDependencies, parts: KmsContext, jobs: KeyJobs) {
-    const { clock, settings } = dependencies;
     this.#parts = parts;
     this.jobs = jobs;
     this.#forward = dependencies.forward;
     this.inventory = new KeyInventory(parts.records);
-    const quotas = settings?.requestQuotas ?? false;
-    this.#quotas = quotas ? new RequestQuotas(quotas, () => clock.monotonic()) : undefined;
     const steps = {
       service: 'kms',
       isKnown: isKmsAction,
@@ -178,6 +174,7 @@ export class Kms implements AsyncDisposable {
       events,
       step,
     });
+    const quotas = settings?.requestQuotas;
     const parts = {
       records,
       usage,
@@ -190,6 +187,7 @@ export class Kms implements AsyncDisposable {
       importTokens: new ImportTokens(sealer),
       wrappingKeys: new WrappingKeyRecords(store),
       grantDelayMs,
+      requestQuotas: quotas ? new RequestQuotas(quotas, monotonic) : undefined,
       step,
       faults: dependencies.faults,
       visibility: new Visibility(settings?.newKeyDelayMs ?? 0, clock, dependencies.faults),
@@ -305,7 +303,7 @@ export class Kms implements AsyncDisposable {
   #takeQuota({ action, caller }: KmsArrival, params: unknown): void {
     if (!this.#quotas || !isKmsAction(action)) return;
     const place = { account: caller.principal.account, region: caller.region };
-    this.#quotas.take(place, action, getDeclaration(action).quota, params);
+    requestQuotas.take(place, action, getDeclaration(action).quota, params);
   }
 
   #parse({ action, caller, call }: KmsArrival, params: unknown, encoding: Encoding): KmsRequest {

@@ -82,6 +82,9 @@ export function authorizeKey<A extends KmsAction>(
   const access = { kms, caller: request.caller, action, key, details };
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
   kms.visibility.require(request, key, details.alias);
+  if (key.keyStore && request.rules.quota === 'symmetric') {
+    kms.requestQuotas?.takeForKeyStore(key.keyStore, request.action);
+  }
   const tokens = readTokens(kms, request);
   kms.identities.observer?.note({
     ...toObserved(request, { access, resource: key.arn }),

@@ -31,7 +31,7 @@ export const IMPORT_ACTIONS = {
   GetParametersForImport: {
     scope: 'own key',
     states: 'import',
-    quota: 0.25,
+    quota: 1,
     logs: ['WrappingAlgorithm', 'WrappingKeySpec'],
     // it creates a wrapping key
     needsLeader: true,
@@ -40,7 +40,7 @@ export const IMPORT_ACTIONS = {
   ImportKeyMaterial: {
     scope: 'own key',
     states: 'import',
-    quota: 5,
+    quota: 15,
     logs: ['ExpirationModel', 'ImportType', 'KeyMaterialDescription', 'ValidTo'],
     decrypts: true,
     run: importKeyMaterial,
@@ -48,7 +48,7 @@ export const IMPORT_ACTIONS = {
   DeleteImportedKeyMaterial: {
     scope: 'own key',
     states: 'any',
-    quota: 5,
+    quota: 15,
     run: deleteImportedKeyMaterial,
   },
 } satisfies KmsActions;

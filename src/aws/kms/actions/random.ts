@@ -40,5 +40,6 @@ function randomSource(kms: KmsContext, caller: KmsCaller, id: string): Vault {
     throw new KeyspanError('UnsupportedOperationException', message);
   }
   requireConnection(kms, store, 'CONNECTED');
+  kms.requestQuotas?.takeForKeyStore(store.id, 'GenerateRandom');
   return kms.vaults.byId(store.id);
 }

@@ -53,6 +53,7 @@ async function replicateKey(
   requireReplicaSlot(kms, primary, region);
   const creation = toCreateKeyRequest(request, primary);
   const own = newKey(kms, creation, primary.id, { isReplica: true });
+  kms.requestQuotas?.takeForReplica(own, creation.rules.quota);
   const shown = [...listReplicaRegions(kms.records, primary), region].sort();
   const replica = await addReplica(kms, call, primary, own, ({ id, createdAt }) => {
     const { spec, usage, origin, region: from } = primary;

@@ -13,7 +13,20 @@ export type QuotaSettings = boolean | Readonly<Record<string, number>>;
  */
 export type Quota = number | 'symmetric' | 'asymmetric' | 'key pairs';
 
-const SYMMETRIC = { name: 'cryptographic operations', rate: 10_000 };
+const SYMMETRIC_RATE = 10_000;
+/** The regions that allow more symmetric operations. */
+const REGION_RATES: ReadonlyMap<string, number> = new Map([
+  ['eu-west-1', 100_000],
+  ['us-east-1', 100_000],
+  ['us-west-2', 100_000],
+  ['ap-northeast-1', 20_000],
+  ['ap-southeast-1', 20_000],
+  ['ap-southeast-2', 20_000],
+  ['eu-central-1', 20_000],
+  ['eu-west-2', 20_000],
+  ['us-east-2', 20_000],
+]);
+const KEY_STORE_RATE = 1_800;
 const FAMILY_RATE = 1_000;
 /** for a request that needs an asymmetric algorithm and names none */
 const NO_FAMILY_RATE = 5;
@@ -34,13 +47,21 @@ const ALGORITHMS = [
 ] as const;
 /** Quotas for data key pairs, by spec. */
 const PAIR_QUOTAS: ReadonlyMap<unknown, number> = new Map([
-  ['ECC_NIST_P384', 10],
-  ['ECC_NIST_P521', 5],
-  ['RSA_2048', 1],
-  ['RSA_3072', 0.5],
-  ['RSA_4096', 0.1],
+  ['ECC_NIST_EDWARDS25519', 100],
+  ['ECC_NIST_P256', 100],
+  ['ECC_NIST_P384', 100],
+  ['ECC_NIST_P521', 100],
+  ['ECC_SECG_P256K1', 100],
+  ['RSA_2048', 20],
+  ['RSA_3072', 4],
+  ['RSA_4096', 1],
 ]);
 const OTHER_PAIRS = { name: 'data key pairs', rate: 25 };
+
+interface Place {
+  readonly account: string;
+  readonly region: string;
+}
 
 interface Bucket {
   /** requests that are allowed now */
@@ -68,28 +89,40 @@ export class RequestQuotas {
    * @param params the unvalidated parameters
    * @throws ThrottlingException with AWS's message
    */
-  take(
-    place: { readonly account: string; readonly region: string },
-    action: string,
-    quota: Quota,
-    params?: unknown,
-  ): void {
+  take(place: Place, action: string, quota: Quota, params?: unknown): void {
     const given = (params ?? {}) as Record<string, unknown>;
-    const { name, rate } = this.#findQuota(action, quota, given);
+    const { name, rate } = this.#findQuota(action, quota, given, place.region);
+    this.#take(`${place.account}/${place.region}/${name}`, rate);
+  }
+
+  /** A replica counts as two CreateKey requests in its own region. */
+  takeForReplica({ account, region }: Place, createKey: Quota): void {
+    const { name, rate } = this.#findQuota('CreateKey', createKey, {}, region);
+    this.#take(`${account}/${region}/${name}`, rate, 2);
+  }
+
+  /** Counts a cryptographic operation in a custom key store, which has a quota of its own. */
+  takeForKeyStore(id: string, action: string): void {
+    if (this.#overrides[action] === undefined) this.#take(id, KEY_STORE_RATE);
+  }
+
+  /** The bucket may go into debt, so that a request which counts twice passes even at a low rate. */
+  #take(name: string, rate: number, count = 1): void {
     const capacity = Math.max(1, rate);
     const now = this.#monotonic();
-    const bucket = this.#bucket(`${place.account}/${place.region}/${name}`, { capacity, now });
+    const bucket = this.#bucket(name, { capacity, now });
     const gained = ((now - bucket.at) / 1_000) * rate;
     bucket.tokens = Math.min(capacity, bucket.tokens + gained);
     bucket.at = now;
     if (bucket.tokens < 1) throw new KeyspanError('ThrottlingException', THROTTLED);
-    bucket.tokens -= 1;
+    bucket.tokens -= count;
   }
 
   #findQuota(
     action: string,
     quota: Quota,
     params: Readonly<Record<string, unknown>>,
+    region: string,
   ): { readonly name: string; readonly rate: number } {
     const own = this.#overrides[action];
     if (own !== undefined) return { name: action, rate: own };
@@ -101,7 +134,9 @@ export class RequestQuotas {
     const algorithm = ALGORITHMS.map((name) => params[name]).find((one) => typeof one === 'string');
     const family = algorithm && FAMILIES.find(([pattern]) => pattern.test(algorithm));
     if (family) return { name: family[1], rate: FAMILY_RATE };
-    if (quota === 'symmetric') return SYMMETRIC;
+    if (quota === 'symmetric') {
+      return { name: 'cryptographic operations', rate: REGION_RATES.get(region) ?? SYMMETRIC_RATE };
+    }
     return { name: action, rate: quota === 'asymmetric' ? NO_FAMILY_RATE : quota };
   }
 

@@ -17,7 +17,7 @@ import type { ImportTokens } from '../tokens/import-tokens.js';
 import type { KeyUsage } from '../cache/last-use.js';
 import type { Visibility } from '../keys/visibility.js';
 import type { StoredKey } from '../records/records.js';
-import type { Quota, QuotaSettings } from './request-quotas.js';
+import type { Quota, QuotaSettings, RequestQuotas } from './request-quotas.js';
 import type { ApplicationFaults } from '../../../core/faults/application-faults.js';
 import type { WrappingKeyRecords } from '../records/wrapping-key-records.js';
 
@@ -75,6 +75,8 @@ export interface KmsContext {
    * immediately
    */
   readonly grantDelayMs: number;
+  /** absent unless requests are throttled */
+  readonly requestQuotas?: RequestQuotas | undefined;
   readonly visibility: Visibility;
   /** called after each step, for fault injection */
   readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
