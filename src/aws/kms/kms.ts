@@ -301,7 +301,8 @@ export class Kms implements AsyncDisposable {
   }
 
   #takeQuota({ action, caller }: KmsArrival, params: unknown): void {
-    if (!this.#quotas || !isKmsAction(action)) return;
+    const { requestQuotas } = this.#parts;
+    if (!requestQuotas || !isKmsAction(action)) return;
     const place = { account: caller.principal.account, region: caller.region };
     requestQuotas.take(place, action, getDeclaration(action).quota, params);
   }

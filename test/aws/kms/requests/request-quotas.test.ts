@@ -6,9 +6,9 @@ import {
 } from '../../../../src/aws/kms/requests/request-quotas.js';
 import { getDeclaration } from '../../../../src/aws/kms/action-table.js';
 import type { KmsAction } from '../../../../src/protocol/aws/kms.js';
-import { KmsFixture } from '../../../support/kms/kms-fixture.js';
+import { KmsFixture, ROOT } from '../../../support/kms/kms-fixture.js';
 
-const LOCATION = { account: '111122223333', region: 'eu-central-1' };
+const LOCATION = { account: '111122223333', region: 'eu-north-1' };
 const MESSAGE =
   'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.';
 
@@ -51,8 +51,8 @@ describe('a quota', () => {
     ['Sign', { SigningAlgorithm: 'ECDSA_SHA_256' }, 1_000],
     ['Encrypt', { EncryptionAlgorithm: 'RSAES_OAEP_SHA_1' }, 1_000],
     ['Encrypt', { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' }, 10_000],
-    ['GenerateDataKeyPair', { KeyPairSpec: 'RSA_2048' }, 1],
-    ['GenerateDataKeyPair', { KeyPairSpec: 'ECC_NIST_P256' }, 25],
+    ['GenerateDataKeyPair', { KeyPairSpec: 'RSA_2048' }, 20],
+    ['GenerateDataKeyPair', { KeyPairSpec: 'ECC_NIST_P256' }, 100],
   ])('for %s with %o is %d requests', (action, params, count) => {
     const quotas = new RequestQuotas(true, () => 0);
     for (let n = 0; n < count; n += 1) take(quotas, action, params);
@@ -79,7 +79,8 @@ describe('a quota', () => {
     ['ListGrants', 100],
     ['GetKeyPolicy', 1_000],
     ['PutKeyPolicy', 15],
-    ['RevokeGrant', 30],
+    ['RevokeGrant', 50],
+    ['ImportKeyMaterial', 15],
     ['GetParametersForImport', 1],
     ['Encrypt', 10_000],
   ])('for %s admits a burst of %d requests', (action, count) => {
@@ -93,8 +94,8 @@ describe('a quota', () => {
     expect(at.admit(200, 'CreateKey', 9)).toBe(1);
     expect(at.admit(10_000, 'CreateKey', 9)).toBe(5);
     expect(at.admit(10_000, 'GetParametersForImport', 9)).toBe(1);
-    expect(at.admit(13_999, 'GetParametersForImport', 9)).toBe(0);
-    expect(at.admit(14_000, 'GetParametersForImport', 9)).toBe(1);
+    expect(at.admit(10_999, 'GetParametersForImport', 9)).toBe(0);
+    expect(at.admit(11_000, 'GetParametersForImport', 9)).toBe(1);
   });
 
   test('applies per account, region and action, but cryptographic operations share one', () => {
@@ -105,6 +106,14 @@ describe('a quota', () => {
     expect(at.admit(0, 'CreateKey', 9, { ...LOCATION, region: 'us-east-1' })).toBe(5);
     expect(at.admit(0, 'Encrypt', 9_000)).toBe(9_000);
     expect(at.admit(0, 'Decrypt', 9_000)).toBe(1_000);
+    expect(at.admit(0, 'Encrypt', 20_009, { ...LOCATION, region: 'us-east-2' })).toBe(20_000);
+  });
+
+  test('of a custom key store is 1,800 requests', () => {
+    const quotas = new RequestQuotas(true, () => 0);
+    for (let n = 0; n < 1_800; n += 1) quotas.takeForKeyStore('cks-1', 'Encrypt');
+    expect(() => quotas.takeForKeyStore('cks-1', 'Decrypt')).toThrow(MESSAGE);
+    quotas.takeForKeyStore('cks-2', 'Decrypt');
   });
 
   test('can be customized', () => {
@@ -129,4 +138,17 @@ test('KMS enforces quotas only when configured, and counts refused requests', as
   expect(await at.refused('ListKeys')).toBe(`ThrottlingException: ${MESSAGE}`);
   at.time.ahead += 500;
   await at.call('ListKeys');
+});
+
+test('a replica counts as two new keys in its region', async () => {
+  await using at = await KmsFixture.open(undefined, undefined, {
+    requestQuotas: { CreateKey: 0.001 },
+  });
+  const { KeyId } = await at.createKey({ MultiRegion: true });
+  await at.call('ReplicateKey', { KeyId, ReplicaRegion: 'sa-east-1' });
+  const there = { ...ROOT, region: 'sa-east-1' };
+  at.time.ahead += 1_000_000;
+  expect(await at.refused('CreateKey', {}, there)).toMatch(/^ThrottlingException/);
+  at.time.ahead += 1_000_000;
+  await at.call('CreateKey', {}, there);
 });
