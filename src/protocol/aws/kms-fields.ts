@@ -184,7 +184,7 @@ export const POLICY = string({
 });
 /** whose keys ListKeys returns: the caller's, those shared through AWS RAM, or both */
 export const RESOURCE_OWNERS = list(oneOf('SELF', 'OTHER_ACCOUNTS_VIA_RAM'), { min: 1, max: 2 });
-export const DRY_RUN_MODIFIERS = list(oneOf('IGNORE_CIPHERTEXT'), { min: 0, max: 1 });
+export const DRY_RUN_MODIFIERS = list(oneOf('IGNORE_CIPHERTEXT'));
 export const TAG_KEY = string({ min: 1, max: 128 });
 export const TAGS = list(
   structure({
@@ -198,7 +198,7 @@ export const MATERIAL_ID = string({ min: 64, max: 64, pattern: pattern('^[a-f0-9
 export const MATERIAL_DESCRIPTION = string({
   min: 0,
   max: 256,
-  pattern: pattern('^[a-zA-Z0-9:/_\\s.-]*$'),
+  pattern: pattern('^[a-zA-Z0-9:/_\\s.-]+$'),
 });
 export const MESSAGE_TYPE = oneOf('RAW', 'DIGEST', 'EXTERNAL_MU', 'PRE_HASH');
 /** a Nitro enclave for which the result is encrypted */
@@ -237,7 +237,7 @@ export const CUSTOM_KEY_STORE = {
     max: 64,
     pattern: pattern('^(com|eu)\\.amazonaws\\.vpce\\.([a-z]+-){2,3}\\d+\\.vpce-svc-[0-9a-z]+$'),
   }),
-  XksProxyVpcEndpointServiceOwner: string({ min: 12, max: 12, pattern: pattern('^[0-9]+$') }),
+  XksProxyVpcEndpointServiceOwner: string({ min: 12, max: 12, pattern: pattern('[0-9]{12}') }),
   XksProxyAuthenticationCredential: structure({
     AccessKeyId: required(
       string({ min: 20, max: 30, pattern: pattern('^[A-Z2-7]+$'), secret: true }),

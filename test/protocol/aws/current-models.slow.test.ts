@@ -1,0 +1,97 @@
+// Compares our tables with a current botocore. `currentPython` pins its version.
+import { beforeAll, describe, expect, test } from 'vitest';
+import { isErrorCode } from '../../../src/core/errors.js';
+import { KMS_SCHEMAS } from '../../../src/protocol/aws/kms.js';
+import { CLOUDHSM_ACTIONS } from '../../../src/aws/cloudhsm/cloudhsm.js';
+import { structure, type Fields, type Shape } from '../../../src/protocol/aws/shapes.js';
+import { currentServiceModel, type ServiceModel } from '../../support/aws/botocore-model.js';
+import { INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
+
+type Side = 'request' | 'response';
+type Actions = Readonly<Record<string, Readonly<Record<Side, Fields>>>>;
+
+function compareNames(at: string, ours: readonly string[], theirs: readonly string[]): string[] {
+  return [
+    ...theirs.filter((name) => !ours.includes(name)).map((name) => `${at} lacks ${name}`),
+    ...ours.filter((name) => !theirs.includes(name)).map((name) => `${at} adds ${name}`),
+  ];
+}
+
+/** The constraints against which requests are validated. Responses are never validated. */
+function compareConstraints(at: string, ours: Shape, theirs: ServiceModel['shapes'][string]) {
+  const { min, max } = ours as { min?: number; max?: number };
+  const own = { min, max, pattern: ours.kind === 'string' ? ours.pattern?.text : undefined };
+  const members = ours.kind === 'structure' ? ours.members : {};
+  const required = Object.keys(members).filter((name) => members[name]?.required);
+  return [
+    ...(['min', 'max', 'pattern'] as const)
+      .filter((name) => (own[name] ?? 0) !== (theirs[name] ?? 0))
+      .map((name) => `${at} has ${name} ${own[name]}, not ${theirs[name]}`),
+    ...compareNames(`${at} (required)`, required, theirs.required ?? []),
+  ];
+}
+
+function listDifferences(actions: Actions, model: ServiceModel, side: Side): string[] {
+  const compare = (at: string, ours?: Shape, reference?: { shape: string }): string[] => {
+    const theirs = model.shapes[reference?.shape ?? ''];
+    if (!ours || !theirs) return [];
+    if (ours.kind !== theirs.type) return [`${at} is a ${ours.kind}, not a ${theirs.type}`];
+    const found = side === 'request' ? compareConstraints(at, ours, theirs) : [];
+    if (ours.kind === 'string' && (side === 'request' || ours.values)) {
+      found.push(...compareNames(at, ours.values ?? [], theirs.enum ?? []));
+    } else if (ours.kind === 'list') {
+      found.push(...compare(at, ours.of, theirs.member));
+    } else if (ours.kind === 'map') {
+      found.push(...compare(at, ours.key, theirs.key), ...compare(at, ours.of, theirs.value));
+    } else if (ours.kind === 'structure') {
+      found.push(...compareNames(at, Object.keys(ours.members), Object.keys(theirs.members ?? {})));
+      for (const [name, field] of Object.entries(ours.members)) {
+        found.push(...compare(`${at}.${name}`, field, theirs.members?.[name]));
+      }
+    }
+    return found;
+  };
+  return Object.entries(model.operations).flatMap(([name, { input, output }]) => {
+    const [fields, shape] = [actions[name]?.[side] ?? {}, side === 'request' ? input : output];
+    return shape
+      ? compare(name, structure(fields), shape)
+      : compareNames(name, Object.keys(fields), []);
+  });
+}
+
+/** Where we differ from the model on purpose. */
+const INTENDED: Readonly<Record<string, readonly string[]>> = {
+  // the model shares one limit, but each action's documentation gives a lower one
+  'kms request': [
+    'ListAliases.Limit has max 100, not 1000',
+    'ListGrants.Limit has max 100, not 1000',
+    'ListResourceTags.Limit has max 50, not 1000',
+    'ListRetirableGrants.Limit has max 100, not 1000',
+  ],
+};
+/** The model of this deprecated field lacks newer specs, such as ML_DSA_65, which AWS returns. */
+const NEWER_SPEC = /(?:KeyMetadata|GetPublicKey)\.CustomerMasterKeySpec adds /;
+
+describe.each<[string, Actions]>([
+  ['kms', KMS_SCHEMAS],
+  ['cloudhsmv2', CLOUDHSM_ACTIONS],
+])('%s agrees with a current botocore', (service, actions) => {
+  let model: ServiceModel;
+  beforeAll(() => void (model = currentServiceModel(service)), INSTALL_TIMEOUT_MS);
+
+  test('in its actions', () => {
+    expect(compareNames(service, Object.keys(actions), Object.keys(model.operations))).toEqual([]);
+  });
+
+  test.each<Side>(['request', 'response'])('in the fields and values of each %s', (side) => {
+    const intended = INTENDED[`${service} ${side}`] ?? [];
+    const found = listDifferences(actions, model, side).filter((one) => !NEWER_SPEC.test(one));
+    expect(found.toSorted()).toEqual(intended.toSorted());
+  });
+
+  test('in its errors', () => {
+    const errors = Object.keys(model.shapes).filter((name) => model.shapes[name]?.exception);
+    expect(errors.length).toBeGreaterThan(5);
+    expect(errors.filter((name) => !isErrorCode(name))).toEqual([]);
+  });
+});
