@@ -14,7 +14,10 @@ jobs:
     uses: ./.github/workflows/test.yml
 
   native:
+    # `scripts/release` decides which platforms a release must have
+    continue-on-error: true
     strategy:
+      fail-fast: false
       matrix:
         include:
           - { runner: ubuntu-24.04, libc: glibc }
@@ -62,7 +65,10 @@ jobs:
 
   archive:
     needs: pack
+    # `scripts/release` decides which platforms a release must have
+    continue-on-error: true
     strategy:
+      fail-fast: false
       matrix:
         include:
           - { runner: ubuntu-24.04, libc: glibc }
@@ -76,7 +82,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
+        with: { node-version: 22, check-latest: true }
       - if: runner.os == 'macOS'
         run: brew install softhsm
       - uses: actions/download-artifact@v4
@@ -84,6 +90,7 @@ jobs:
           name: release
           path: ${{ runner.temp }}/release
       - run: scripts/release archive "$RUNNER_TEMP/release" ${{ matrix.libc }}
+      - run: scripts/release features "$RUNNER_TEMP/release" ${{ matrix.libc }}
       - uses: actions/upload-artifact@v4
         with:
           name: release-archive-${{ strategy.job-index }}
@@ -117,6 +124,7 @@ jobs:
 
   try:
     needs: pack
+    continue-on-error: ${{ matrix.runner != 'ubuntu-24.04' || contains(matrix.image, 'alpine') }}
     strategy:
       fail-fast: false
       matrix:

@@ -64,6 +64,12 @@ test('it has every native file, and the licence of everything', () => {
   }
 });
 
+test('it says where to get the source of its GPL libraries', { tags: 'debian' }, () => {
+  const text = readFileSync(join(root, 'licenses/README.txt'), 'utf8');
+  const sources = text.match(/(?<=^lib(?:stdc\+\+|gcc_s): GPL-3.*\n +)https:.*\/gcc-\d+\/\d/gm);
+  expect(sources).toHaveLength(2);
+});
+
 describe('on a minimal system', { timeout: RUN_MS }, () => {
   test('it serves KMS, a token and the console from a persistent home', async () => {
     const script = `export KEYSPAN_HOME=$PWD/home

@@ -62,7 +62,9 @@ test(
 
     await release('native', 'in');
     cpSync(join(checkout, 'in', own), join(checkout, 'in', other), { recursive: true });
-    await expect(release('pack', 'in', 'out')).rejects.toThrow('linux-arm64-musl/pkcs11js.node is');
+    await expect(release('pack', 'in', 'out', 'no-such')).rejects.toThrow(
+      'no-such/pkcs11js.node is',
+    );
     await release('pack', 'in', 'out', own, other);
     const tarball = `keyspan-${readVersion()}.tgz`;
     const files = await outputIn(checkout, ['tar', '-tf', `out/${tarball}`]);
@@ -70,6 +72,7 @@ test(
 
     appendFileSync(join(checkout, 'in', other, 'pkcs11js.node'), 'x');
     await expect(release('pack', 'in', 'out', other)).rejects.toThrow(`${other}/pkcs11js.node is`);
+    expect(await release('pack', 'in', 'out', own)).toContain(`the tarball leaves out ${other}`);
 
     const tried = await release('try', 'out').catch((error: Error) => {
       skip(isExcusedOutage(error.message), 'the registry cannot be reached');
@@ -114,6 +117,7 @@ function publish(
 test('a release gets the image, the files, their checksums and its notes', async () => {
   const [docker, gh, notes, ...sums] = (await publish('v1.2.3', '1.2.3')).trim().split('\n');
   expect(docker).toContain('--tag ghcr.io/owner/keyspan:1.2.3 --tag ghcr.io/owner/keyspan:latest');
+  expect(docker).toContain('--platform linux/amd64,linux/arm64 ');
   expect(docker).toMatch(/--build-context release=\S+\/out /);
   expect(gh).toMatch(
     /^gh release create v1\.2\.3 \S+\.tgz (\S+\.tar\.gz ){8}\S+\.whl \S+SHA256SUMS /,
@@ -122,7 +126,13 @@ test('a release gets the image, the files, their checksums and its notes', async
   expect(sums.filter((line) => /^[0-9a-f]{64} {2}\S*keyspan-1/.test(line))).toHaveLength(10);
 });
 
-test('nothing is published if an archive is missing', async () => {
+test('platforms that have never been run do not block the others', async () => {
+  const output = await publish('v1.2.3', '1.2.3', { platforms: ['linux-x64-glibc'] });
+  expect(output).toContain('--platform linux/amd64 ');
+  expect(output).toContain('This release has no archive or kits for darwin-x64.');
+});
+
+test('nothing is published if the required archive is missing', async () => {
   const publishing = publish('v1.2.3', '1.2.3', { platforms: PLATFORMS.slice(1) });
   await expect(publishing).rejects.toThrow(/^\S+ has no archive for linux-x64-glibc\.\n$/);
 });

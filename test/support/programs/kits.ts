@@ -40,7 +40,8 @@ export async function provideKits(): Promise<Kits> {
     ({ archive } = release);
     folder = `${release.folder}-kits-${hashSources()}`;
     const pack = ['flock', `${folder}.lock`, 'bash', '-ec', PACK, folder, archive];
-    if (!existsSync(folder)) await outputIn(packageFile('.'), pack);
+    const env = { GITHUB_REPOSITORY: 'owner/keyspan' };
+    if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   }
   const wheel = readdirSync(folder).find((file) => file.endsWith('.whl')) ?? '';
   return {

@@ -52,7 +52,5 @@ test.each([
   'POST /v20180820/tags/arn:aws:s3:::missing',
 ])('%s looks for the bucket before it reads the body', async (line) => {
   const headers = line.includes('/tags/') ? { 'x-amz-account-id': ACCOUNT } : undefined;
-  expect((await scene.raw(line, { body: 'not XML', headers })).code).toBe(
-    'NoSuchBucket',
-  );
+  expect((await scene.raw(line, { body: 'not XML', headers })).code).toBe('NoSuchBucket');
 });

@@ -1,0 +1,44 @@
+// What the registries and licence scanners read.
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import { provideKits, type Kits } from '../support/programs/kits.js';
+import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const GPL = 'GPL-3.0-or-later WITH GCC-exception-3.1';
+let kits: Kits;
+beforeAll(async () => void (kits = await provideKits()), PACK_TIMEOUT_MS);
+
+test('the Maven artifacts have what Maven Central demands, and declare what they bundle', () => {
+  const cwd = temporaryDirectory();
+  execFileSync('tar', ['-xzf', kits.maven], { cwd });
+  const files = readdirSync(cwd, { recursive: true, encoding: 'utf8' });
+  for (const file of files.filter((name) => /\.(?:jar|pom)$/.test(name))) {
+    expect(files).toEqual(expect.arrayContaining([`${file}.md5`, `${file}.sha1`]));
+  }
+  const poms = files.filter((name) => name.endsWith('.pom'));
+  expect(poms).toHaveLength(3);
+  for (const path of poms) {
+    const pom = readFileSync(join(cwd, path), 'utf8');
+    for (const field of ['name', 'description', 'url', 'licenses', 'developers', 'scm']) {
+      expect(pom).toContain(`\n  <${field}>`);
+    }
+    expect(pom.includes(GPL), path).toBe(path.includes('keyspan-runtime'));
+    const jars = pom.includes('<packaging>pom<') ? [] : ['.jar', '-sources.jar', '-javadoc.jar'];
+    for (const ending of jars) expect(files).toContain(path.replace(/\.pom$/, ending));
+  }
+});
+
+test('the wheel declares what it bundles', () => {
+  const program = `from importlib.metadata import distribution
+wheel = distribution("keyspan")
+assert all(wheel.read_text("licenses/" + name) for name in wheel.metadata.get_all("License-File"))
+print(wheel.metadata["License-Expression"], wheel.metadata["Description"])`;
+  const env = { ...process.env, PYTHONPATH: kits.wheel };
+  const printed = execFileSync('python3', ['-c', program], { env, encoding: 'utf8' });
+  for (const part of [` AND ${GPL}`, 'Node.js', 'libsofthsm2', '@noble/post-quantum', 'pino']) {
+    expect(printed).toContain(part);
+  }
+});
