@@ -44,6 +44,7 @@ package_of() {
   case "$1:$2" in
     apt-get:softhsm2-util) printf softhsm2 ;;
     *:softhsm2-util) printf softhsm ;;
+    *:pkcsslotd) printf opencryptoki ;;
     *:pkcs11-tool) printf opensc ;;
     apt-get:p11-kit-client.so) printf p11-kit-modules ;;
     *:p11-kit-client.so) printf p11-kit-server ;;
@@ -139,7 +140,7 @@ missing_tools() {
       pkcs11.h) [[ -f /usr/include/p11-kit-1/p11-kit/pkcs11.h ]] || printf '%s ' "$tool" ;;
       pkcs11-provider) have_library 'ossl-modules/pkcs11.so' || printf '%s ' "$tool" ;;
       pkcs11-engine) have_library 'engines*/pkcs11.so' || printf '%s ' "$tool" ;;
-      sshd | nginx | ip | nft | haproxy | apache2)
+      sshd | nginx | ip | nft | haproxy | apache2 | pkcsslotd)
         have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool"
         ;;
       jdk) have_jdk || printf '%s ' "$tool" ;;
@@ -158,6 +159,7 @@ list_test_tools() {
   while read -r kind tool _; do
     [[ $kind == quick || ($kind == slow && $1 != quick) ]] || continue
     case $tool in
+      pkcsslotd) have apt-get || continue ;;
       musl-gcc) [[ $OSTYPE == linux-gnu* ]] || continue ;;
       bwrap | ip | nft | haproxy | apache2 | valgrind) [[ $OSTYPE == linux* ]] || continue ;;
     esac

@@ -1,5 +1,5 @@
 /*
- * The library that LD_AUDIT names: whatever loads the installed SoftHSM2 gets Keyspan's module.
+ * The library that LD_AUDIT names: whatever loads the watched library gets Keyspan's module.
  *
  * glibc loads it into every process, in a namespace of its own. A second libc there would slow
  * every start and use up the static TLS that sanitizers need, so this file calls no libc function
@@ -264,6 +264,11 @@ static const char *expand_origin(const char *name, const struct link_map *caller
   return path;
 }
 
+/* NSS loads its own softoken through NSPR, and needs functions that are not in PKCS #11. */
+static bool is_nss_itself(const char *path, const struct link_map *caller) {
+  return find(caller->l_name, "/libnspr4.so") && find((char *)path, "/libsoftokn3.so");
+}
+
 /* For a name without a slash, the loader calls this again with each path that it tries. */
 EXPORTED char *la_objsearch(const char *name, uintptr_t *cookie, unsigned flag) {
   (void)flag;
@@ -272,6 +277,7 @@ EXPORTED char *la_objsearch(const char *name, uintptr_t *cookie, unsigned flag) 
   if (find((char *)name, "/") == NULL) return find_dependency(name, caller);
   if (skip((char *)name, HIDDEN_LIBRARY) != NULL) return find_real_library();
   const char *path = expand_origin(name, caller);
+  if (is_nss_itself(path, caller)) return (char *)name;
   struct stat unused;
   /* a shell keeps its variables after the installation has stopped */
   bool is_redirected = (is_same_file(path, library) || is_unpacked_softhsm(path)) &&

@@ -12,7 +12,10 @@ import { each, integer, parseZone } from '../terminal/option-values.js';
 export const MACHINE_OPTIONS = 'store join advertise shared zone machine';
 
 const GROUPS: OptionGroups = [
-  ['Common options:', 'detach softhsm cloudhsm token seed port region hsms keep-logs home json'],
+  [
+    'Common options:',
+    'detach softhsm module cloudhsm token seed port region hsms keep-logs home json',
+  ],
   ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
   ['PKCS #11:', 'pkcs11-profile pkcs11-group pkcs11-port'],

@@ -48,7 +48,8 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const hsmsGiven = sources.hsms !== 'default';
   const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
   const startedWith = { ...listOrigins(settings, sources), isDetached: 'detached' in values };
-  const given = { hsmsGiven, pkcs11ProfileGiven };
+  const softhsm = settings.softhsm || settings.module !== undefined;
+  const given = { softhsm, hsmsGiven, pkcs11ProfileGiven };
   return { ...others, ...splitAccount(settings), ...given, home, accessKey, startedWith };
 }
 

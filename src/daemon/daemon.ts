@@ -71,7 +71,12 @@ export async function startDaemon(
       tests,
       requestCheck,
       leniencies,
-      faults: new CallFaults({ events, isFollower: store.isShared, isForTests: config.faults }),
+      faults: new CallFaults({
+        events,
+        isFollower: store.isShared,
+        isForTests: config.faults,
+        isWatching: config.softhsm,
+      }),
       state: () => state,
       ending,
       cleanup,

@@ -10,7 +10,11 @@ import { leaveToOwner } from './home/home-owner.js';
 import { callOperator } from './operator-client.js';
 import { formatSocketAddress, applicationSocket } from './native/client-module.js';
 import { applicationModule } from './native/own-module.js';
-import { answersForSoftHsm, redirectVariables } from './native/redirect-variables.js';
+import {
+  answersForSoftHsm,
+  findGivenLibrary,
+  redirectVariables,
+} from './native/redirect-variables.js';
 import { findOuterRole, readRoleVariables } from './role-variables.js';
 
 /** All variables of Keyspan's own that `readVariables` may return, in the same order. */
@@ -77,7 +81,7 @@ export async function readVariables(
   const role = findOuterRole();
   const variables = {
     ...clientVariables({ home, status, credentials, token, module: module?.path }),
-    ...(answersForSoftHsm(status) && (await redirectVariables(home))),
+    ...(answersForSoftHsm(status) && (await redirectVariables(home, findGivenLibrary(status)))),
     ...(role?.home === home.root && (await readRoleVariables(home, role.arn))),
     ...(cluster !== undefined && (await clusterVariables(home, cluster))),
   };

@@ -23,7 +23,7 @@ import {
 } from './daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from './home/temporary-folder.js';
 import { OUTER_HOME } from './joining.js';
-import { answersForSoftHsm } from './native/redirect-variables.js';
+import { answersForSoftHsm, findGivenLibrary } from './native/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
 import { createTokens } from './softhsm/create-tokens.js';
@@ -49,6 +49,8 @@ export class EphemeralInstallation implements AsyncDisposable {
   #lifeline: Socket | undefined;
   #stopping: Promise<void> | undefined;
   #wrapsUtil = false;
+  /** the library of `--module` */
+  library: string | undefined;
   #isRedirecting = false;
   #hasTokens = false;
   #clientPrefix: string | undefined;
@@ -111,6 +113,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createTemporaryFolder();
     await createTokens(tokens, this.home);
     this.#isRedirecting = answersForSoftHsm(status);
+    this.library = findGivenLibrary(status);
     this.#hasTokens = tokens.length > 0;
     this.#wrapsUtil = status.tokens !== undefined && !this.#isRedirecting;
     // let this process exit even while the installation is running

@@ -17,6 +17,9 @@ export const listUnmetFlags = (status: InstallationStatus, options: StartOptions
   FLAGS.filter(({ name, option, type, default: standard }) => {
     const value = options[option];
     const isGiven = value !== undefined && !(type.kind === 'switch' && value === standard);
+    // it watches another library instead
+    if (name === 'softhsm' && isGiven && status.settings?.['module'] !== options.module)
+      return true;
     return isGiven && name !== 'seed' && !isDeepStrictEqual(value, status.settings?.[name]);
   }).map(({ long }) => `--${long}`);
 

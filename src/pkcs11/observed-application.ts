@@ -21,6 +21,8 @@ export interface SessionState {
 
 /** The state of an application that SoftHSM2 answers. Ask it while a call is being observed. */
 export interface SoftHsmView {
+  /** whether another library answers in SoftHSM2's place, because of `--module` */
+  readonly isOtherLibrary?: boolean;
   /** on all tokens; absent where Keyspan limits it */
   readonly sessionCount?: number;
   findSession(handle: number): SessionState | undefined;

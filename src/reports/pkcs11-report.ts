@@ -17,31 +17,39 @@ import { finishCheck, type PreparedCheck } from './check/check.js';
 interface Installation {
   readonly home: Home;
   readonly isRedirecting: boolean;
+  /** the library of `--module` */
+  readonly library?: string | undefined;
 }
 
 const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
     --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
-    If that is SoftHSM2, add --softhsm.
+    If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
 const NOT_ANSWERING =
-  'Warning: Keyspan no longer answers. If it has stopped, later programs used SoftHSM2 itself.';
+  'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
 
 /** Lists why a command that succeeded may have made no call. */
-export const listCausesOfSilence = ({ isRedirecting }: Installation): string =>
-  `${CACHED}\n${isRedirecting ? listWaysPastKeyspan() : NOT_LOADED}`;
+export const listCausesOfSilence = ({ isRedirecting, library }: Installation): string =>
+  `${CACHED}\n${isRedirecting ? listWaysPastKeyspan(library) : NOT_LOADED}`;
 
-function listWaysPastKeyspan(): string {
+const LOST_AUDITOR = '  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.';
+const OTHER_USER =
+  "  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.";
+
+function listWaysPastKeyspan(library?: string): string {
+  if (library !== undefined) {
+    return [line`  - it loads a file other than ${library}.`, LOST_AUDITOR, OTHER_USER].join('\n');
+  }
   const isCopy = findCacheInUse() !== undefined;
   const first = isCopy ? 'install SoftHSM2 and a C compiler, and ' : '';
   const missing = `  - it first looks for SoftHSM2's file, and SoftHSM2 is not installed here.
     Give it the path of Keyspan's copy, $KEYSPAN_SOFTHSM_LIBRARY.\n`;
-  return `${isCopy ? missing : ''}\
-  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.
+  return `${isCopy ? missing : ''}${LOST_AUDITOR}
     For these, ${first}run: keyspan softhsm install
-  - it has its own build or copy of SoftHSM2. Name that file in KEYSPAN_HSM_MODULE.
-  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.`;
+  - it loads another library, or its own build or copy of SoftHSM2. Name that file with --module.
+${OTHER_USER}`;
 }
 
 /** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
@@ -65,21 +73,23 @@ export async function reportOnCalls(
   options: PreparedCheck,
   { ended, left }: { readonly ended: ExitStatus; readonly left: readonly string[] },
 ): Promise<ExitStatus> {
-  const { home, isRedirecting } = installation;
+  const { home, isRedirecting, library } = installation;
   const expectsCalls = isRedirecting || options.check !== undefined;
   if (ended.code === 0 && !expectsCalls) return ended;
   // the command may have stopped the daemon
   const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
   if (seen && ended.code !== 0) printRefusals(seen.calls);
   const hasFailed = isRedirecting && ended.code !== 0;
-  const problems = hasFailed ? findDirectoryProblems(seen) : [];
+  const problems = hasFailed ? findDirectoryProblems(seen, library) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
   const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
   const usesOnlyAws = !options.expectsCalls && Boolean(seen?.requests);
   const missesCalls = expectsCalls && seen?.total === 0 && !usesOnlyAws;
   if (missesCalls && problems.length === 0 && !isInterrupted) {
     note(
-      hasFailed ? explainEarlyFailure() : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
+      hasFailed && !library
+        ? explainEarlyFailure()
+        : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
     );
   }
   if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);
@@ -89,8 +99,11 @@ export async function reportOnCalls(
 }
 
 /** A script may name its own configuration, so the default one is never blamed here. */
-function findDirectoryProblems(seen: OperatorResults['Pkcs11Refusals'] | undefined): string[] {
-  const isSuspected = readVariable('SOFTHSM2_CONF') !== undefined;
+function findDirectoryProblems(
+  seen: OperatorResults['Pkcs11Refusals'] | undefined,
+  library: string | undefined,
+): string[] {
+  const isSuspected = !library && readVariable('SOFTHSM2_CONF') !== undefined;
   const own = isSuspected ? explainDirectory(examineTokenDirectory()) : undefined;
   const problems = new Set([...(seen?.directories ?? []), ...(own === undefined ? [] : [own])]);
   return [...problems].filter((one) => !seen?.calls.some(({ reason }) => reason === one));

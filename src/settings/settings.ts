@@ -371,6 +371,12 @@ export const SETTINGS = {
     flag: '--softhsm',
     help: 'for programs that load SoftHSM2: watch their calls',
   },
+  /** Keyspan then [watches that library](docs/libraries.md) instead of SoftHSM2. */
+  module: {
+    type: types.path,
+    flag: '--module <path>',
+    help: 'for programs that load this PKCS #11 library: watch their calls',
+  },
   /** Installs [it](docs/cloudhsm-client.md). */
   cloudhsm: {
     type: types.boolean,

@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { LIMITS } from '../core/limits.js';
 import { readInputBytes } from '../core/text/input-file.js';
 import { decodeText } from '../core/text/input-text.js';
@@ -40,7 +41,9 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
   try {
     // the seed is applied later, so the daemon cannot select the profile for its tokens
     const profile = (await hasTokens(seed)) && { pkcs11Profile: 'softhsm' };
-    await installation.start({ faults: true, ...profile, ...start });
+    // the daemon runs in another folder
+    const library = start.module !== undefined && { module: resolve(start.module) };
+    await installation.start({ faults: true, ...profile, ...start, ...library });
     const added = await installTemporaryClient(installation, process.env);
     const stop = (): Promise<void> =>
       printClosingLine(installation.home).then(() => installation.stop());

@@ -5,11 +5,15 @@ import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
-test('a script moves from SoftHSM2 to Keyspan as the page describes', async () => {
-  using installed = new InstalledPackage();
-  const project = installed.project();
-  await expectWalkthrough(['docs/softhsm.md'], (printed) => {
-    const script = printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
-    return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
-  });
-}, 180_000);
+test.each(['docs/softhsm.md', 'docs/libraries.md'])(
+  'the examples of %s work',
+  async (page) => {
+    using installed = new InstalledPackage();
+    const project = installed.project();
+    await expectWalkthrough([page], (printed) => {
+      const script = printed.replace(DEBIAN_LIBRARY, findModuleLibrary());
+      return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
+    });
+  },
+  180_000,
+);

@@ -1,13 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../core/fallback.js';
-import { provideArtifact } from '../../installation/native/lookup.js';
+import { examineLibrary, type WatchedLibrary } from '../../core/system/watched-library.js';
+import { provideWatchingModule } from '../../installation/native/redirect-libraries.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
-import { findModuleLibrary } from '../../core/system/module-profile.js';
-import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.js';
+import { softHsmSocket } from '../../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { fine, wrong, type Finding } from './finding.js';
-import { answersForSoftHsm, hasOwnAuditor } from '../../installation/native/redirect-variables.js';
+import {
+  answersForSoftHsm,
+  findGivenLibrary,
+  hasOwnAuditor,
+} from '../../installation/native/redirect-variables.js';
 
 /** Checks whether the programs that load SoftHSM2 reach Keyspan, if they are meant to. */
 export async function diagnoseRedirect(
@@ -16,11 +20,11 @@ export async function diagnoseRedirect(
   env: Environment,
 ): Promise<Finding[]> {
   // a missing library has a finding of its own
-  const files = tryOr(() => locateSoftHsm(findModuleLibrary()), undefined);
+  const files = tryOr(() => examineLibrary(status && findGivenLibrary(status)), undefined);
   const isWanted = status !== undefined && answersForSoftHsm(status);
   if (files?.isInstalled) {
     const what = `Keyspan is installed as ${files.path}`;
-    if (await isOutdated(files.module)) {
+    if (await isOutdated(files)) {
       return [wrong(`${what}, but from another version`, 'Run: keyspan softhsm install')];
     }
     return [fine(what, isWanted ? undefined : 'It is SoftHSM2 until you run up --softhsm.')];
@@ -33,8 +37,8 @@ export async function diagnoseRedirect(
   return [wrong(`programs that load ${files.path} do not reach this installation`, advice)];
 }
 
-async function isOutdated(installed: string): Promise<boolean> {
-  const current = await provideArtifact('softHsmModule').catch(() => undefined);
+async function isOutdated(library: WatchedLibrary): Promise<boolean> {
+  const current = await provideWatchingModule(library).catch(() => undefined);
   if (current === undefined) return false;
-  return !tryOr(() => readFileSync(installed).equals(readFileSync(current)), false);
+  return !tryOr(() => readFileSync(library.module).equals(readFileSync(current)), false);
 }

@@ -22,9 +22,9 @@ export async function openVenue(
     const launch = await prepareLaunch(installation, invocation, () =>
       installation.start(settings),
     );
-    const { home: own, isRedirecting } = installation;
+    const { home: own, isRedirecting, library } = installation;
     const [wake, stop] = [() => installation.wake(), () => installation.stop()];
-    return { home: own, launch, isRedirecting, wake, [Symbol.asyncDispose]: stop };
+    return { home: own, launch, isRedirecting, library, wake, [Symbol.asyncDispose]: stop };
   } catch (error) {
     await installation.stop();
     throw error;

@@ -99,8 +99,11 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
   }
   const isForSoftHsm = start.softhsm ?? !watchesSoftHsm;
   const expectsCalls =
-    checking.expectsCalls || isForSoftHsm || Boolean(start.cloudhsm || start.token?.length);
-  if (watchesSoftHsm && start.cluster !== false) start.softhsm ??= await canRedirect();
+    checking.expectsCalls ||
+    isForSoftHsm ||
+    Boolean(start.module || start.cloudhsm || start.token?.length);
+  if (watchesSoftHsm && !start.module && start.cluster !== false)
+    start.softhsm ??= await canRedirect();
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
   // reading a pipe can block, so signals must still end this process
   using seed = openSeed(start);

@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { provideArtifact } from '../../installation/native/lookup.js';
+import { examineLibrary } from '../../core/system/watched-library.js';
 import { readVariable } from '../../core/system/environment.js';
 import { installCommand } from '../../core/system/package-manager.js';
 import {
@@ -23,7 +23,10 @@ import {
 } from '../../core/system/module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
 import { line } from '../../core/text/printable-text.js';
-import { compileSwitchLibrary } from '../../installation/native/redirect-libraries.js';
+import {
+  compileSwitchLibrary,
+  provideWatchingModule,
+} from '../../installation/native/redirect-libraries.js';
 import { replaceFile } from '../../cloudhsm-client/installed-files.js';
 import { trySetupCommand } from '../../installation/softhsm/setup-command.js';
 import { note, printResult } from '../../terminal/output.js';
@@ -40,7 +43,7 @@ export async function install(options: InstallOptions): Promise<number> {
   const files = findFiles(options);
   if (options.prefix === undefined) checkInstalled(files);
   checkReplaceable(files);
-  const module = readFileSync(await provideArtifact('softHsmModule'));
+  const module = readFileSync(await provideWatchingModule(examineLibrary(files.path)));
   chmodSync(await compileSwitchLibrary(files), 0o644);
   replaceFile(files.module, module, 0o644);
   if (!files.isInstalled) {

@@ -85,6 +85,7 @@ export interface ApplicationFaults {
   /** called when `needsEveryCall` may have become true */
   readonly onArmed: (() => void)[];
   /** present during a drill */
+  readonly drill: object | undefined;
   readonly keys: KeyConditions | undefined;
   /**
    * Runs a call, with the fault that is due.

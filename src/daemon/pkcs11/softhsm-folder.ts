@@ -10,13 +10,12 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { ownUserId, type Home } from '../../core/system/home.js';
-import { findModuleLibrary } from '../../core/system/module-profile.js';
 import {
   entryPrefix,
-  locateSoftHsm,
   REGISTRY,
   softHsmLink,
   WATCH_FOLDER_SUFFIX,
+  type SoftHsmFiles,
 } from '../../core/system/softhsm-library.js';
 import type { DaemonContext } from '../context.js';
 
@@ -43,16 +42,20 @@ export function createWatchFolder(home: Home): string {
 }
 
 /** Shows the socket to the programs that have lost their variables. */
-export function register({ cleanup, log }: DaemonContext, socket: string): void {
+export function register(
+  { cleanup, log }: DaemonContext,
+  socket: string,
+  library: SoftHsmFiles,
+): void {
   try {
-    const entry = addEntry(socket);
+    const entry = addEntry(socket, library);
     cleanup.defer(() => rmSync(entry, { force: true }));
   } catch (error) {
     log.warn({ err: error }, 'only programs with the variables of keyspan env reach this daemon');
   }
 }
 
-function addEntry(socket: string): string {
+function addEntry(socket: string, library: SoftHsmFiles): string {
   const folder = `${REGISTRY}${ownUserId()}`;
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const { uid, mode } = lstatSync(folder);
@@ -63,7 +66,7 @@ function addEntry(socket: string): string {
   for (const dangling of entries.filter((path) => !existsSync(path))) {
     rmSync(dangling, { force: true });
   }
-  const prefix = entryPrefix(locateSoftHsm(findModuleLibrary()));
+  const prefix = entryPrefix(library);
   const entry = join(folder, `${prefix}${Date.now()}-${process.pid}`);
   symlinkSync(socket, entry);
   return entry;

@@ -3,6 +3,7 @@ import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import type { FaultInjector } from '../../cluster/fault-injector.js';
 import type { Member } from '../../cluster/records/member.js';
 import { removeWatchFolder } from '../../core/system/softhsm-library.js';
+import { examineLibrary } from '../../core/system/watched-library.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { Watcher } from '../../pkcs11/watch/watcher.js';
 import { WATCH_SECRET_CHARS } from '../../protocol/p11/watch.js';
@@ -16,7 +17,7 @@ export interface WatchedClusters {
   };
 }
 
-/** With `--softhsm`, opens the endpoint of the programs that load SoftHSM2. */
+/** With `--softhsm` or `--module`, opens the endpoint of the programs that load that library. */
 export async function watchSoftHsm(
   context: DaemonContext,
   { clusters, changes }: WatchedClusters,
@@ -26,6 +27,7 @@ export async function watchSoftHsm(
   // a killed daemon may have left it
   removeWatchFolder(config.home);
   if (!config.softhsm) return undefined;
+  const library = examineLibrary(config.module);
   const { Watcher: Loaded } = await import('../../pkcs11/watch/watcher.js');
   const socket = createWatchFolder(config.home);
   cleanup.defer(() => removeWatchFolder(config.home));
@@ -44,7 +46,7 @@ export async function watchSoftHsm(
   const secret = Buffer.from(context.deriveSecret('softhsm watch 1'))
     .toString('hex')
     .slice(0, WATCH_SECRET_CHARS);
-  const options = { socket, secret, tracer, events, faults, members, hasHsmFaults, log };
+  const options = { socket, secret, library, tracer, events, faults, members, hasHsmFaults, log };
   const watcher = new Loaded(options);
   cleanup.defer(() => watcher[Symbol.dispose]());
   tracer.source = watcher;
@@ -54,6 +56,6 @@ export async function watchSoftHsm(
     if (state !== 'ACTIVE') watcher.noteLostHsm();
   });
   await watcher.listen();
-  register(context, socket);
+  register(context, socket, library);
   return watcher;
 }

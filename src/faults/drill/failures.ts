@@ -34,7 +34,8 @@ function listSites({ calls }: RunObservation, kinds: readonly Kind[]): Site[] {
 /** The calls that create another object each time. */
 export const PKCS11_CREATIONS =
   /^C_(?:(?:Generate|Unwrap|Derive|(?:En|De)capsulate)Key|GenerateKeyPair|(?:Create|Copy)Object)$/;
-const PKCS11_OPERATIONS = /^C_(?:Sign|Decrypt|Encrypt|Verify|VerifySignature)(?:Final)?$/;
+const PKCS11_OPERATIONS =
+  /^C_(?:Sign|Decrypt|Encrypt|Verify|VerifySignature)(?:Final|Message|MessageNext)?$/;
 const PKCS11_KEY_USES = /^C_(?:(?:Wrap|Unwrap|Extract|(?:En|De)capsulate)Key|Derive\w+)$/;
 const PKCS11_CHANGES = [PKCS11_CREATIONS, /^C_(?:DestroyObject|SetAttributeValue)$/];
 const PKCS11_WORK: readonly Kind[] = [

@@ -11,6 +11,8 @@ export interface Venue extends AsyncDisposable {
   readonly home: Home;
   readonly launch: Launch;
   readonly isRedirecting: boolean;
+  /** the library of `--module` */
+  readonly library?: string | undefined;
   /** Continues a daemon that the command has left paused. */
   readonly wake: () => void;
 }

@@ -21,6 +21,8 @@ interface CallFaultsOptions {
   /** whether the daemon is one of several, and so passes all services but KMS on unread */
   readonly isFollower: boolean;
   readonly isForTests: boolean;
+  /** whether the daemon has `--softhsm` or `--module` */
+  readonly isWatching?: boolean;
 }
 
 /** The faults of `--call` and `--action`, and those of a drill. */

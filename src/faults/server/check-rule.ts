@@ -24,8 +24,9 @@ const LOCAL_CALLS: ReadonlySet<string> = new Set([
   'C_WaitForSlotEvent',
   'C_GetFunctionStatus',
   'C_CancelFunction',
-  ...Object.keys(P11_CALLS).filter((name) => name.includes('Message')),
 ]);
+/** Keyspan's own module has none of these, but a watched library may. */
+const MESSAGE_CALLS = Object.keys(P11_CALLS).filter((name) => name.includes('Message'));
 const ERRORS_WITHOUT_EFFECT: ReadonlySet<string | undefined> = new Set([
   'CKR_BUFFER_TOO_SMALL',
   'CKR_OPERATION_ACTIVE',
@@ -79,17 +80,17 @@ const SERVICES: Readonly<Record<string, () => Promise<Vocabulary>>> = {
  */
 export async function checkRule(
   { operation, action, when }: ApplicationRule,
-  { isFollower }: { readonly isFollower: boolean },
+  { isFollower, isWatching }: { readonly isFollower: boolean; readonly isWatching?: boolean },
 ): Promise<void> {
   const error = action.do === 'error' ? action.code : undefined;
   if (isPkcs11Call(operation)) {
-    if (LOCAL_CALLS.has(operation)) {
+    if (LOCAL_CALLS.has(operation) || (MESSAGE_CALLS.includes(operation) && !isWatching)) {
       refuse(`The library answers ${operation} itself, so it cannot get a fault.`);
     }
     if (when === 'after' && ERRORS_WITHOUT_EFFECT.has(error)) {
       refuse(`${error} means that the call had no effect, so it can come only before the call.`);
     }
-    requireKnown(operation, PKCS11.operations, 'a PKCS #11 function');
+    requireKnown(operation, [...PKCS11.operations, ...MESSAGE_CALLS], 'a PKCS #11 function');
     return requireKnown(error, PKCS11.errors, 'a PKCS #11 error');
   }
   const [, service = '', name = ''] = /^(\w+):(.+)$/s.exec(operation) ?? [];

@@ -39,6 +39,15 @@ export const JAVA_TABLES_FOLDER = 'dist/java';
 
 const MODULE = { title: 'the PKCS #11 module', sources: [MODULE_FOLDER], build: compileC };
 
+const WATCHING_MODULE = {
+  ...MODULE,
+  sources: [WATCH_FOLDER],
+  // a later search for SoftHSM2 by name must find this, and not the library that it has loaded
+  flags: ['-ldl', '-Wl,-soname,libsofthsm2.so'],
+  platforms: /^linux-/,
+  hasStablePath: true,
+} as const;
+
 const TABLE = {
   /** through which the HSMs call SoftHSM2; it uses only Node-API, so it fits every Node.js */
   binding: {
@@ -61,14 +70,12 @@ const TABLE = {
     platforms: /-glibc$/,
   },
   /** loaded in SoftHSM2's place; it passes each call on to the real library */
-  softHsmModule: {
-    ...MODULE,
-    file: 'libkeyspan_softhsm.so',
-    sources: [WATCH_FOLDER],
-    // a later search for SoftHSM2 by name must find this, and not the library that it has loaded
-    flags: ['-ldl', '-Wl,-soname,libsofthsm2.so'],
-    platforms: /^linux-/,
-    hasStablePath: true,
+  softHsmModule: { ...WATCHING_MODULE, file: 'libkeyspan_softhsm.so' },
+  /** the same for a library with PKCS #11 3.x; it also exports the newer functions */
+  softHsmModule3: {
+    ...WATCHING_MODULE,
+    file: 'libkeyspan_softhsm3.so',
+    flags: [...WATCHING_MODULE.flags, '-DHAS_INTERFACES'],
   },
   /** the build of the module that AWS's client layout gets copies of */
   client: { ...MODULE, file: 'libcloudhsm_pkcs11.so', flags: ['-DAS_CLOUDHSM', '-ldl'] },

@@ -6,10 +6,11 @@ import { provideArtifact } from './lookup.js';
 import { packageFile } from '../../core/package-file.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
-import { findCacheInUse, findModuleLibrary } from '../../core/system/module-profile.js';
-import { locateSoftHsm, softHsmSocket } from '../../core/system/softhsm-library.js';
+import { findCacheInUse } from '../../core/system/module-profile.js';
+import { softHsmSocket } from '../../core/system/softhsm-library.js';
+import { examineLibrary } from '../../core/system/watched-library.js';
 import { line } from '../../core/text/printable-text.js';
-import { AUDIT_LIBRARY_NAME } from './redirect-libraries.js';
+import { AUDIT_LIBRARY_NAME, provideWatchingModule } from './redirect-libraries.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { WATCH_SECRET_FILE } from '../../protocol/p11/watch.js';
 
@@ -38,15 +39,30 @@ type ListName = keyof typeof LISTS;
 export const answersForSoftHsm = ({ settings }: InstallationStatus): boolean =>
   settings?.['softhsm'] === true;
 
+/** The library of `--module`. */
+export const findGivenLibrary = ({ settings }: InstallationStatus): string | undefined =>
+  settings?.['module'] as string | undefined;
+
 /**
  * The variables with which a program that loads SoftHSM2 reaches this installation.
+ * @param library is watched instead of SoftHSM2
  * @throws KeyspanError KeyspanConfig if programs cannot be redirected on this machine
  */
-export async function redirectVariables(home: Home): Promise<Record<string, string>> {
-  const files = locateSoftHsm(findModuleLibrary());
-  const cache = findCacheInUse();
+export async function redirectVariables(
+  home: Home,
+  library?: string,
+): Promise<Record<string, string>> {
+  if (process.platform !== 'linux') {
+    const advice = 'Use --pkcs11-profile softhsm, and load $KEYSPAN_PKCS11_MODULE.';
+    throw new KeyspanError(
+      'KeyspanConfig',
+      `${library ? '--module' : '--softhsm'} needs Linux. ${advice}`,
+    );
+  }
+  const files = examineLibrary(library);
+  const cache = library === undefined && findCacheInUse();
   const [module, audit] = await Promise.all([
-    provideArtifact('softHsmModule'),
+    provideWatchingModule(files),
     findUsableAuditLibrary().catch((error: unknown) => {
       if (!files.isInstalled) throw error;
     }),
@@ -102,10 +118,6 @@ const readList = (name: ListName, env: Environment): string[] =>
   (readVariable(name, env) ?? '').split(LISTS[name].separator).filter((entry) => entry !== '');
 
 async function findUsableAuditLibrary(): Promise<string> {
-  if (process.platform !== 'linux') {
-    const advice = 'Use --pkcs11-profile softhsm, and load $KEYSPAN_PKCS11_MODULE.';
-    throw new KeyspanError('KeyspanConfig', `--softhsm needs Linux. ${advice}`);
-  }
   if (tryOr(() => readFileSync('/proc/self/maps', 'utf8'), '').includes('/ld-musl-')) {
     throw new KeyspanError('KeyspanConfig', `musl has no LD_AUDIT. ${INSTALL}`);
   }

@@ -7,7 +7,7 @@ const listAwsVariables = (...environments: NodeJS.ProcessEnv[]): string[] =>
   [...new Set(environments.flatMap(Object.keys))].filter((name) => name.startsWith('AWS_'));
 
 export const TOKEN_IS_ELSEWHERE =
-  'Warning: programs that load SoftHSM2 see only their own token directory. ' +
+  'Warning: programs that load the watched library see only its own tokens. ' +
   'The tokens of --token are in the module $KEYSPAN_PKCS11_MODULE.';
 
 /** Returns the command's environment with the AWS variables of the job itself. */

@@ -13,7 +13,7 @@ import { findClient } from '../server/cloudhsm/refusal.js';
 import { Template } from '../server/template.js';
 import type { FinishedCall } from '../trace/tracer.js';
 import { attempt } from './attempt.js';
-import { findAnsweringProfile, findSession } from './caller.js';
+import { findAnsweringProfile, findSession, readNewFlags } from './caller.js';
 import { KnownObjects, type KnownObject, type ObjectHistory } from './known-objects.js';
 import { checkMechanism } from './mechanism-rules.js';
 import { checkReading, checkSearch } from './object-rules.js';
@@ -120,6 +120,9 @@ export class ApplicationCheck {
         return [this.#checkCreation(call, undefined, finished)];
       case 'C_FindObjectsInit':
         return this.#checkSearch(finished);
+      case 'C_FindObjects':
+        this.#objects.noteFound(finished, (one) => this.#sessions.isOpen(one));
+        return [];
       case 'C_DestroyObject':
         return [this.#objects.destroy(finished)];
       case 'C_Logout':
@@ -188,7 +191,16 @@ export class ApplicationCheck {
     const { args } = finished.request;
     const hasSameDefaults = this.#profile === 'cloudhsm';
     const { rules } = this;
-    const { breaches, objects } = checkCreation({ call, args, info, rules, hasSameDefaults });
+    const real = readNewFlags(finished.application, finished.result.values?.at(-1));
+    const isExtractable = real.get(CKA.EXTRACTABLE) === true;
+    const { breaches, objects } = checkCreation({
+      call,
+      args,
+      info,
+      rules,
+      hasSameDefaults,
+      isExtractable,
+    });
     this.#objects.add(finished, objects);
     const isReadOnly = this.#sessions.isReadOnly(args[0] as number);
     return isReadOnly ? [{ rule: 'read-only-session' }, ...breaches] : breaches;

@@ -53,3 +53,15 @@ export function readObject(
     return typeof value === 'string' ? [] : { type, value };
   });
 }
+
+/** The real flags of an object that a call has created. Only watched programs report them. */
+export function readNewFlags(
+  application: ObservedApplication,
+  object: unknown,
+): Map<number, boolean> {
+  const read = application.life && application.softHsm?.readObject(0, object as number);
+  const attributes = read instanceof Promise ? [] : (read ?? []);
+  return new Map(
+    attributes.flatMap(({ type, value }) => (typeof value === 'boolean' ? [[type, value]] : [])),
+  );
+}

@@ -9,7 +9,13 @@ import { listNewObjects } from '../server/cloudhsm/creation.js';
 import { readObjectClass, Template } from '../server/template.js';
 import type { FinishedCall } from '../trace/tracer.js';
 import { attempt } from './attempt.js';
-import { findAnsweringProfile, findSession, readObject, type Attributes } from './caller.js';
+import {
+  findAnsweringProfile,
+  findSession,
+  readNewFlags,
+  readObject,
+  type Attributes,
+} from './caller.js';
 import { checkKeyType, checkObject, findKind, type ObjectKind } from './object-rules.js';
 import { describeKey, type SearchableKey } from './search-rules.js';
 import type { CheckedCreation } from './template-rules.js';
@@ -86,7 +92,8 @@ export class KnownObjects {
       const isUnwrapped = call === 'C_UnwrapKey' && of === 'private-key';
       if (isUnwrapped) this.#history.unwrappedKeys += 1;
       const mayDiffer = flags !== undefined && profile !== 'cloudhsm';
-      const searchable = mayDiffer ? describeKey(object, flags, profile) : undefined;
+      const real = readNewFlags(application, handles[i]);
+      const searchable = mayDiffer ? describeKey(object, flags, { profile, real }) : undefined;
       const key = template.value(CKA.TOKEN) === true ? { token, class: of, template } : undefined;
       if (key) this.#history.tokenKeys.add(key, flags, searchable);
       const origin = { token, session, at: application.life?.records ?? 0, searchable };
@@ -127,6 +134,20 @@ export class KnownObjects {
     };
     const reading = readObject(application, { session: request.args[0] as number, object });
     return reading instanceof Promise ? reading.then(learn) : learn(reading);
+  }
+
+  /**
+   * Takes note of a C_FindObjects. Unlike SoftHSM2, other libraries reuse handles, so only a session
+   * object that still exists is sure to have kept its own.
+   */
+  noteFound(finished: FinishedCall, isOpen: (session: number) => boolean): void {
+    const [handles] = finished.result.values ?? [];
+    if (!finished.application.softHsm?.isOtherLibrary || !Array.isArray(handles)) return;
+    for (const handle of handles.map(String)) {
+      const { name, origin } = this.#objects.get(handle) ?? {};
+      const isSame = name === undefined && origin && !origin.isGone && isOpen(origin.session);
+      if (!isSame) this.#objects.delete(handle);
+    }
   }
 
   /** Takes note of a C_DestroyObject. */

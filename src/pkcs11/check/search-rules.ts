@@ -77,11 +77,18 @@ function listOwnFlags(object: NewObject, profile: Profile): Map<number, boolean>
   return flags.set(CKA.NEVER_EXTRACTABLE, isLocal && flags.get(CKA.EXTRACTABLE) === false);
 }
 
-/** @param flags those that CloudHSM would give the key, if it were generated */
-export function describeKey(object: NewObject, flags: number, profile: Profile): SearchableKey {
+/**
+ * @param flags those that CloudHSM would give the key, if it were generated
+ * @param token `real` has the key's flags if they were read. Otherwise they follow from `profile`
+ */
+export function describeKey(
+  object: NewObject,
+  flags: number,
+  token: { readonly profile: Profile; readonly real: SearchableKey['here'] },
+): SearchableKey {
   const { class: of, kind, template } = object;
-  const here = listOwnFlags(object, profile);
-  const isLocal = here.get(CKA.LOCAL) === true;
+  const here = token.real.size > 0 ? token.real : listOwnFlags(object, token.profile);
+  const isLocal = object.call.startsWith('C_Generate');
   let actual = withFlag(flags, 'token', here.get(CKA.TOKEN) === true);
   for (const name of isLocal ? [] : (['local', 'always-sensitive', 'never-extractable'] as const)) {
     actual = withFlag(actual, name, false);

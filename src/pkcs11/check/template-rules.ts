@@ -36,6 +36,8 @@ export interface Creation {
   readonly rules: RuleSet;
   /** whether the token that answered has CloudHSM's defaults */
   readonly hasSameDefaults: boolean;
+  /** whether that token is known to have made the new secret or private key extractable */
+  readonly isExtractable: boolean;
 }
 
 export interface CheckedCreation {
@@ -104,7 +106,7 @@ function checkContent(
 function checkAttributes(
   attributes: readonly P11Attribute[],
   object: NewObject,
-  { hasSameDefaults }: Creation,
+  { hasSameDefaults, isExtractable }: Creation,
 ): { readonly breaches: readonly Breach[]; readonly flags: number | undefined } {
   const breaches: Breach[] = [];
   const kind = object.class.replace('-', ' ');
@@ -120,7 +122,7 @@ function checkAttributes(
   const flags = computeFlags([...accepted, ...listDefaults(object)], object.class);
   if (typeof flags !== 'number' || !isKeyClass(object.class)) return { breaches, flags: undefined };
   if (!hasSameDefaults && object.class !== 'public-key') {
-    breaches.push(...checkDefaults(attributes, flags, kind));
+    breaches.push(...checkDefaults(attributes, flags, { kind, isExtractable }));
   }
   return { breaches, flags };
 }
@@ -139,10 +141,14 @@ function computeFlags(attributes: readonly P11Attribute[], of: ObjectClass): num
 
 const USES = ['sign', 'decrypt', 'unwrap', 'derive', 'encrypt', 'verify', 'wrap'] as const;
 
-function checkDefaults(attributes: readonly P11Attribute[], flags: number, kind: string): Breach[] {
+function checkDefaults(
+  attributes: readonly P11Attribute[],
+  flags: number,
+  { kind, isExtractable }: { readonly kind: string; readonly isExtractable: boolean },
+): Breach[] {
   const lacks = (wanted: number): boolean => attributes.every(({ type }) => type !== wanted);
   const breaches: Breach[] = [];
-  if (lacks(CKA.EXTRACTABLE) && hasFlag(flags, 'extractable')) {
+  if (lacks(CKA.EXTRACTABLE) && hasFlag(flags, 'extractable') && !isExtractable) {
     breaches.push({
       rule: 'default-extractable',
       subject: `CKA_EXTRACTABLE left out on a ${kind}`,

@@ -21,14 +21,42 @@ export const WATCH_CONSTANTS: Readonly<Record<string, string | number>> = {
   ),
 };
 
-function formatCall(name: P11CallName): string {
-  const { id, requestFields } = callNamed(name);
+/** Parameters of a C function, by position. */
+interface Handles {
+  readonly used: readonly number[];
+  readonly created?: readonly number[];
+}
+
+/** The functions of 3.x that have object handles. `RELAYED_CALLS` describes those of 2.40. */
+const NEWER_CALLS: { readonly [N in P11CallName]?: Handles } = {
+  C_MessageEncryptInit: { used: [2] },
+  C_MessageDecryptInit: { used: [2] },
+  C_MessageSignInit: { used: [2] },
+  C_MessageVerifyInit: { used: [2] },
+  C_VerifySignatureInit: { used: [2] },
+  C_EncapsulateKey: { used: [2], created: [7] },
+  C_DecapsulateKey: { used: [2], created: [7] },
+  C_WrapKeyAuthenticated: { used: [2, 3] },
+  C_UnwrapKeyAuthenticated: { used: [2], created: [9] },
+};
+
+function findHandles(name: P11CallName): Handles {
+  const { request, requestFields, reply } = callNamed(name);
+  const { objects = [], effect } = RELAYED_CALLS[name] ?? {};
   // a token has as many letters as it has parameters
   const findParameter = (at: number): number =>
     requestFields.slice(0, at).reduce((sum, { token }) => sum + token.length, 0);
-  const positions = RELAYED_CALLS[name]?.objects ?? [];
-  const objects = positions.reduce((bits, at) => bits | (1 << findParameter(at)), 0);
-  return `  [${id}] = {${objects}, ${MANAGEMENT.has(name) || watch.SESSION_CHANGES.has(name)}},`;
+  const created = effect === 'create' ? reply.fields.map((_, i) => request.length + i) : [];
+  return { used: objects.map(findParameter), created };
+}
+
+const toBits = (positions: readonly number[]): number =>
+  positions.reduce((bits, at) => bits | (1 << at), 0);
+
+function formatCall(name: P11CallName): string {
+  const { used, created = [] } = NEWER_CALLS[name] ?? findHandles(name);
+  const isAlwaysSent = MANAGEMENT.has(name) || watch.SESSION_CHANGES.has(name);
+  return `  [${P11_CALLS[name].id}] = {${toBits(used)}, ${toBits(created)}, ${isAlwaysSent}},`;
 }
 
 export const watchTable = (): string[] => [

@@ -88,10 +88,19 @@ export class InjectedFaults {
 
   async #matchState(request: ObservedRequest, losses: number): Promise<void> {
     const handle = findHandle(request);
+    if (this.#faults.drill) this.#expireHandles(request, losses);
     if (losses & LOSES.OPERATION) await this.#endOperation(request);
     if (losses & LOSES.SESSION && handle !== undefined) await this.#close([handle]);
     if (losses & LOSES.TOKEN) await this.#close(this.#listSessions(request));
     if (losses & LOSES.LOGIN) await this.#loseLogin(this.#listSessions(request));
+  }
+
+  /** src/pkcs11/module/watch/losses.c applies the same rule to other libraries. */
+  #expireHandles(request: ObservedRequest, losses: number): void {
+    const [first = 0, ...others] = this.#listSessions(request);
+    const view = this.#application.sessions.get(first)?.view;
+    const losesAll = losses & LOSES.TOKEN || (losses & LOSES.SESSION && others.length === 0);
+    if (losesAll || losses & LOSES.LOGIN) view?.expireHandles(losesAll ? 'all' : 'private');
   }
 
   get #sessions(): ReadonlyMap<number, { readonly handle: number; readonly slot: number }> {

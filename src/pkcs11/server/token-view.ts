@@ -5,6 +5,7 @@ import type { ServedCluster } from '../../cluster/served-cluster.js';
 import { formatHex, parseHex } from '../../core/bytes.js';
 import type { Call } from '../../core/call.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
+import { CKA, CKO } from '../../core/pkcs11.js';
 import { hasFlag, type ObjectClass } from '../../protocol/hsm/objects.js';
 import {
   CKA_KEY_REFERENCE,
@@ -69,6 +70,8 @@ export class TokenView {
   readonly #sessionObjects = new Map<HsmKeyId, KnownObject>();
   readonly #handles = new Map<HsmKeyId, number>();
   readonly #ids = new Map<number, HsmKeyId>();
+  /** stable handles that stay invalid until the application finds their objects again */
+  readonly #staleHandles = new Set<number>();
   #nextHandle = 1;
   /** random bytes for IVs */
   #ivs: Uint8Array = new Uint8Array(0);
@@ -168,6 +171,23 @@ export class TokenView {
     this.cluster.logout(session);
   }
 
+  /**
+   * Keeps the current handles from outliving the next logout, as a drill demands of every library.
+   * The JCE provider and the OpenSSL engine are exempt, because their users never see a handle.
+   */
+  expireHandles(which: 'all' | 'private'): void {
+    if (this.#hasReferences) return;
+    for (const [handle, id] of this.#ids) {
+      const object = this.object(id);
+      // CloudHSM's public keys are private objects, but those of other libraries are not
+      const isPrivate =
+        object &&
+        getAttribute(object, CKA.PRIVATE) === true &&
+        getAttribute(object, CKA.CLASS) !== CKO.PUBLIC_KEY;
+      if (which === 'all' || isPrivate) this.#staleHandles.add(handle);
+    }
+  }
+
   close(): void {
     this.logout();
     this.#catalogs.close(this.cluster.id, undefined);
@@ -249,6 +269,7 @@ export class TokenView {
     this.#nextHandle += 1;
     this.#handles.set(id, handle);
     this.#ids.set(handle, id);
+    this.#staleHandles.delete(handle);
     return handle;
   }
 
@@ -256,7 +277,9 @@ export class TokenView {
   objectAt(handle: number): KnownObject | undefined {
     const id = this.#ids.get(handle);
     if (id !== undefined) return this.object(id);
-    return this.#hasStableHandles ? this.#findByStableHandle(handle) : undefined;
+    return this.#hasStableHandles && !this.#staleHandles.has(handle)
+      ? this.#findByStableHandle(handle)
+      : undefined;
   }
 
   /**

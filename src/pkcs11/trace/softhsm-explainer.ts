@@ -35,7 +35,8 @@ export class SoftHsmExplainer {
     rv: number,
   ): Promise<string | undefined> {
     const { call, args } = request;
-    if (call === undefined) return undefined;
+    // another library may mean something else by the same return value
+    if (call === undefined || softHsm.isOtherLibrary) return undefined;
     const session = args[0] as number;
     const init = OPERATION_STEP.test(call) ? softHsm.findInit(session) : undefined;
     const source = init ?? request;

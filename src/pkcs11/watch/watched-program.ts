@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import type { Events } from '../../audit/events.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { ApplicationFaults } from '../../core/faults/application-faults.js';
@@ -5,6 +6,7 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKR, ckrName, CKU } from '../../core/pkcs11.js';
+import type { WatchedLibrary } from '../../core/system/watched-library.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
 import { readAttributes, type P11Attribute } from '../../protocol/p11/attributes.js';
 import { MANAGEMENT, type P11CallName } from '../../protocol/p11/calls.js';
@@ -39,6 +41,7 @@ import type { WatchedLife } from './lives.js';
 import { Question } from './question.js';
 
 export interface ProgramOptions {
+  readonly library: WatchedLibrary;
   readonly tracer: Tracer;
   readonly events: Pick<Events, 'requestEvent'>;
   readonly faults: ApplicationFaults | undefined;
@@ -53,7 +56,7 @@ const FILE_ERRORS: ReadonlySet<number> = new Set([
   CKR.DEVICE_ERROR,
 ]);
 
-/** One connection of a program that calls its own SoftHSM2. */
+/** One connection of a program that calls its own library. */
 export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposable {
   readonly id = newApplicationId();
   readonly options = { profile: 'softhsm' } as const;
@@ -126,6 +129,10 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     return { label, serial, user, lacksOwnLogin, hsm: this.#hsm.id };
   }
 
+  get isOtherLibrary(): boolean {
+    return !this.#parts.library.isSoftHsm;
+  }
+
   get sessionCount(): number {
     return [...this.#tokens.values()].reduce((sum, { sessions }) => sum + sessions, 0);
   }
@@ -149,7 +156,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     return {
       application: this.id,
       ...this.program,
-      library: 'SoftHSM2, watched',
+      library: `${this.isOtherLibrary ? basename(this.#parts.library.path) : 'SoftHSM2'}, watched`,
       isLocal: true,
       connectedMs: this.#connectedMs,
       directory: directory?.state === DIRECTORY.NO_CONFIGURATION ? undefined : directory?.path,
@@ -192,7 +199,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     this.#record = record;
     this.life.records += 1;
     // SoftHSM2 tells a child that it is logged in already
-    const isLogin = request.call === 'C_Login' && request.args[1] !== CKU.CONTEXT_SPECIFIC;
+    const isLogin = request.call?.startsWith('C_Login') && request.args[1] !== CKU.CONTEXT_SPECIFIC;
     if (isLogin && (values || rv === CKR.USER_ALREADY_LOGGED_IN))
       this.life.ownLogins.add(record.slot);
     const result = values ? { values } : { error: question?.error ?? this.#explain(record) };

@@ -91,7 +91,7 @@ export class Watcher implements RecordSource, Disposable {
 
   refresh(): void {
     if (this.#isClosed) return;
-    const { tracer, faults, members, hasHsmFaults } = this.#options;
+    const { tracer, faults, members, hasHsmFaults, library } = this.#options;
     const hsms = members();
     const isAway = hsms.length > 0 && hsms.every(({ channel }) => !channel);
     const mustAsk = hasHsmFaults() || isAway;
@@ -101,6 +101,8 @@ export class Watcher implements RecordSource, Disposable {
       WATCH.RUNNING |
         (tracer.needsEveryRecord ? WATCH.EVERY_CALL : 0) |
         (tracer.hasListener ? WATCH.CHECK : 0) |
+        (library.isSoftHsm ? 0 : WATCH.OTHER_LIBRARY) |
+        (faults?.drill ? WATCH.DRILL : 0) |
         (mustAsk ? WATCH.ASK : 0),
       asked.map((name) => callNamed(name).id),
     );

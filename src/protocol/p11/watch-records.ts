@@ -145,8 +145,9 @@ function readResults(reader: P11Reader, { name, reply }: P11Call, rv: number): u
     return [Array.from({ length: reader.count(1) }, () => readFilled(reader)).flat(), rv];
   }
   if (name === 'C_GetTokenInfo') return [readText(reader)];
-  if (reply.signature !== 'ay' && reply.signature !== 'au') return readNumbers(reader);
+  if (!reply.signature.startsWith('a')) return readNumbers(reader);
   if (reader.u8() === 0) return [reader.u64()];
+  if (name === 'C_EncapsulateKey') return [zeros(reader.u64()), reader.u64()];
   return [reply.signature === 'au' ? readNumbers(reader) : zeros(reader.u64())];
 }
 

@@ -28,6 +28,10 @@ export const WATCH = {
   /** records have their objects' attributes, and programs wait instead of dropping them */
   CHECK: 4,
   ASK: 8,
+  /** the watched library is not a build of SoftHSM2 */
+  OTHER_LIBRARY: 16,
+  /** handles that an injected failure has ended stay invalid after a new login */
+  DRILL: 32,
 } as const;
 
 /** The module's messages, by the code of their frame. */
@@ -76,6 +80,20 @@ export const WATCHED_ATTRIBUTES: readonly number[] = [
   CKA.TRUSTED,
   CKA.WRAP_WITH_TRUSTED,
   CKA.ALWAYS_AUTHENTICATE,
+  CKA.ALWAYS_SENSITIVE,
+  CKA.NEVER_EXTRACTABLE,
+  CKA.MODIFIABLE,
+  CKA.COPYABLE,
+  CKA.DESTROYABLE,
+  CKA.ENCRYPT,
+  CKA.DECRYPT,
+  CKA.SIGN,
+  CKA.SIGN_RECOVER,
+  CKA.VERIFY,
+  CKA.VERIFY_RECOVER,
+  CKA.WRAP,
+  CKA.UNWRAP,
+  CKA.DERIVE,
 ];
 
 /** The calls that open and close sessions, and so are recorded even without a trace. */
@@ -86,6 +104,7 @@ export const SESSION_CHANGES: ReadonlySet<P11CallName> = new Set<P11CallName>([
   'C_CloseSession',
   'C_CloseAllSessions',
   'C_Login',
+  'C_LoginUser',
   'C_Logout',
 ]);
 

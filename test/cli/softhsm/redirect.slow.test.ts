@@ -291,5 +291,5 @@ test('run --softhsm warns if Keyspan stopped before the command did', async () =
   using directory = new RunDirectory();
   const stop = [process.execPath, packageFile('dist/cli/keyspan.cjs'), 'down'];
   const { stderr } = await directory.run(['--hsms', '1', '--softhsm', '--', ...stop]);
-  expect(stderr).toContain('later programs used SoftHSM2 itself');
+  expect(stderr).toContain('later programs were not watched');
 });

@@ -12,7 +12,7 @@ import pytest
 
 from keyspan import Account, Keyspan, KeyspanError, start
 
-_PATH_OPTIONS = ("--seed",)
+_PATH_OPTIONS = ("--seed", "--module")
 
 
 def _read_options(config: pytest.Config) -> list[str]:

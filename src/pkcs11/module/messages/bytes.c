@@ -23,7 +23,7 @@ void buffer_begin(struct buffer *buffer) {
   buffer->bytes = buffer->own;
   buffer->length = 0;
   buffer->capacity = sizeof buffer->own;
-  buffer->is_full = buffer->keeps_mistakes = false;
+  buffer->is_full = buffer->keeps_mistakes = buffer->reads_every_parameter = false;
   buffer->hides_secrets = buffer->doubts_pointers = false;
 }
 

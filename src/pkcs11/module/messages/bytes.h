@@ -15,6 +15,8 @@ struct buffer {
   bool is_full;
   /* whether a value of the wrong size is sent on for SoftHSM2 to judge, instead of refused */
   bool keeps_mistakes;
+  /* whether a standard parameter is read even if SoftHSM2 would ignore it or not know its size */
+  bool reads_every_parameter;
   /* whether key values and a parameter's data are left out */
   bool hides_secrets;
   /* whether pointers may be invalid, because SoftHSM2 may have answered without following them */

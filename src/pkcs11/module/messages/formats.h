@@ -19,6 +19,8 @@ struct call_format {
 struct watched_format {
   /* one bit for each parameter that is an object's handle */
   unsigned char objects;
+  /* one bit for each parameter that receives the handle of a new object */
+  unsigned short created;
   bool is_always_sent;
 };
 

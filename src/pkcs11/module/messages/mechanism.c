@@ -3,6 +3,7 @@
 #include "tables.h"
 
 #define NO_MECHANISM 0xffffffffU
+#define VENDOR_DEFINED 0x80000000U
 /* the maximum size of a parameter that is sent as plain bytes */
 #define PLAIN_MAX 65536
 
@@ -194,7 +195,9 @@ static CK_RV put_parameter(struct buffer *to, const CK_MECHANISM *mechanism) {
     bool is_empty = mechanism->pParameter != NULL && to->keeps_mistakes;
     return mechanism->ulParameterLen == 0 && !is_empty ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
   }
-  bool is_ignored = to->keeps_mistakes && find_format(mechanism->mechanism).is_ignored;
+  bool is_standard = mechanism->mechanism < VENDOR_DEFINED;
+  bool is_for_softhsm = to->keeps_mistakes && !(to->reads_every_parameter && is_standard);
+  bool is_ignored = is_for_softhsm && find_format(mechanism->mechanism).is_ignored;
   /* SoftHSM2 also accepts a mechanism that takes no parameter, whatever its pointer is */
   bool is_plain = find_format(mechanism->mechanism).code == PARAMETER_BYTES;
   to->doubts_pointers |= to->hides_secrets && is_plain;
@@ -204,7 +207,7 @@ static CK_RV put_parameter(struct buffer *to, const CK_MECHANISM *mechanism) {
   /* SoftHSM2 knows only the first struct of each parameter */
   bool is_variant = layout != PARAMETER_LAYOUTS && layout[-1].code == layout->code;
   bool is_too_long = layout->size == 0 && mechanism->ulParameterLen > PLAIN_MAX;
-  if (is_too_long || (is_variant && to->keeps_mistakes)) return CKR_MECHANISM_PARAM_INVALID;
+  if (is_too_long || (is_variant && is_for_softhsm)) return CKR_MECHANISM_PARAM_INVALID;
   put_u8(to, layout->code);
   return put_fields(to, layout, mechanism->pParameter, mechanism->ulParameterLen);
 }

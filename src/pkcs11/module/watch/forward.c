@@ -1,7 +1,8 @@
-/* The module's PKCS #11 functions. Each makes the same call of SoftHSM2. */
+#include "forward.h"
 #include <errno.h>
 #include <stdatomic.h>
 #include "control.h"
+#include "handles.h"
 #include "link.h"
 #include "losses.h"
 #include "record.h"
@@ -18,14 +19,21 @@ static void find_slot(struct watched_call *call) {
   }
 }
 
-static void perform(struct watched_call *call) {
-  library_enter();
+static CK_RV call_library(any_function function, const CK_ULONG *words) {
   is_busy = false;
-  call->rv = losses_call(call);
+  CK_RV rv = call_with(function, words);
   is_busy = true;
+  return rv;
+}
+
+static void perform(struct watched_call *call) {
+  /* this call may block for ever, and an injected failure must not wait for it */
+  bool blocks = call->id == CALL_C_WaitForSlotEvent;
+  if (!blocks) library_enter();
+  call->rv = handles_call(call, call_library);
   int error = errno;
   if (call->rv == CKR_OK && sessions_note(call->id, call->words)) link_note_sessions();
-  library_leave();
+  if (!blocks) library_leave();
   if (call->id == CALL_C_Initialize) link_note_directory();
   if (call->rv != CKR_OK) {
     find_slot(call);
@@ -69,12 +77,10 @@ static bool cleans_up(enum call_id id) {
  */
 static CK_RV pass_unwatched(const struct watched_call *call) {
   if (!cleans_up(call->id)) control->lost++;
-  return losses_call(call);
+  return call_with(call->function, call->words);
 }
 
-static CK_RV forward(struct watched_call *call) {
-  if (call->function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
-  if (call->id == 0) return losses_call(call);
+CK_RV forward(struct watched_call *call) {
   if (is_busy) return pass_unwatched(call);
   is_busy = true;
   int error = errno;
@@ -91,40 +97,3 @@ static CK_RV forward(struct watched_call *call) {
   errno = error;
   return call->rv;
 }
-
-/* The protocol has no number for these legacy functions, and another for this form of the label. */
-#define CALL_C_GetFunctionStatus 0
-#define CALL_C_CancelFunction 0
-#define CALL_C_InitToken CALL_C_InitToken2
-#define CALL_C_GetFunctionList 0
-
-#define WORDS \
-  CK_ULONG a, CK_ULONG b, CK_ULONG c, CK_ULONG d, CK_ULONG e, CK_ULONG f, CK_ULONG g, CK_ULONG h
-#define DECLARE(name, parameters) static CK_RV own_##name(WORDS);
-CK_FUNCTIONS(DECLARE)
-
-#define ENTRY(name, parameters) (CK_RV(*) parameters)(void (*)(void))own_##name,
-static CK_FUNCTION_LIST list = {{2, 40}, CK_FUNCTIONS(ENTRY)};
-
-static CK_RV get_list(CK_FUNCTION_LIST **into) {
-  if (real.C_GetFunctionList == NULL) {
-    library_report();
-    return CKR_GENERAL_ERROR;
-  }
-  if (into == NULL) return CKR_ARGUMENTS_BAD;
-  list.version = real.version;
-  *into = &list;
-  return CKR_OK;
-}
-
-/* Like SoftHSM2, the module exports every function, because some programs link to them. */
-#define FORWARD(name, parameters) \
-  static CK_RV own_##name(WORDS) { \
-    if ((void *)&real.name == (void *)&real.C_GetFunctionList) return get_list((void *)a); \
-    return forward(&(struct watched_call){.id = CALL_##name, \
-                                          .function = (any_function)(void (*)(void))real.name, \
-                                          .words = {a, b, c, d, e, f, g, h}, \
-                                          .slot = NO_SLOT}); \
-  } \
-  EXPORTED CK_RV exported_##name(WORDS) __asm__(#name) __attribute__((alias("own_" #name)));
-CK_FUNCTIONS(FORWARD)

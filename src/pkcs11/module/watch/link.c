@@ -36,7 +36,7 @@ struct life {
   uint64_t records;
 };
 
-/* guards the socket; never held across a call of SoftHSM2 */
+/* guards the socket; never held across a call of the library */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic enum state state;
 static _Atomic int64_t retry_at;
@@ -199,6 +199,12 @@ unsigned link_wishes(enum call_id id) {
   return flags | (is_asked || control->epoch != epoch ? WATCH_ASK : 0);
 }
 
+void link_note_unwatched(void) {
+  if (link_wishes(0) == 0) return;
+  control->lost++;
+  control->unanswered++;
+}
+
 unsigned link_generation(void) { return generation; }
 void link_note_sessions(void) { has_new_sessions = true; }
 void link_note_directory(void) { has_new_directory = true; }
@@ -217,6 +223,7 @@ static bool try_to_send(const struct buffer *all, bool waits) {
   if (state != CONNECTED) return false;
   struct buffer news;
   buffer_begin(&news);
+  if (control->flags & WATCH_OTHER_LIBRARY) has_new_directory = false;
   bool has_directory = has_new_directory;
   put_news(&news, &has_new_directory, MESSAGE_DIRECTORY, directory_put);
   put_news(&news, &has_new_sessions, MESSAGE_TOKENS, sessions_put_tokens);

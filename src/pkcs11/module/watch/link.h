@@ -14,6 +14,9 @@ void link_end_message(struct buffer *to, size_t begin);
 /* Sends messages. A record at their end counts as lost if that fails, or if `all` is full. */
 bool link_send(const struct buffer *all, bool has_record);
 
+/* Notes that the program can call the library unseen, which fails a check or a drill. */
+void link_note_unwatched(void);
+
 /* Changes whenever the daemon may have missed what it was told about objects. */
 unsigned link_generation(void);
 

@@ -1,66 +1,50 @@
 #include "losses.h"
-#include <stdatomic.h>
-#include <stdlib.h>
-#include <string.h>
+#include "control.h"
+#include "handles.h"
 #include "link.h"
+#include "operations.h"
 #include "sessions.h"
 
-/* room for any result of one byte of input */
-#define ENDING_BYTES 65536
+enum selection { IN_SESSION = 0, ON_TOKEN = 1, ONLY_PRIVATE = 2 };
 
-/* session objects whose CKA_DESTROYABLE is false; added only while no call is inside SoftHSM2 */
-static CK_OBJECT_HANDLE hidden[WATCH_HIDDEN_MAX];
-static atomic_size_t hidden_count;
-
-static bool is_hidden(CK_OBJECT_HANDLE handle) {
-  for (size_t i = 0; i < hidden_count; i++) {
-    if (hidden[i] == handle) return true;
-  }
-  return false;
-}
-
-/* SoftHSM2 cannot cancel an operation, but a single-part call ends it, whether it fails or not. */
-static void end_operation(CK_SESSION_HANDLE session, enum call_id step) {
-  CK_BYTE input = 0, *output = malloc(ENDING_BYTES);
-  CK_ULONG length = ENDING_BYTES;
-  if (output == NULL) return;
-  if (step >= CALL_C_EncryptInit && step <= CALL_C_EncryptFinal) {
-    real.C_Encrypt(session, &input, 1, output, &length);
-  } else if (step >= CALL_C_DecryptInit && step <= CALL_C_DecryptFinal) {
-    real.C_Decrypt(session, &input, 1, output, &length);
-  } else if (step >= CALL_C_DigestInit && step <= CALL_C_DigestFinal) {
-    real.C_Digest(session, &input, 1, output, &length);
-  } else if (step >= CALL_C_SignInit && step <= CALL_C_SignFinal) {
-    real.C_Sign(session, &input, 1, output, &length);
-  } else if (step >= CALL_C_VerifyInit && step <= CALL_C_VerifyFinal) {
-    real.C_Verify(session, &input, 1, &input, 1);
-  }
-  free(output);
-}
-
-static void lose_object(CK_SESSION_HANDLE own, CK_OBJECT_HANDLE object) {
-  if (is_hidden(object)) return;
+static void destroy(const struct session *own, CK_OBJECT_HANDLE object) {
   for (struct session one = {0}; sessions_next(&one);) {
-    if (one.init != 0 && one.key == object) end_operation(one.handle, one.init);
+    bool uses_it = one.init != 0 && one.key == object && one.slot == own->slot;
+    if (uses_it) operation_end(one.handle, one.init);
   }
-  if (real.C_DestroyObject(own, object) == CKR_OK || hidden_count == WATCH_HIDDEN_MAX) return;
-  hidden[hidden_count] = object;
-  hidden_count++;
+  if (real.C_DestroyObject(own->handle, object) != CKR_OK) handles_end(own->slot, object, HIDDEN);
 }
 
-/* The search needs a session of its own, because the program's may have an operation. */
-static void lose_session_objects(CK_SLOT_ID slot) {
-  CK_SESSION_HANDLE own;
-  if (real.C_OpenSession(slot, CKF_SERIAL_SESSION | CKF_RW_SESSION, NULL, NULL, &own)) return;
-  CK_ATTRIBUTE not_on_token = {CKA_TOKEN, &(CK_BBOOL){CK_FALSE}, sizeof(CK_BBOOL)};
+/*
+ * Destroys session objects, or ends the handles of token objects. The search needs a session of its
+ * own, because the program's may have an operation.
+ */
+static void lose_objects(CK_SLOT_ID slot, enum selection selection) {
+  struct session own = {.slot = slot};
+  if (real.C_OpenSession(slot, CKF_SERIAL_SESSION | CKF_RW_SESSION, NULL, NULL, &own.handle) &&
+      real.C_OpenSession(slot, CKF_SERIAL_SESSION, NULL, NULL, &own.handle)) {
+    return;
+  }
+  CK_ATTRIBUTE search[] = {{CKA_TOKEN, &(CK_BBOOL){selection & ON_TOKEN}, sizeof(CK_BBOOL)},
+                           {CKA_PRIVATE, &(CK_BBOOL){CK_TRUE}, sizeof(CK_BBOOL)}};
   CK_OBJECT_HANDLE object;
   CK_ULONG count;
-  if (real.C_FindObjectsInit(own, &not_on_token, 1) == CKR_OK) {
-    while (real.C_FindObjects(own, &object, 1, &count) == CKR_OK && count == 1) {
-      lose_object(own, object);
+  if (real.C_FindObjectsInit(own.handle, search, selection & ONLY_PRIVATE ? 2 : 1) == CKR_OK) {
+    while (real.C_FindObjects(own.handle, &object, 1, &count) == CKR_OK && count == 1) {
+      if (selection & ON_TOKEN) handles_end(slot, object, STALE);
+      else destroy(&own, object);
     }
+    real.C_FindObjectsFinal(own.handle);
   }
-  real.C_CloseSession(own);
+  real.C_CloseSession(own.handle);
+}
+
+/* PKCS #11 says that a logout ends private handles and session objects. Not every library does. */
+static void lose_login(const struct session *session) {
+  lose_objects(session->slot, IN_SESSION | ONLY_PRIVATE);
+  lose_objects(session->slot, ON_TOKEN | ONLY_PRIVATE);
+  real.C_Logout(session->handle);
+  sessions_lose_login(session->slot);
 }
 
 static bool is_first_of_token(const struct session *session) {
@@ -70,7 +54,9 @@ static bool is_first_of_token(const struct session *session) {
   return one.handle == session->handle;
 }
 
-static void close_session(CK_SESSION_HANDLE handle) {
+/* No handle outlives the last session on its token. */
+static void close_session(CK_SLOT_ID slot, CK_SESSION_HANDLE handle) {
+  if ((control->flags & WATCH_DRILL) && sessions_count(slot) == 1) lose_objects(slot, ON_TOKEN);
   if (real.C_CloseSession(handle) == CKR_OK) sessions_note(CALL_C_CloseSession, &handle);
 }
 
@@ -79,57 +65,20 @@ void losses_apply(const struct watched_call *call, unsigned losses) {
   bool in_session = CALL_FORMATS[call->id].in_session;
   CK_SLOT_ID slot = in_session ? call->slot : call->words[0];
   library_lock();
-  if (in_session && (losses & LOSES_OPERATION)) end_operation(call->words[0], call->id);
-  if (in_session && (losses & LOSES_SESSION)) close_session(call->words[0]);
+  if (in_session && (losses & LOSES_OPERATION)) operation_end(call->words[0], call->id);
+  if (in_session && (losses & LOSES_SESSION)) close_session(slot, call->words[0]);
   for (struct session one = {0}; sessions_next(&one);) {
-    if ((losses & LOSES_OBJECTS) && is_first_of_token(&one)) lose_session_objects(one.slot);
+    if ((losses & LOSES_OBJECTS) && is_first_of_token(&one)) lose_objects(one.slot, IN_SESSION);
     if (one.slot != slot && call->id != CALL_C_GetSlotList) continue;
-    if (losses & LOSES_TOKEN) close_session(one.handle);
-    if (!(losses & LOSES_LOGIN) || sessions_have_lost_login(one.slot)) continue;
-    real.C_Logout(one.handle);
-    sessions_lose_login(one.slot);
+    if (losses & LOSES_TOKEN) close_session(one.slot, one.handle);
+    if ((losses & LOSES_LOGIN) && !sessions_have_lost_login(one.slot)) lose_login(&one);
   }
   library_unlock();
   link_note_sessions();
 }
 
-static CK_RV call_with(const struct watched_call *call, const CK_ULONG *w) {
-  return call->function(w[0], w[1], w[2], w[3], w[4], w[5], w[6], w[7]);
-}
-
-/* A search that returns nothing has ended, so a page of hidden objects is skipped. */
-static CK_RV find_visible(const struct watched_call *call) {
-  CK_OBJECT_HANDLE *found = (CK_OBJECT_HANDLE *)call->words[1];
-  CK_ULONG *count = (CK_ULONG *)call->words[3];
-  for (;;) {
-    CK_RV rv = call_with(call, call->words);
-    if (rv != CKR_OK || *count == 0) return rv;
-    CK_ULONG kept = 0;
-    for (CK_ULONG i = 0; i < *count; i++) {
-      if (!is_hidden(found[i])) found[kept++] = found[i];
-    }
-    *count = kept;
-    if (kept > 0) return rv;
-  }
-}
-
-CK_RV losses_call(const struct watched_call *call) {
-  if (hidden_count == 0) return call_with(call, call->words);
-  if (call->id == CALL_C_FindObjects) return find_visible(call);
-  CK_ULONG words[WORDS_MAX];
-  memcpy(words, call->words, sizeof words);
-  for (unsigned i = 0; i < WORDS_MAX; i++) {
-    if ((WATCH_CALLS[call->id].objects >> i & 1) && is_hidden(words[i])) words[i] = 0;
-  }
-  CK_RV rv = call_with(call, words);
-  /* SoftHSM2 then reuses its handles */
-  if (rv == CKR_OK && (call->id == CALL_C_Finalize || call->id == CALL_C_Initialize)) {
-    hidden_count = 0;
-  }
-  return rv;
-}
-
 bool losses_explain(const struct watched_call *call) {
+  if (call->has_dead_handle) return sessions_have_lost_login(call->slot);
   switch (call->rv) {
     case CKR_KEY_HANDLE_INVALID:
     case CKR_OBJECT_HANDLE_INVALID:

@@ -3,6 +3,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include "control.h"
+#include "handles.h"
 #include "link.h"
 #include "sessions.h"
 #include "template.h"
@@ -20,6 +22,8 @@ static atomic_ulong described[DESCRIBED_MAX];
 
 /* The position of the output buffer among a function's parameters, or 0. */
 static unsigned find_output(enum call_id id) {
+  /* its request has a flag that is not a parameter */
+  if (id == CALL_C_SignMessageNext) return 5;
   unsigned at = 0;
   for (const char *token = CALL_FORMATS[id].request; *token != '\0'; token++, at++) {
     if (*token == 'f') return token[1] == 'A' ? 0 : at;
@@ -73,6 +77,11 @@ static bool put_request(struct buffer *to, const struct watched_call *call) {
   unsigned at = 0;
   for (const char *token = format->request; *token != '\0'; token++, argument++, at++) {
     *argument = (struct argument){words[at], (void *)words[at], NULL};
+    /* this flag says whether the part is the last, and takes up no parameter */
+    if (*token == 'y' && call->id == CALL_C_SignMessageNext) {
+      argument->number = words[6] != 0;
+      at--;
+    }
     if (*token == 'y') argument->number &= 0xff;
     if (*token == 's' && !may_read(to, argument->data, format->text_sizes[0])) return false;
     if (*token != 'a' && *token != 'f') continue;
@@ -110,6 +119,8 @@ static unsigned find_handles(enum call_id id) {
   return (unsigned)strlen(CALL_FORMATS[id].request);
 }
 
+static CK_ULONG read_result(CK_ULONG pointer) { return pointer == 0 ? 0 : *(CK_ULONG *)pointer; }
+
 static void put_results(struct buffer *to, const struct watched_call *call) {
   const CK_ULONG *words = call->words;
   const char *reply = CALL_FORMATS[call->id].reply;
@@ -124,12 +135,13 @@ static void put_results(struct buffer *to, const struct watched_call *call) {
     put_u8(to, is_filled);
     if (is_filled && reply[1] == 'u') put_numbers(to, (const CK_ULONG *)words[output], *length);
     else put_ulong(to, length == NULL ? 0 : *length);
+    if (is_filled && call->id == CALL_C_EncapsulateKey) put_ulong(to, read_result(words[7]));
   } else if (call->id == CALL_C_GetSessionInfo || call->id == CALL_C_GetMechanismInfo) {
     put_numbers(to, (const CK_ULONG *)words[find_handles(call->id)], strlen(reply));
   } else {
     CK_ULONG results[2], count = 0;
     const CK_ULONG *pointers = words + find_handles(call->id);
-    for (; count < 2 && reply[count] == 'u'; count++) results[count] = *(CK_ULONG *)pointers[count];
+    for (; count < 2 && reply[count] == 'u'; count++) results[count] = read_result(pointers[count]);
     put_numbers(to, results, count);
   }
 }
@@ -260,13 +272,15 @@ static void send_record(const struct watched_call *call, bool is_checked) {
     bool is_known = described[object % DESCRIBED_MAX] == mark(object);
     if (explains || !is_known || call->id == CALL_C_SetAttributeValue) objects[count++] = object;
   }
+  if (is_checked && call->rv == CKR_OK) count += handles_list_created(call, objects + count);
   if (count == 0 && session.init != 0) objects[count++] = session.key;
   for (size_t i = 0; i < count; i++) put_object(&to, call->words[0], objects[i]);
   if (is_checked) put_test(&to, call);
 
   to.keeps_mistakes = true;
+  to.reads_every_parameter = call->rv == CKR_OK && (control->flags & WATCH_OTHER_LIBRARY);
   to.hides_secrets = !(is_checked && is_parsed(call));
-  /* SoftHSM2 has followed the pointers of an Init that it accepts, and Inits are frequent */
+  /* a library has followed the pointers of an Init that it accepts, and Inits are frequent */
   to.doubts_pointers = call->rv != CKR_OK || strcmp(CALL_FORMATS[call->id].request, "uMu") != 0;
   put_record(&to, call, &session);
   bool is_sent = link_send(&to, true);
@@ -286,6 +300,13 @@ void record_before_destruction(const struct watched_call *call) {
   buffer_end(&to);
 }
 
+/* Unlike SoftHSM2, a library may find another object under a handle that it has used before. */
+static void forget_found(const struct watched_call *call) {
+  if (call->id != CALL_C_FindObjects || call->rv != CKR_OK) return;
+  const CK_OBJECT_HANDLE *found = (const CK_OBJECT_HANDLE *)call->words[1];
+  for (CK_ULONG i = read_result(call->words[3]); i-- > 0;) described[found[i] % DESCRIBED_MAX] = 0;
+}
+
 void record_finish(struct watched_call *call, unsigned wishes) {
   bool is_reading = call->id == CALL_C_GetAttributeValue && !call->is_injected;
   bool is_probe = is_reading && call->rv == CKR_ATTRIBUTE_SENSITIVE;
@@ -298,6 +319,7 @@ void record_finish(struct watched_call *call, unsigned wishes) {
     struct session session;
     bool needs_slot = call->slot == NO_SLOT && CALL_FORMATS[call->id].in_session;
     if (needs_slot && sessions_find(call->words[0], &session)) call->slot = session.slot;
+    if (wishes & WATCH_OTHER_LIBRARY) forget_found(call);
     send_record(call, wishes & WATCH_CHECK);
   }
   free(call->buffers);

@@ -3,7 +3,7 @@
 #define RECORD_H
 #include "watched-call.h"
 
-/* Saves the sizes of the call's buffers, which SoftHSM2 overwrites. */
+/* Saves the sizes of the call's buffers, which the library overwrites. */
 void record_prepare(struct watched_call *call);
 
 /* Whether the call only asks for the length of its output. */

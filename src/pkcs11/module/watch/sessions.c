@@ -130,6 +130,7 @@ static void change_session(enum call_id id, const CK_ULONG *words) {
 }
 
 bool sessions_note(enum call_id id, const CK_ULONG *words) {
+  if (id == CALL_C_LoginUser) id = CALL_C_Login;
   switch (id) {
     case CALL_C_Initialize:
     case CALL_C_Finalize:
@@ -158,6 +159,11 @@ bool sessions_note(enum call_id id, const CK_ULONG *words) {
     case CALL_C_DecryptInit:
     case CALL_C_SignInit:
     case CALL_C_VerifyInit:
+    case CALL_C_VerifySignatureInit:
+    case CALL_C_MessageEncryptInit:
+    case CALL_C_MessageDecryptInit:
+    case CALL_C_MessageSignInit:
+    case CALL_C_MessageVerifyInit:
       if (words[1] == 0) return false;
       lock();
       change_session(id, words);
@@ -174,6 +180,14 @@ bool sessions_find(CK_SESSION_HANDLE handle, struct session *into) {
   if (session != NULL) *into = *session;
   unlock();
   return session != NULL;
+}
+
+CK_ULONG sessions_count(CK_SLOT_ID slot) {
+  lock();
+  const struct token *token = find_token(slot);
+  CK_ULONG count = token == NULL ? 0 : token->sessions;
+  unlock();
+  return count;
 }
 
 bool sessions_next(struct session *session) {

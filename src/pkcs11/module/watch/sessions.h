@@ -13,10 +13,12 @@ struct session {
   CK_OBJECT_HANDLE key;
 };
 
-/* Takes note of a call that SoftHSM2 has accepted. Returns whether a session or login changed. */
+/* Takes note of a call that has succeeded. Returns whether a session or login changed. */
 bool sessions_note(enum call_id id, const CK_ULONG *words);
 
 bool sessions_find(CK_SESSION_HANDLE handle, struct session *into);
+
+CK_ULONG sessions_count(CK_SLOT_ID slot);
 
 /* Finds the session with the lowest handle above that of `session`, which may be all zeros. */
 bool sessions_next(struct session *session);

@@ -6,8 +6,8 @@
 struct watched_call {
   enum call_id id;
   any_function function;
-  /* the parameters of the C function */
-  CK_ULONG words[WORDS_MAX];
+  /* the parameters of the C function; WORDS_MAX of them */
+  const CK_ULONG *words;
   /* the size of its output buffer before the call */
   CK_ULONG capacity;
   /* for C_GetAttributeValue: its template before the call, or NULL */
@@ -22,6 +22,8 @@ struct watched_call {
   bool is_injected;
   /* whether its error was replaced, because it came from an injected loss of the login */
   bool blames_login;
+  /* whether it names an object by a handle that an injected failure has ended */
+  bool has_dead_handle;
 };
 
 #define NO_SLOT CK_UNAVAILABLE_INFORMATION
