@@ -3,6 +3,7 @@ import type { ChainHead } from '../core/audit-seal.js';
 import type { Clock } from '../core/clock.js';
 import { LIMITS } from '../core/limits.js';
 import type { RuleBreach } from '../core/call.js';
+import type { ClientSocket } from '../core/faults/application-faults.js';
 import {
   CallRecords,
   refusalRecord,
@@ -132,6 +133,7 @@ export interface BreachEvent {
 
 /** Looks for requests that AWS would refuse. It must be quick and not throw. */
 export interface RuleWatcher {
+  noteArrival(requestId: string, socket: ClientSocket): void;
   noteRequest(event: ApiCallEvent): void;
   noteBreach(event: BreachEvent): void;
 }
@@ -324,6 +326,11 @@ export class Events {
 
   watchRules(watcher: RuleWatcher): void {
     this.#ruleWatcher = watcher;
+  }
+
+  /** Lets a check find the program behind a request, while it is still connected. */
+  arrivalEvent(requestId: string, socket: ClientSocket): void {
+    this.#ruleWatcher?.noteArrival(requestId, socket);
   }
 
   /** Only a check mentions it, so it has no audit line. */

@@ -213,6 +213,7 @@ export class Connection {
       deadline: deadlineIn(isSlow(request.action, request.params) ? long : usual),
       entry: this.hsm,
     };
+    this.#options.events.arrivalEvent(call.requestId, this.#options.socket);
     try {
       const result = await this.#perform(request, call);
       const { servedBy } = call;

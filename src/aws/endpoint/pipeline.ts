@@ -69,6 +69,7 @@ export class Pipeline {
     streaming?: Promise<Codec>,
   ): Promise<void> {
     const requestId = newRequestId();
+    this.#options.events.arrivalEvent(requestId, request.socket);
     const origin = readOrigin(request.socket, head.headers, this.#options);
     const exchange = { request, response, requestId, head, origin, body: NO_BODY as Uint8Array };
     const load = streaming ? this.#streamed : this.#buffered;

@@ -1,9 +1,13 @@
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import type { BreachEvent, RuleWatcher } from '../../audit/events.js';
 import type { RuleBreach } from '../../core/call.js';
+import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
+import { findSocketOwner } from '../../faults/server/socket-owner.js';
 import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
 import { FindingList } from '../../protocol/keyspan/finding-list.js';
+import type { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
 import type {
   CheckedRequest,
   Leniencies,
@@ -16,6 +20,9 @@ import { findUncertainties } from './request-rules.js';
 /** The endpoints through which Keyspan calls KMS itself. */
 const INTERNAL: ReadonlySet<string> = new Set(['seed', 's3', 'load']);
 
+/** A request that is still running after this many others is checked after all. */
+const IGNORED_MAX = 10_000;
+
 /** Counts the requests that AWS would refuse. During `keyspan check`, it also lists them. */
 export class RequestCheck implements RuleWatcher {
   readonly #tests: RunningTests;
@@ -23,6 +30,9 @@ export class RequestCheck implements RuleWatcher {
   readonly #findings = new FindingList<RequestFinding>();
   /** bounded, because all unknown actions of a service share one name */
   readonly #actions = new Map<string, number>();
+  /** the ids of the newest requests of the programs that `--program` leaves out */
+  readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
+  #programs: ProgramFilter | undefined;
   #isListing = false;
 
   constructor(tests: RunningTests, leniencies: Leniencies | undefined) {
@@ -35,20 +45,26 @@ export class RequestCheck implements RuleWatcher {
     return { requests, actions: Object.fromEntries(this.#actions), ...this.#findings.content };
   }
 
-  startListing(): void {
+  startListing(programs?: ProgramFilter): void {
+    this.#programs = programs;
     this.#findings.clear();
     this.#actions.clear();
     this.#isListing = true;
   }
 
+  noteArrival(requestId: string, socket: ClientSocket): void {
+    if (this.#programs && !this.#programs.admits(findSocketOwner(socket)?.programName))
+      this.#ignored.set(requestId, true);
+  }
+
   noteRequest(event: ApiCallEvent): void {
     const isRefused = event.breaches?.some(({ isUncertain }) => !isUncertain);
     if (isRefused && this.#leniencies) this.#leniencies.requests += 1;
-    if (this.#isListing) this.#list(event);
+    if (this.#isListing && !this.#ignored.has(event.requestId)) this.#list(event);
   }
 
   noteBreach({ breach, action, ...request }: BreachEvent): void {
-    if (!this.#isListing) return;
+    if (!this.#isListing || this.#ignored.has(request.requestId)) return;
     this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
   }
 

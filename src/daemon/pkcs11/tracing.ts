@@ -3,9 +3,10 @@ import { KeyspanError } from '../../core/errors.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import { countRefusals } from '../../pkcs11/check/refusal-count.js';
-import { Tracer } from '../../pkcs11/trace/tracer.js';
+import { Tracer, type FinishedCall } from '../../pkcs11/trace/tracer.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RequestReport, WholeReport } from '../../protocol/keyspan/request-check.js';
+import { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
 import type { DaemonContext } from '../context.js';
 
 type TraceAction = Extract<keyof OperatorHandlers, `Pkcs11${string}`>;
@@ -30,6 +31,10 @@ export function createTracing(
   const tracer = new Tracer({ revokeDirectUse, overhear, events, log });
   let check: CloudHsmCheck | undefined;
   let unseenBefore = 0;
+  let filter: ProgramFilter | undefined;
+  const checkCall = (call: FinishedCall): void => {
+    if (!filter || filter.admits(call.application.program?.program)) check?.check(call);
+  };
   return {
     tracer,
     handlers: {
@@ -40,13 +45,14 @@ export function createTracing(
         const { requests } = requestCheck.report;
         return { calls, total, requests, directories, unanswered: source?.unanswered ?? 0 };
       },
-      Pkcs11CheckStart: async ({ target }) => {
+      Pkcs11CheckStart: async ({ target, programs }) => {
         const loaded = await import('../../pkcs11/check/cloudhsm-check.js');
         await tracer.settle();
         unseenBefore = tracer.unseen;
-        if (!check) tracer.listen((call) => check?.check(call));
+        if (!check) tracer.listen(checkCall);
+        filter = programs && new ProgramFilter(programs);
         check = new loaded.CloudHsmCheck(target, tests);
-        requestCheck.startListing();
+        requestCheck.startListing(filter);
         return {};
       },
       Pkcs11CheckReport: async () => {
@@ -55,7 +61,12 @@ export function createTracing(
         await check.settle();
         const running = (tracer.source?.listPrograms() ?? []).map(({ program }) => program);
         const report = joinReports(check.report, requestCheck.report);
-        return { ...report, unseen: tracer.unseen - unseenBefore, running };
+        return {
+          ...report,
+          selection: filter?.selection,
+          unseen: tracer.unseen - unseenBefore,
+          running,
+        };
       },
     },
   };

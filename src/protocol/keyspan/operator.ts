@@ -15,6 +15,7 @@ import type { KeyStoreSummary } from './key-stores.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
 import { CHECK_TARGETS, type TracedCall, type TracePage } from './pkcs11-trace.js';
+import { programNames } from './program-filter.js';
 import { DRILL_ACTIONS, type DrillResults } from './drill.js';
 import { ROLE_ACTIONS, type RoleResults } from './role-actions.js';
 import { TEST_ACTIONS, type TestResults } from './test-actions.js';
@@ -316,7 +317,10 @@ export const OPERATOR_ACTIONS = {
   }),
   Pkcs11Refusals: empty,
   /** checks all later calls against CloudHSM's rules, and forgets earlier findings */
-  Pkcs11CheckStart: object({ target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm') }),
+  Pkcs11CheckStart: object({
+    target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm'),
+    programs: optional(programNames),
+  }),
   Pkcs11CheckReport: empty,
   LenienciesTake: empty,
   ClockShow: empty,

@@ -1,5 +1,6 @@
 import type { Rule } from '../cloudhsm/rule.js';
 import type { RuleId } from '../cloudhsm/rules.js';
+import type { ProgramSelection } from './program-filter.js';
 
 /** A decoded argument or result. Bytes that may be secret appear only as `{ bytes: LENGTH }`. */
 export type TraceValue = string | number | boolean | null | readonly TraceValue[] | TraceFields;
@@ -109,4 +110,6 @@ export interface CheckReport {
   /** how often each mechanism was asked for */
   readonly mechanisms: Readonly<Record<string, number>>;
   readonly unchecked: Unchecked;
+  /** present with `--program` */
+  readonly selection?: ProgramSelection | undefined;
 }

@@ -24,6 +24,8 @@ export interface CheckOptions {
   readonly checkFail?: boolean | undefined;
   /** prints the whole report instead of a summary */
   readonly checkAll?: boolean | undefined;
+  /** the only programs whose calls are checked */
+  readonly checkPrograms?: readonly string[] | undefined;
   /** an earlier report, whose findings are accepted */
   readonly checkBaseline?: string | undefined;
 }
@@ -41,7 +43,16 @@ export interface PreparedCheck extends CheckOptions {
 export function takeCheckOptions<T extends CheckOptions>(
   options: T,
 ): [PreparedCheck, Omit<T, keyof CheckOptions>] {
-  const { check, checkReport, checkJunit, checkFail, checkAll, checkBaseline, ...rest } = options;
+  const {
+    check,
+    checkReport,
+    checkJunit,
+    checkFail,
+    checkAll,
+    checkBaseline,
+    checkPrograms,
+    ...rest
+  } = options;
   const given = { fail: checkFail, report: checkReport, baseline: checkBaseline };
   const [name] = Object.entries(given).find(([, value]) => value !== undefined) ?? [];
   if (check === undefined && name !== undefined)
@@ -49,11 +60,18 @@ export function takeCheckOptions<T extends CheckOptions>(
   clearReports([checkReport, checkJunit], checkBaseline);
   const baseline = checkBaseline === undefined ? undefined : readBaseline(checkBaseline);
   const expectsCalls = baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined;
-  return [{ check, checkReport, checkJunit, checkFail, checkAll, baseline, expectsCalls }, rest];
+  return [
+    { check, checkReport, checkJunit, checkFail, checkAll, checkPrograms, baseline, expectsCalls },
+    rest,
+  ];
 }
 
-export async function startCheck(home: Home, { check }: CheckOptions): Promise<void> {
-  if (check !== undefined) await callOperator(home, 'Pkcs11CheckStart', { target: check });
+export async function startCheck(
+  home: Home,
+  { check, checkPrograms: programs }: CheckOptions,
+): Promise<void> {
+  if (check !== undefined)
+    await callOperator(home, 'Pkcs11CheckStart', { target: check, programs });
 }
 
 /**
@@ -77,7 +95,7 @@ export async function finishCheck(
       return failed;
     }
     const verdict = judgeReport(report, options);
-    if (report.calls + report.requests > 0 || report.unseen || left.length > 0)
+    if (report.calls + report.requests > 0 || report.unseen || report.selection || left.length > 0)
       await printReport(verdict, options);
     addToJobSummary(() => formatJobSummary(verdict));
     if (checkReport !== undefined) writeReport(checkReport, report);

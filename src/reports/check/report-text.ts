@@ -141,7 +141,9 @@ function describeRunning(names: readonly string[]): string {
 export function listCoverage(verdict: Verdict): string[] {
   const { calls, requests, actions, programs, mechanisms, unchecked, running = [] } = verdict;
   const { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
+  const ignored = verdict.selection?.ignored ?? [];
   const gaps = [
+    ignored.length > 0 && `the calls of ${ignored.join(', ')}, which --program left out`,
     running.length > 0 && describeRunning(running),
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
     ambiguousKeys > 0 && `the uses of ${count(ambiguousKeys, 'key')} without a unique label or id`,

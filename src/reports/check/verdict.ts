@@ -1,5 +1,6 @@
 // Decides which findings of a check fail a job.
 import { LIMITS } from '../../core/limits.js';
+import { describeSilent } from '../../protocol/keyspan/program-filter.js';
 import { int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import {
   isAboutRequest,
@@ -76,6 +77,8 @@ export function judgeReport(
 export function findGap(verdict: Verdict): string | undefined {
   const { calls, requests, omitted, unseen, expectsCalls } = verdict;
   if (unseen) return `${count(unseen, 'call')} could not be recorded, and may have had findings.`;
+  const silent = describeSilent(verdict.selection);
+  if (silent) return silent;
   if (calls + requests === 0) return 'No call reached Keyspan, so nothing was checked.';
   if (calls === 0 && expectsCalls) return 'PKCS #11 calls were expected, so the check fails.';
   // a finding that did not fit into the list may be a new one
