@@ -131,7 +131,8 @@ const DROP_SESSION =
 function advise(name: FailureName, { recovery, result }: Verdict, run: ObservedRun): string {
   const { advice, jceAdvice = advice } = FAILURES[name];
   if (recovery?.keepsDeadSession) return DROP_SESSION;
-  const hasReconnected = recovery?.recovered && !recovery.restarted && result !== 'hung';
+  const isWaiting = result === 'hung' || run.unansweredRequest === 'waiting';
+  const hasReconnected = recovery?.recovered && !recovery.restarted && !isWaiting;
   if (hasReconnected && NEED_REPAIR.has(name)) return ONLY_REPEAT;
   return run.hasStruckJce ? jceAdvice : advice;
 }
