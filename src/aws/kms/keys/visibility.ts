@@ -5,7 +5,7 @@ import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { ApplicationFaults } from '../../../core/faults/application-faults.js';
 import { ConsistencyDelay } from '../cache/consistency-delay.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsRequest, KmsResponse } from '../requests/request.js';
+import type { KeyVisibility, KmsRequest, KmsResponse } from '../requests/request.js';
 import { aliasNotFound } from './key-lookup.js';
 import { requireState } from './key.js';
 
@@ -19,7 +19,7 @@ interface Creation {
  * Hides what a request has just created, for `kms.newKeyDelayMs` and for drills. No request creates
  * a seeded key or an AWS managed key, so those are never hidden.
  */
-export class Visibility {
+export class Visibility implements KeyVisibility {
   readonly #newKeys: ConsistencyDelay<never> | undefined;
   readonly #faults: Pick<ApplicationFaults, 'keys'> | undefined;
 
@@ -29,7 +29,6 @@ export class Visibility {
     this.#faults = faults;
   }
 
-  /** Takes the response to a change, and returns it. */
   noteChange(response: KmsResponse): KmsResponse {
     const { KeyMetadata: key, ReplicaKeyMetadata: replica, GrantId: grant } = response as Creation;
     const drill = this.#faults?.keys;
@@ -40,10 +39,6 @@ export class Visibility {
     return response;
   }
 
-  /**
-   * @param alias the name by which the request found the key
-   * @throws NotFoundException, KMSInvalidStateException
-   */
   require(
     { action, rules }: Pick<KmsRequest, 'action' | 'rules'>,
     key: StoredKey,
@@ -64,13 +59,11 @@ export class Visibility {
     drill.useKeyStore(action, key.keyStorePath);
   }
 
-  /** A new replica can be found, but is still `Creating`. */
   show(action: string, key: StoredKey): StoredKey {
     const isCreating = this.#faults?.keys?.hides('replica', action, key.arn);
     return isCreating ? { ...key, transition: 'Creating' } : key;
   }
 
-  /** Makes all new keys visible now. */
   settle(): void {
     this.#newKeys?.settle();
   }

@@ -15,7 +15,6 @@ import type { RecordCache } from '../cache/record-cache.js';
 import type { GrantTokens } from '../tokens/grant-tokens.js';
 import type { ImportTokens } from '../tokens/import-tokens.js';
 import type { KeyUsage } from '../cache/last-use.js';
-import type { Visibility } from '../keys/visibility.js';
 import type { StoredKey } from '../records/records.js';
 import type { Quota, QuotaSettings, RequestQuotas } from './request-quotas.js';
 import type { ApplicationFaults } from '../../../core/faults/application-faults.js';
@@ -38,6 +37,21 @@ export interface KmsSettings {
   /** delay until a new key can be found */
   readonly newKeyDelayMs?: number | undefined;
   readonly requestQuotas?: QuotaSettings | undefined;
+}
+
+/** Hides what a request has just created, as AWS's eventual consistency can. */
+export interface KeyVisibility {
+  /** Takes the response to a change, and returns it. */
+  noteChange(response: KmsResponse): KmsResponse;
+  /**
+   * @param alias the name by which the request found the key
+   * @throws NotFoundException, KMSInvalidStateException
+   */
+  require(request: Pick<KmsRequest, 'action' | 'rules'>, key: StoredKey, alias?: string): void;
+  /** Returns the key as an action sees it: a new replica is still `Creating`. */
+  show(action: string, key: StoredKey): StoredKey;
+  /** Makes all new keys visible now. */
+  settle(): void;
 }
 
 /** Points right after each step of KMS's work, where faults can be injected. */
@@ -77,7 +91,7 @@ export interface KmsContext {
   readonly grantDelayMs: number;
   /** absent unless requests are throttled */
   readonly requestQuotas?: RequestQuotas | undefined;
-  readonly visibility: Visibility;
+  readonly visibility: KeyVisibility;
   /** called after each step, for fault injection */
   readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
   /** a drill can hide keys and grants, and make key stores unavailable */
