@@ -5,7 +5,7 @@ import { printable } from '../core/text/printable-text.js';
 /** Errors as people read them on a terminal: a sentence, and a hint at what to do. */
 const attached = new WeakMap<object, string>();
 
-/** Attaches a hint that only a terminal shows, so that the error's JSON stays as it is. */
+/** Attaches a hint to an error without changing its message. */
 export function withHint<T>(error: T, hint: string | undefined): T {
   if (hint !== undefined && error instanceof Object) attached.set(error, hint);
   return error;
@@ -27,6 +27,11 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^KMSInvalidState.*pending deletion/, '`keyspan key delete KEY --cancel` keeps the key.'],
   [/^(?:KMSInvalidState|InvalidKeyUsage)/, '`keyspan key show KEY` shows its state and usage.'],
   [/^(?:InvalidCiphertext|IncorrectKey)/, '`keyspan audit tail` shows what is wrong with it.'],
+  [
+    /^(?:TagException: Invalid tag|UnsupportedOperationException: $)/,
+    '`keyspan audit tail --errors` shows why.',
+  ],
+  [/^InvalidArnException: Key Aliases/, "Use the key's id, which `keyspan key list` shows."],
   [
     /^KMSInvalidSignature/,
     'Check that the file, the key and --algorithm are the ones that signed.',
@@ -72,13 +77,23 @@ export function formatError(
   home?: string,
 ): string {
   const sentence = toSentence(message || (isErrorCode(code) ? ERRORS[code] : code));
+  const hint = findHint(error, { code, message }, command, home);
+  const name = code.startsWith('Keyspan') ? '' : ` (${code})`;
+  return `Error: ${printable(addHome(sentence + name, home))}\nHint: ${printable(hint)}`;
+}
+
+/** What to do about an error. It takes the same arguments as `formatError`. */
+export function findHint(
+  error: unknown,
+  { code, message }: { readonly code: string; readonly message: string },
+  command: string,
+  home?: string,
+): string {
   const hint =
     (error instanceof Object ? attached.get(error) : undefined) ??
     HINTS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1] ??
     findGeneralHint(code, command);
-  const name = code.startsWith('Keyspan') ? '' : ` (${code})`;
-  const show = (text: string): string => printable(addHome(text, home));
-  return `Error: ${show(sentence + name)}\nHint: ${show(hint)}`;
+  return addHome(hint, home);
 }
 
 function findGeneralHint(code: string, command: string): string {

@@ -4,7 +4,7 @@ import { FileError, toFileError } from '../core/text/input-file.js';
 import { InputError } from '../core/text/input-text.js';
 import { printable, printableLines } from '../core/text/printable-text.js';
 import { ServiceError } from '../client/service-error.js';
-import { formatError } from './error-text.js';
+import { findHint, formatError } from './error-text.js';
 
 /** Exit codes, following the AWS CLI. */
 export const EXIT = {
@@ -139,10 +139,14 @@ export const isErrorForPeople = (): boolean => process.stderr.isTTY && !errorSty
  * of JSON. KEYSPAN_DEBUG adds the stack.
  */
 export function printError(error: unknown): void {
-  const described = describeError(error);
-  if (isErrorForPeople())
-    note(formatError(error, described.error, errorStyle.command, errorStyle.home));
-  else note(JSON.stringify(described));
+  const described = describeError(error).error;
+  const { command, home } = errorStyle;
+  if (isErrorForPeople()) {
+    note(formatError(error, described, command, home));
+  } else {
+    const hint = findHint(error, described, command, home);
+    note(JSON.stringify({ error: { ...described, hint } }));
+  }
   if (readVariable('KEYSPAN_DEBUG') === undefined || !(error instanceof Error)) return;
   note(error.stack ?? '');
 }

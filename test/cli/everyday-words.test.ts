@@ -17,7 +17,8 @@ const piped = async (line: string): Promise<string> => {
 
 describe('an error', () => {
   const message = `no daemon is running for ${home}; start it with: keyspan up --detach`;
-  const released = `${JSON.stringify({ error: { code: 'KeyspanNotRunning', message } })}\n`;
+  const hint = 'Start it with `keyspan up -d`, or select another home with --home.';
+  const json = `${JSON.stringify({ error: { code: 'KeyspanNotRunning', message, hint } })}\n`;
 
   test('is a sentence with a hint on a terminal', async () => {
     expect(await onScreen(home, 'hsm list')).toEqual([
@@ -27,9 +28,9 @@ describe('an error', () => {
     ]);
   });
 
-  test('stays the line of JSON in a pipe, and with --json', async () => {
-    expect(await piped('hsm list')).toBe(released);
-    expect(await onScreen(home, 'hsm list --json')).toEqual([255, released]);
+  test('is a line of JSON with the same hint in a pipe, and with --json', async () => {
+    expect(await piped('hsm list')).toBe(json);
+    expect(await onScreen(home, 'hsm list --json')).toEqual([255, json]);
   });
 
   test('of usage stays plain text in a pipe', async () => {

@@ -113,7 +113,7 @@ describe('a usage error exits with 252', () => {
   ])('%s says why in JSON', async (command, why) => {
     const { code, stderr } = await quickKeyspan(command.split(' '), { home: join(folder, 'none') });
     const error = { code: 'KeyspanUsage', message: expect.stringContaining(why) as string };
-    expect([code, JSON.parse(stderr)]).toEqual([252, { error }]);
+    expect([code, JSON.parse(stderr)]).toMatchObject([252, { error }]);
   });
 });
 

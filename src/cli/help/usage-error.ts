@@ -51,7 +51,8 @@ export function printHelp(group: Command, words: readonly string[]): number {
 function printUsageError(message: string, hint: string | undefined): void {
   const lines = hint === undefined ? [message] : [message, `(${hint})`];
   if (isErrorForPeople()) printError(withHint(usage(message), hint));
-  else if (errorStyle.json) printError(usage(lines.join(' ').replaceAll('\n', ' ')));
+  else if (errorStyle.json)
+    printError(withHint(usage(lines.join(' ').replaceAll('\n', ' ')), hint));
   else note(`error: ${lines.join('\n')}`);
 }
 

@@ -179,7 +179,7 @@ test.each([
   const { code, stderr } = await run(['export', id, '-o', path, '--passphrase-file', key]);
   expect(code).toBe(252);
   const message = `The file ${path} cannot be written: ${why}`;
-  expect(JSON.parse(stderr)).toEqual({ error: { code: 'KeyspanUsage', message } });
+  expect(JSON.parse(stderr)).toMatchObject({ error: { code: 'KeyspanUsage', message } });
 });
 
 test('a backup can be exported to a pipe and imported from one', async () => {

@@ -72,5 +72,5 @@ test.each([
   const why = 'line 3, column 1: nothing follows the comma';
   const message = `The policy in ${path} is not valid JSON: ${why}`;
   const error = { code: 'MalformedPolicyDocumentException', message };
-  expect([code, JSON.parse(stderr)]).toEqual([254, { error }]);
+  expect([code, JSON.parse(stderr)]).toMatchObject([254, { error }]);
 });

@@ -169,7 +169,7 @@ describe('hsm', () => {
   test('a refusal by the daemon exits with 254', async () => {
     const outcome = await runProcess(['hsm', 'remove', status.cluster.hsms[0]?.id ?? '']);
     expect(outcome.code).toBe(254);
-    expect(JSON.parse(outcome.stderr)).toEqual({
+    expect(JSON.parse(outcome.stderr)).toMatchObject({
       error: { code: 'KeyspanRefused', message: expect.any(String) },
     });
   });
@@ -200,7 +200,7 @@ describe('call', () => {
   test('a refusal exits with 254 and is printed on standard error', async () => {
     const outcome = await runProcess(['call', 'DescribeKey', '{"KeyId":"alias/none"}']);
     expect(outcome).toMatchObject({ code: 254, stdout: Buffer.alloc(0) });
-    expect(JSON.parse(outcome.stderr)).toEqual({
+    expect(JSON.parse(outcome.stderr)).toMatchObject({
       error: { code: 'NotFoundException', message: expect.stringContaining('alias/none') },
     });
   });

@@ -275,7 +275,8 @@ test('a terminal gets sentences, shortened descriptions and hints', async () => 
   const hint = 'Hint: Did you mean Encrypt?';
   expect(action).toEqual([254, `Error: Unknown action. (UnknownOperationException)\n${hint}\n`]);
   expect((await run('call Encrpyt')).stderr).toBe(
-    '{"error":{"code":"UnknownOperationException","message":"unknown action"}}\n',
+    '{"error":{"code":"UnknownOperationException","message":"unknown action",' +
+      '"hint":"Did you mean Encrypt?"}}\n',
   );
 });
 

@@ -129,7 +129,7 @@ describe('verify refuses', () => {
     const by = ['--signature', signature, '--key', 'alias/p256'];
     const refused = await runProcess(['verify', long, ...by]);
     expect(refused).toMatchObject({ code: 254, stdout: Buffer.alloc(0) });
-    expect(parseError(refused)).toEqual({
+    expect(parseError(refused)).toMatchObject({
       code: 'KMSInvalidSignatureException',
       message: `${signature} is not the ECDSA_SHA_256 signature of ${long}`,
     });
@@ -149,7 +149,7 @@ describe('sign', () => {
     const output = fresh('nothing.sig');
     const refused = await run(['sign', long, '-o', output, '--key', Arn]);
     expect(refused.code).toBe(254);
-    expect(parseError(refused)).toEqual({
+    expect(parseError(refused)).toMatchObject({
       code: 'InvalidKeyUsageException',
       message: `${Arn} key usage is ENCRYPT_DECRYPT which is not valid for Sign.`,
     });

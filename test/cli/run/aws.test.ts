@@ -119,7 +119,7 @@ describe('keyspan aws', () => {
   test('reports a missing AWS CLI', async () => {
     const { code, stderr } = await run(undefined, ['aws', 'x']);
     expect(code).toBe(1);
-    expect(JSON.parse(stderr)).toEqual({
+    expect(JSON.parse(stderr)).toMatchObject({
       error: {
         code: 'KeyspanConfig',
         message: 'The AWS CLI could not be run: is `aws` installed and on the PATH?',
