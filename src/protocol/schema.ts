@@ -262,9 +262,13 @@ export function mapOf<T>(schema: Schema<T>): Schema<Record<string, T>> {
 /** Any value. It is validated where it is used. */
 export const anything: Schema<unknown> = (value) => value;
 
+/** Points out a valid number or boolean that was written as a string. */
+const noteQuotes = (value: unknown, choices: readonly unknown[]): string =>
+  typeof value === 'string' && choices.map(String).includes(value) ? ', without quotes' : '';
+
 export const flag: Schema<boolean> = (value) => {
-  if (typeof value !== 'boolean') throw new SchemaError('must be true or false');
-  return value;
+  if (typeof value === 'boolean') return value;
+  throw new SchemaError(`must be true or false${noteQuotes(value, [true, false])}`);
 };
 
 /** One of these constants. */
@@ -273,7 +277,7 @@ export function oneOf<const T extends string | number | boolean | null>(
 ): Schema<T> {
   return (value) => {
     if (!choices.includes(value as T))
-      throw new SchemaError(`must be one of ${choices.join(', ')}`);
+      throw new SchemaError(`must be one of ${choices.join(', ')}${noteQuotes(value, choices)}`);
     return value as T;
   };
 }

@@ -6,7 +6,7 @@ import { LIMITS } from '../core/limits.js';
 import { strictObject } from '../protocol/file-schemas.js';
 import { tokenSpecs, type TokenSpec } from '../protocol/keyspan/token-specs.js';
 import { SchemaError, optional, orElse } from '../protocol/schema.js';
-import { parseInputYaml } from '../core/text/input-yaml.js';
+import { findNoBreakSpace, parseInputYaml } from '../core/text/input-yaml.js';
 import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './account-schema.js';
 import type { SeededBucket } from './seed-buckets.js';
@@ -69,7 +69,9 @@ export async function parseSeed(content: string, folder = '.'): Promise<Seed> {
     if (!(error instanceof SchemaError)) throw error;
     const { path, what } = error;
     const hint = what === 'must be a string' ? ': numbers, true and false need quotes' : '';
-    throw refused(path.length === 0 ? `it ${what}` : `${formatPath(path)}: ${what}${hint}`);
+    const message = path.length === 0 ? `it ${what}` : `${formatPath(path)}: ${what}${hint}`;
+    const space = findNoBreakSpace(content);
+    throw refused(space ? `${message} (${space})` : message);
   }
 }
 

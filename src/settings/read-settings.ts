@@ -6,7 +6,7 @@ import { packageFile } from '../core/package-file.js';
 import { readVariable } from '../core/system/environment.js';
 import { expandTilde, type Home } from '../core/system/home.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
-import { decodeText } from '../core/text/input-text.js';
+import { decodeText, InputError } from '../core/text/input-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { FLAGS } from './flags.js';
@@ -95,8 +95,12 @@ function parseValue(name: string, { type }: Setting, value: unknown, home: Home)
 export async function readSettingsFile(path: string): Promise<object> {
   let value: unknown;
   try {
-    const bytes = readInputBytes(path, LIMITS.settings_file_max_bytes);
-    value = await (await import('../core/text/input-yaml.js')).parseInputYaml(decodeText(bytes));
+    const text = decodeText(readInputBytes(path, LIMITS.settings_file_max_bytes));
+    const { findNoBreakSpace, parseInputYaml } = await import('../core/text/input-yaml.js');
+    value = await parseInputYaml(text);
+    // no setting is free text, so such a space is always a mistake
+    const space = findNoBreakSpace(text);
+    if (space) throw new InputError(space);
   } catch (cause) {
     if (cause instanceof FileError && cause.code === 'ENOENT') return {};
     const why = cause instanceof FileError ? cause.reason : (cause as Error).message;

@@ -148,6 +148,7 @@ describe('an error names the setting', () => {
     ['colour: red', /Unknown setting colour\. .*configuration\.md lists the settings\.$/],
     ['kms: { requestQuota: true }', /kms\.requestQuota is unknown; did you mean requestQuotas\?$/],
     ['- 1\n- 2\n', /^KeyspanConfig: .*keyspan\.yaml must contain settings/],
+    ['kms:\n  requestQuotas:\u00a0true', /line 2, column 17: a no-break space/],
     ['just words', /^KeyspanConfig: .*keyspan\.yaml/],
     ['hsms: [1', /^KeyspanConfig: .*keyspan\.yaml cannot be read/],
     ['hsms: 1\nhsms: 2\n', /line 2, column 1: this name is already used/],

@@ -306,6 +306,11 @@ describe('errors name the location and the problem', () => {
     ['keys: []\n---\nkeys: []', 'line 2, column 1: only one document is allowed'],
     ['keys:\n\t- id: x', 'line 2, column 1: indented with a tab'],
     ['keys:\n  -\u00a0id: x\n    y: z', 'a no-break space, where'],
+    ["accounts:\n  '111122223333':\n    organization:\u00a0o-a1", 'line 3, column 18: a no-break'],
+    ['# a:\u00a0b\nkeys:\n  -\u00a0id: x', 'line 3, column 4: a no-break'],
+    ['keys:\n\u00a0 - id: x', 'line 2, column 1: a no-break'],
+    ['keys: [{ aliases: [a,\u00a0b] }]', 'line 1, column 22: a no-break'],
+    ['keys:\n  - enabled: true\u00a0', 'line 2, column 18: a no-break'],
     ['{"keys": [],\n "keys": []}', 'line 2, column 2: this name is already used in the object'],
     ['{"keys": [{"id": 1]}', 'line 1, column 19: a comma is missing'],
   ])('%s', async (text, expected) => {

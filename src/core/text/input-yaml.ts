@@ -13,6 +13,20 @@ type YamlSchema = 'core' | 'failsafe';
 
 const SPACE = 'a no-break space, where YAML needs a plain one';
 
+/** A no-break space outside comments: in the indentation, after punctuation, or at a line's end. */
+const MISPLACED_SPACE = /^(?:(?:[^#\n]*?[:,[{-])?? *(?=\u00a0)|[^#\n]*(?=\u00a0$))/m;
+
+/**
+ * Finds a no-break space that was probably meant as a plain one. YAML reads it as part of a string,
+ * so the text may parse and still have the wrong structure.
+ * @returns a message with its line and column
+ */
+export function findNoBreakSpace(given: string): string | undefined {
+  const text = normalizeLineEnds(given);
+  const found = MISPLACED_SPACE.exec(text);
+  return found ? `${positionIn(text, found.index + found[0].length)}: ${SPACE}` : undefined;
+}
+
 const lineAt = (text: string, at: number): string =>
   text.slice(text.lastIndexOf('\n', at - 1) + 1).split('\n', 1)[0] ?? '';
 

@@ -177,6 +177,8 @@ test.each([
 
 test.each([
   ['"port": 2223', '"port": 443', 'Config key port has invalid value 443'],
+  ['"port": 2223', '"port": "2223"', 'it must be one of 2223, 2224, 2225, without quotes'],
+  ['"enable": true', '"enable": "true"', 'it must be true or false, without quotes'],
   ['"enable": true', '"enable": "yes"', 'Config key enable has invalid value "yes": it must be'],
   ['"servers"', '"server"', 'servers'],
   ['}', '', 'line'],
