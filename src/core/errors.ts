@@ -123,6 +123,7 @@ export const ERRORS = {
   HsmDeviceError: 'the token failed',
   HsmEpochStale: 'the frame refers to an earlier membership of the cluster',
   HsmFactorRefused: 'the key cannot be registered, or it did not sign a token of this login',
+  HsmFull: 'the cluster holds as many keys or certificates as CloudHSM allows',
   HsmKeyNotFound: 'the HSM has no such key, or the session may not see it',
   HsmKeyUnproven: "the HSM's copy of the key failed its integrity check",
   HsmMechanismInvalid: 'the HSM does not support this mechanism for this key',
@@ -142,6 +143,7 @@ export const ERRORS = {
   HsmUsageRefused: "the key's attributes do not allow this",
   HsmUserLocked: 'the user is locked after too many wrong passwords',
   HsmUserNotFound: 'unknown user',
+  HsmWritesLimited: 'the cluster is in limited-write mode while its HSM type changes',
   // vault: errors that a vault returns to KMS
   VaultBusy: 'the queues of all HSMs are full',
   VaultDataInvalid: 'the data or its authentication tag is wrong',

@@ -148,6 +148,7 @@ const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   'record-apply': records.applyRecord,
   'record-extract': records.extractRecord,
   'key-renew': records.renewKey,
+  'object-classes': objects.listClasses,
   'cluster-key': keys.clusterKey,
   'store-seen': keys.storeSeen,
   'key-generate': objects.generateKey,

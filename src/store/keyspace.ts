@@ -77,6 +77,8 @@ export const KEYSPACE = {
   allHsms: 'hsm/',
   hsms: (cluster: ClusterId): string => `hsm/${cluster}/`,
   hsm: (cluster: ClusterId, id: HsmId): string => `hsm/${cluster}/${id}`,
+  /** the last records of clusters that the API still lists as DELETED; the id follows the prefix */
+  deletedClusters: 'deleted-cluster/',
   /** removed HSMs whose token directory is not deleted yet */
   removedHsms: (cluster: ClusterId): string => `removed-hsm/${cluster}/`,
   removedHsm: (cluster: ClusterId, id: HsmId): string => `removed-hsm/${cluster}/${id}`,

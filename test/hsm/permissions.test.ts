@@ -67,6 +67,7 @@ const ROWS: readonly Row[] = [
       'token-check',
       'record-extract',
       'key-renew',
+      'object-classes',
       'record-apply',
       'discard',
       'handover',

@@ -80,6 +80,8 @@ type Listener = (ids: readonly HsmKeyId[]) => void;
 
 /** The purpose value for the material of KMS keys. */
 export const KMS_PURPOSE = 'kms';
+/** The purpose value for the keys of HSM users. */
+export const USER_PURPOSE = 'user';
 /** The purpose value for certificates and data objects, which do not count as keys. */
 export const OBJECT_PURPOSE = 'object';
 

@@ -14,9 +14,8 @@ import type { RecordChanges } from '../repair/record-changes.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { ObjectIds, ObjectPlan } from './object-plans.js';
 import { UserObjects, type MayDestroy, type ObjectChange, type Prepare } from './user-objects.js';
-
-/** The ledger's purpose value for the keys of HSM users. */
-export const USER_PURPOSE = 'user';
+import { USER_PURPOSE } from '../keys/key-ledger.js';
+import { Capacity } from './capacity.js';
 
 interface LeaderObjectsOptions extends ClusterState {
   readonly replicator: Replicator;
@@ -25,6 +24,9 @@ interface LeaderObjectsOptions extends ClusterState {
 
 /** Replicates and commits the changes to HSM users' token objects. */
 export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
+  /** created on first use, because it reads the whole ledger */
+  #capacity: Capacity | undefined;
+
   protected override isSettled(id: HsmKeyId): boolean {
     const { ledger, records } = this.options;
     return ledger.get(id)?.state === 'live' ? !records.isChanging(id) : super.isSettled(id);
@@ -50,14 +52,14 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
       const fields = { fromId, keyId: keyId as HsmKeyId, stamp: this.nextWatermark() };
       return [await session.run('key-keep', fields, call, fromId)];
     };
-    await this.#create({ count: 1 }, make, call);
+    await this.#create({ count: 1, hasQuotas: true }, make, call);
     await session.run('key-drop', { keyId: fromId }, call, fromId);
     session.sessionKeys.delete(fromId);
   }
 
   /** @param toResult what a retried request is told */
   async #create(
-    { count, oneCopyIsEnough = false, purpose = USER_PURPOSE }: Omit<ObjectPlan, 'make'>,
+    { count, hasQuotas, oneCopyIsEnough = false, purpose = USER_PURPOSE }: Omit<ObjectPlan, 'make'>,
     make: (ids: readonly HsmKeyId[]) => Promise<CreatedKey[]>,
     call: Call,
     toResult?: (ids: readonly HsmKeyId[]) => CompletionResult,
@@ -68,8 +70,20 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
       call,
     );
     const ids = prepared.keys.map(({ id }) => id);
+    if (hasQuotas) await this.#admit(prepared, purpose);
     await this.#commit(prepared, () => [completionPart(call, toResult?.(ids))]);
     return ids;
+  }
+
+  /** @throws KeyspanError HsmFull, after abandoning the keys */
+  async #admit({ keys }: PreparedKeys, purpose: string): Promise<void> {
+    const ids = keys.map(({ id }) => id);
+    try {
+      await (this.#capacity ??= new Capacity(this.options)).admit(ids, purpose);
+    } catch (error) {
+      for (const key of keys) key.abandon();
+      throw error;
+    }
   }
 
   /** Commits the keys and waits briefly for slower HSMs to get them too. */
@@ -103,7 +117,9 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     if (state !== undefined) {
       throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
     }
-    await this.#commit(await replicator.importKey(id, made, USER_PURPOSE, call));
+    const prepared = await replicator.importKey(id, made, USER_PURPOSE, call);
+    await this.#admit(prepared, USER_PURPOSE);
+    await this.#commit(prepared);
   }
 
   async changeOnTokens(request: ObjectChange, run: Prepare, call: Call): Promise<void> {

@@ -31,6 +31,8 @@ export type CreateFields<Op extends CreateOperation | 'key-pair-generate'> = Omi
   readonly isSession?: boolean | undefined;
   /** whether a copy on one HSM is enough */
   readonly oneCopyIsEnough?: boolean | undefined;
+  /** whether CloudHSM's limits on the number of keys and certificates apply */
+  readonly hasQuotas?: boolean | undefined;
 };
 
 /** An object to create. */
@@ -50,7 +52,7 @@ export interface ObjectIds {
 /** How to create one object or a key pair. */
 export interface ObjectPlan extends Pick<
   CreateFields<'key-generate'>,
-  'isSession' | 'oneCopyIsEnough'
+  'isSession' | 'oneCopyIsEnough' | 'hasQuotas'
 > {
   readonly count: number;
   readonly purpose?: string | undefined;
@@ -63,20 +65,20 @@ export function planObject<Op extends CreateOperation>(
   operation: Op,
   { key, purpose, fields: given }: ObjectRequest<Op>,
 ): ObjectPlan {
-  const { oneCopyIsEnough, isSession = false, ...rest } = given;
+  const { oneCopyIsEnough, hasQuotas, isSession = false, ...rest } = given;
   const from = listSourceKeys(rest);
   const make: ObjectPlan['make'] = async ({ names: [name], stamp }, call) => {
     const fields = { ...rest, isSession, key: { ...key, ...name }, stamp };
     return [await session.run(operation, fields as unknown as HsmFields<Op>, call, ...from)];
   };
-  return { isSession, count: 1, oneCopyIsEnough, purpose, make };
+  return { isSession, count: 1, oneCopyIsEnough, hasQuotas, purpose, make };
 }
 
 /** The public key comes first. Both keys become live together. */
 export function planPair(
   session: ClusterSession,
   halves: UnnamedPair,
-  { oneCopyIsEnough, ...rest }: CreateFields<'key-pair-generate'>,
+  { oneCopyIsEnough, hasQuotas, ...rest }: CreateFields<'key-pair-generate'>,
 ): ObjectPlan {
   const make: ObjectPlan['make'] = async ({ names: [a, b], stamp }, call) => {
     const publicKey = { ...halves.publicKey, ...(a as ObjectIds) };
@@ -89,7 +91,7 @@ export function planPair(
     assert(made.publicKey, 'both halves of the pair were requested');
     return [made.publicKey, made.privateKey];
   };
-  return { isSession: rest.isSession, count: 2, oneCopyIsEnough, make };
+  return { isSession: rest.isSession, count: 2, oneCopyIsEnough, hasQuotas, make };
 }
 
 /** Lists the existing keys that an operation uses, which the HSM must have. */

@@ -170,7 +170,7 @@ export class UserKeys extends KeyFinder<UserKeysOptions> {
   }
 
   async #createAll(session: ClusterSession, plan: ObjectPlan, call: Call): Promise<KeyView[]> {
-    const made = await this.options.objects.createAll(session, plan, call);
+    const made = await this.options.objects.createAll(session, { ...plan, hasQuotas: true }, call);
     return await Promise.all(made.map(({ reference }) => this.describe(session, reference)));
   }
 

@@ -15,6 +15,9 @@ export const CLUSTER_LIMITS = {
   hsm_state_message_max_chars: 1_000,
   discard_keys_max: 1_000,
   backup_batch_keys_max: 32,
+  /** how long DescribeClusters lists a deleted cluster, in simulated time */
+  deleted_cluster_listed_ms: 3_600_000,
+  deleted_clusters_max: 100,
   /** an HSM closes a batch of keys when it reaches this size */
   backup_batch_max_bytes: 524_288,
   backup_file_max_bytes: 512 << 20,

@@ -18,6 +18,11 @@ export const HSM_LIMITS = {
   hsm_sessions_max: 4_096,
   hsm_users_max: 1_024,
   hsm1_users_max: 250,
+  /** CloudHSM's quotas, which apply only to the clients that follow its rules */
+  hsm_keys_max: 16_666,
+  hsm_asymmetric_keys_max: 3_333,
+  hsm_certificates_max: 60,
+  hsm1_keys_max: 3_300,
   hsm_user_name_max_chars: 31,
   hsm_password_min_chars: 7,
   hsm_password_max_chars: 64,

@@ -1,9 +1,8 @@
 import type { Clusters } from '../../cluster/clusters.js';
-import { OBJECT_PURPOSE } from '../../cluster/keys/key-ledger.js';
+import { OBJECT_PURPOSE, USER_PURPOSE } from '../../cluster/keys/key-ledger.js';
 import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { isExpected } from '../../cluster/sessions/wait-for-hsm.js';
-import { USER_PURPOSE } from '../../cluster/users/leader-objects.js';
 import type { Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';

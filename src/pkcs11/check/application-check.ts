@@ -1,3 +1,4 @@
+import { isKeyspanError } from '../../core/errors.js';
 import { CKA, CKO } from '../../core/pkcs11.js';
 import { RuleSet, type Breach } from '../../protocol/cloudhsm/rules.js';
 import { hasFlag, isKeyClass, type FlagName } from '../../protocol/hsm/objects.js';
@@ -22,6 +23,8 @@ import { checkDefaultsInSearch } from './search-rules.js';
 import { SessionCheck } from './session-check.js';
 import { checkCreation } from './template-rules.js';
 import { checkFunction, LOGIN_DETECTORS, LoginHistory } from './token-rules.js';
+import { HandleCheck } from './handle-check.js';
+import type { ObjectCounts } from './object-counts.js';
 
 /** A promise stands for breaches that depend on an object which is still being read. */
 type Results = readonly (readonly Breach[] | Promise<readonly Breach[]>)[];
@@ -61,6 +64,8 @@ export class ApplicationCheck {
   readonly #operations: OperationCheck;
   readonly #logins = new LoginHistory();
   readonly #sessions: SessionCheck;
+  readonly #handles = new HandleCheck();
+  readonly #counts: ObjectCounts;
 
   constructor(
     application: FinishedCall['application'],
@@ -73,6 +78,7 @@ export class ApplicationCheck {
     this.#isJce = client === 'jce';
     this.#skipsSearchResults = skipsSearchResults;
     this.#objects = new KnownObjects(history);
+    this.#counts = history.counts;
     if (fork?.parent) this.#objects.inherit(fork.parent.#objects, fork.at);
     this.#sessions = new SessionCheck({ isChild: fork !== undefined });
     this.#operations = new OperationCheck(this.rules);
@@ -81,13 +87,21 @@ export class ApplicationCheck {
   check(finished: FinishedCall): Results {
     const { call, refusal } = finished.request;
     if (call === undefined) return [];
+    const saved = this.#handles.check(call, finished);
+    // it follows C_InitToken, which empties a token but has no session to identify it by
+    if (call === 'C_InitPIN') this.#counts.clear(finished);
     const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
     if (unsupported) {
       this.#objects.addUnjudged(finished);
       return [[unsupported]];
     }
     if (refusal !== undefined) return [];
-    return [this.#sessions.check(call, finished), ...this.#checkInSession(call, finished)];
+    return [
+      saved,
+      checkMigration(finished),
+      this.#sessions.check(call, finished),
+      ...this.#checkInSession(call, finished),
+    ];
   }
 
   #checkInSession(call: P11CallName, finished: FinishedCall): Results {
@@ -203,9 +217,15 @@ export class ApplicationCheck {
     });
     this.#objects.add(finished, objects);
     const isReadOnly = this.#sessions.isReadOnly(args[0] as number);
-    return isReadOnly ? [{ rule: 'read-only-session' }, ...breaches] : breaches;
+    const all = [...breaches, ...this.#counts.add(finished, objects)];
+    return isReadOnly ? [{ rule: 'read-only-session' }, ...all] : all;
   }
 }
+
+const checkMigration = ({ result }: FinishedCall): Breach[] =>
+  !result.values && isKeyspanError(result.error, 'HsmWritesLimited')
+    ? [{ rule: 'limited-write' }]
+    : [];
 
 function needsLogin(call: P11CallName): boolean {
   const { effect, objects = [] } = RELAYED_CALLS[call] ?? {};

@@ -3,6 +3,7 @@ import { CKA, CKU } from '../../core/pkcs11.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
 import type { Attributes, ObservedApplication } from '../observed-application.js';
 import { Application } from '../server/application.js';
+import type { ObjectClass } from '../../protocol/hsm/objects.js';
 
 export type { Attributes };
 
@@ -35,6 +36,13 @@ export function findSession(
   const view = findView(application, handle);
   return view && { label: undefined, token: undefined, hasUser: view.user === 'user' };
 }
+
+/** Counts the token objects that a session can see in a cluster. Undefined for SoftHSM2. */
+export const countTokenObjects = (
+  application: ObservedApplication,
+  session: number,
+  of: ObjectClass,
+): number | undefined => findView(application, session)?.countTokenObjects(of);
 
 const DESCRIBING = [CKA.CLASS, CKA.KEY_TYPE, CKA.LABEL, CKA.ID];
 

@@ -10,6 +10,7 @@ import { ApplicationCheck } from './application-check.js';
 import { findAnsweringProfile } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
 import { TestNames, type KitTests } from './test-names.js';
+import { LockoutCheck } from './lockout-check.js';
 
 /** The name under which a program counts if it is unknown, or if the list is full. */
 const OTHERS = 'others';
@@ -24,6 +25,7 @@ export class CloudHsmCheck {
   /** by the application, or by its life if it has one */
   #applications = new WeakMap<object, ApplicationCheck>();
   readonly #history = new ObjectHistory();
+  #lockouts = new LockoutCheck();
   readonly #findings = new FindingList<Finding>();
   readonly #programs = new Map<string, number>();
   readonly #mechanisms = new Map<string, number>();
@@ -61,6 +63,7 @@ export class CloudHsmCheck {
   check(finished: FinishedCall): void {
     const { application, request, result } = finished;
     this.#count(finished);
+    const lockout = this.#lockouts.check(finished);
     // a test suite that passes with SoftHSM2 expects the calls that it refuses to fail
     if (findAnsweringProfile(application) === 'softhsm' && !result.values) {
       this.#failedCalls += 1;
@@ -76,7 +79,7 @@ export class CloudHsmCheck {
         subjects.add(subject);
       }
     };
-    for (const breaches of check.check(finished)) {
+    for (const breaches of [lockout, ...check.check(finished)]) {
       if (breaches instanceof Promise) this.#waitFor(breaches.then(add));
       else add(breaches);
     }
@@ -92,6 +95,7 @@ export class CloudHsmCheck {
   /** Must be called if calls go unchecked, since those may replace keys and operations. */
   forgetApplications(): void {
     this.#applications = new WeakMap();
+    this.#lockouts = new LockoutCheck();
   }
 
   #count({ application, request: { call, args } }: FinishedCall): void {

@@ -20,6 +20,7 @@ import { checkKeyType, checkObject, findKind, type ObjectKind } from './object-r
 import { describeKey, type SearchableKey } from './search-rules.js';
 import type { CheckedCreation } from './template-rules.js';
 import { nameTokenKey, TokenKeys } from './token-keys.js';
+import { ObjectCounts } from './object-counts.js';
 
 export interface KnownObject extends ObjectKind {
   /** the flags that CloudHSM would have given it; undefined if its template was not seen */
@@ -47,6 +48,7 @@ interface Origin {
 /** What all applications of a check share. */
 export class ObjectHistory {
   readonly tokenKeys = new TokenKeys();
+  readonly counts = new ObjectCounts();
   unknownObjects = 0;
   unwrappedKeys = 0;
 }
@@ -157,6 +159,7 @@ export class KnownObjects {
     const [session, object] = request.args as [number, number];
     const known = this.#objects.get(String(object));
     if (known?.origin) known.origin.isGone = true;
+    if (!known || known.name !== undefined) this.#history.counts.remove(finished, known?.class);
     let name = known?.name;
     // only a watched program describes an object before it destroys it
     const attributes = !known && application.life && readObject(application, { session, object });

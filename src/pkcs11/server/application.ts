@@ -10,7 +10,7 @@ import { getFirstSession, type CloudHsmSettings } from '../../protocol/keyspan/c
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
-import type { Program } from '../../protocol/p11/frames.js';
+import type { Program, ProgramRun } from '../../protocol/p11/frames.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import {
   newApplicationId,
@@ -100,6 +100,7 @@ export class Application implements ObservedApplication {
   readonly connectedMs = Date.now();
   /** known only if it uses Keyspan's module */
   program: Program | undefined;
+  run: ProgramRun | undefined;
   /** the request whose handler is starting; handlers use `call` before they first await */
   starting: ObservedRequest | undefined;
   readonly options: P11Options;
@@ -175,6 +176,7 @@ export class Application implements ObservedApplication {
     const isOwn = this.version === P11_DIALECT;
     const view = new TokenView(slot.cluster, this.options.catalogs, {
       hasStableHandles: isOwn,
+      run: this.run,
       profile: this.options.profile,
       cloudHsm: this.options.cloudHsm,
     });

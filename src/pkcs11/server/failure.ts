@@ -14,6 +14,7 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
   HsmCredentialsRefused: 'PIN_INCORRECT',
   HsmDataInvalid: 'DATA_INVALID',
   HsmDeadlineExceeded: 'DEVICE_ERROR',
+  HsmFull: 'FUNCTION_FAILED',
   HsmKeyNotFound: 'OBJECT_HANDLE_INVALID',
   HsmMechanismInvalid: 'MECHANISM_INVALID',
   HsmMechanismParamInvalid: 'MECHANISM_PARAM_INVALID',
@@ -24,6 +25,7 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
   HsmUsageRefused: 'KEY_FUNCTION_NOT_PERMITTED',
   HsmUserLocked: 'PIN_LOCKED',
   HsmUserNotFound: 'PIN_INCORRECT',
+  HsmWritesLimited: 'FUNCTION_FAILED',
   VaultBusy: 'DEVICE_MEMORY',
   // the only HSM that had the key is gone
   VaultKeyMissing: 'DEVICE_REMOVED',

@@ -20,14 +20,16 @@ const REPEATED: ReadonlySet<number | undefined> = new Set([
 
 const BUSY: ReadonlySet<ErrorCode> = new Set(['HsmBusy', 'VaultBusy', 'ThrottlingException']);
 
-/** Refusals that share CKR_DEVICE_ERROR with the loss of the cluster. */
+/** Refusals that share their return value with throttling or the loss of the cluster. */
 const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'HsmAlreadyExists',
   'HsmBadFrame',
   'HsmBadRecord',
   'HsmFactorRefused',
+  'HsmFull',
   'HsmMtlsRequired',
   'HsmQuorumRefused',
+  'HsmWritesLimited',
   'KeyspanRefused',
   'LimitExceededException',
   'ValidationException',

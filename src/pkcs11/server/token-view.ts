@@ -25,6 +25,7 @@ import { readAsLibrary } from './cloudhsm/attribute-reading.js';
 import { selectRules } from './cloudhsm/refusal.js';
 import { fail } from './failure.js';
 import type { KnownObject, Unreadable } from '../../cluster/objects/known-object.js';
+import type { ProgramRun } from '../../protocol/p11/frames.js';
 
 /** The type of a logged-in user (CKU_USER, CKU_SO). */
 export type P11User = 'user' | 'so';
@@ -38,11 +39,14 @@ interface Login {
 interface Placement {
   readonly isSession: boolean;
   readonly oneCopyIsEnough?: boolean;
+  readonly hasQuotas: boolean;
 }
 
 interface ViewOptions {
   /** if true, a handle refers to the same object in every connection */
   readonly hasStableHandles: boolean;
+  /** under the rule `saved-handle`, handles are stable only within this run */
+  readonly run: ProgramRun | undefined;
   readonly profile: Profile;
   readonly cloudHsm: CloudHsmSettings | undefined;
 }
@@ -76,6 +80,7 @@ export class TokenView {
   /** random bytes for IVs */
   #ivs: Uint8Array = new Uint8Array(0);
   readonly #hasStableHandles: boolean;
+  readonly #handleOffset: number;
   /** the attributes that the profile does not have */
   readonly #hidden: ReadonlySet<number> | undefined;
   readonly #getAttribute: typeof getAttribute;
@@ -90,6 +95,7 @@ export class TokenView {
     this.cluster = cluster;
     this.#hasStableHandles = hasStableHandles;
     this.rules = selectRules(options, cluster.record.mode);
+    this.#handleOffset = this.rules.has('saved-handle') ? (options.run?.id ?? 0) : 0;
     this.#getAttribute = this.rules.has('read-attribute') ? readAsLibrary : getAttribute;
     if (options.profile === 'cloudhsm') this.#hidden = ATTRIBUTES_NOT_IN_CLOUDHSM;
     this.#catalogs = catalogs;
@@ -221,7 +227,8 @@ export class TokenView {
     const { isToken, isKey = true } = as;
     if (isToken && isKey) this.availability?.requireRoomForKey();
     const isUnchecked = this.cloudHsm?.keyAvailabilityCheck === false;
-    return { isSession: !isToken, ...(isUnchecked && { oneCopyIsEnough: true }) };
+    const hasQuotas = this.rules.has(isKey ? 'key-count' : 'certificate-count');
+    return { isSession: !isToken, hasQuotas, ...(isUnchecked && { oneCopyIsEnough: true }) };
   }
 
   /** Reads objects from the HSMs. */
@@ -264,7 +271,7 @@ export class TokenView {
   getHandle(id: HsmKeyId): number {
     const known = this.#handles.get(id);
     if (known !== undefined) return known;
-    const lasting = this.#hasStableHandles ? stableHandle(id) : 0;
+    const lasting = this.#hasStableHandles ? stableHandle(id, this.#handleOffset) : 0;
     const handle = lasting === 0 || this.#ids.has(lasting) ? this.#nextHandle : lasting;
     this.#nextHandle += 1;
     this.#handles.set(id, handle);
@@ -287,9 +294,15 @@ export class TokenView {
    */
   #findByStableHandle(handle: number): KnownObject | undefined {
     for (const object of this.#candidates(new Map())) {
-      if (stableHandle(object.id) === handle) return this.objectAt(this.getHandle(object.id));
+      if (stableHandle(object.id, this.#handleOffset) === handle)
+        return this.objectAt(this.getHandle(object.id));
     }
     return undefined;
+  }
+
+  countTokenObjects(of: ObjectClass): number {
+    const all = [...this.#catalog.candidates(new Map())];
+    return all.filter(({ info }) => info.object.class === of).length;
   }
 
   object(id: HsmKeyId): KnownObject | undefined {
@@ -356,6 +369,6 @@ export class TokenView {
 
 const STABLE_HANDLE_DIGITS = 13;
 
-/** The first 52 bits of the id, as many as a number can hold. */
-const stableHandle = (id: HsmKeyId): number =>
-  Number.parseInt(id.slice(0, STABLE_HANDLE_DIGITS), 16);
+/** The first 52 bits of the id, as many as a number can hold, plus an offset. */
+const stableHandle = (id: HsmKeyId, offset: number): number =>
+  (Number.parseInt(id.slice(0, STABLE_HANDLE_DIGITS), 16) + offset) % 16 ** STABLE_HANDLE_DIGITS;

@@ -184,4 +184,22 @@ export const SIZE_RULES = {
     advice: 'Use one of these curves.',
     source: 'guide and probe',
   },
+  'key-count': {
+    kind: 'call',
+    clients: ALL_CLIENTS,
+    title: 'more keys than a cluster holds',
+    rv: 'FUNCTION_FAILED',
+    reason: 'hsm2m.medium holds 16,666 keys, of which 3,333 may be asymmetric',
+    advice: 'Delete unused keys, or store them wrapped outside the HSM.',
+    source: "the guide's quotas. The code is inferred, and so is that a pair counts as two keys",
+  },
+  'certificate-count': {
+    kind: 'call',
+    clients: COMPONENTS,
+    title: 'more certificates than a cluster holds',
+    rv: 'FUNCTION_FAILED',
+    reason: 'hsm2m.medium holds 60 certificates, and hsm1.medium holds none',
+    advice: 'Delete unused certificates, or keep them in files.',
+    source: 'guide',
+  },
 } as const satisfies RuleTable;

@@ -246,6 +246,8 @@ export const HSM_OPERATIONS = {
   'record-extract': operation(object({ keyId }), AU),
   /** reissues an earlier masked key with a newer revision, to restore a snapshot */
   'key-renew': operation(object({ masked, revision: int({ min: 1 }), stamp }), AU),
+  /** lets the daemon count the objects of all users */
+  'object-classes': operation(objectFields.objectClasses, AU),
   'cluster-key': operation(object({ keyId }), AU),
   /** writes the last entry of the audit log, before the HSM is deleted */
   leave: operation(noFields, AU),

@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import { bytes, flag, int, list, object, oneOf, optional } from '../schema.js';
 import { keyId, stamp, keyReference } from './key-schemas.js';
 import { newKeyAttributes, type KeyInfo, type CreatedKey } from './key-frames.js';
+import type { ObjectClass } from './objects.js';
 
 /** The HSM's frames for PKCS #11 objects: keys, certificates and data. */
 const content = object({
@@ -28,6 +29,7 @@ export const objectFields = {
     after: optional(keyReference),
     limit: int({ min: 1, max: LIMITS.p11_object_page_max }),
   }),
+  objectClasses: object({ ids: list(keyId, { min: 1, max: LIMITS.p11_object_page_max }) }),
   objectCreate: object({ key: newKeyAttributes, content, isSession: optional(flag), stamp }),
   /**
    * Copies an object. `given`, `extra`, `id` and the templates of `key` contain only the changed
@@ -45,6 +47,8 @@ export const objectFields = {
 export interface ObjectResults {
   /** a page may have fewer objects than `limit`, because the size of a response is limited */
   'object-find': { readonly objects: readonly KeyInfo[]; readonly more: boolean };
+  /** in the order of the ids; null for an object that the HSM lacks */
+  'object-classes': { readonly classes: readonly (ObjectClass | null)[] };
   'object-create': CreatedKey;
   'object-copy': CreatedKey;
   'object-reveal': { readonly value: Uint8Array };

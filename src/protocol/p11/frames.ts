@@ -36,6 +36,19 @@ export function readProgram({ options }: P11Frame): Program | undefined {
   return program === undefined ? undefined : { program, pid: Number(pid) };
 }
 
+/** One run of a program, which includes its reconnections and its forked children. */
+export interface ProgramRun {
+  readonly id: number;
+  readonly isFirstConnection: boolean;
+}
+
+/** Reads the last argument of C_Initialize: "run ID CONNECTIONS". Only Keyspan's module sends it. */
+export function readRun(reserved: Uint8Array | null): ProgramRun | undefined {
+  const [, id, earlier] =
+    /^run ([\da-f]{12}) (\d+)$/.exec(Buffer.from(reserved ?? []).toString()) ?? [];
+  return id ? { id: Number.parseInt(id, 16), isFirstConnection: earlier === '0' } : undefined;
+}
+
 const HEAD_BYTES = 12;
 /** enough for a request's call, signature and session */
 const CUT_BODY_BYTES = 64;

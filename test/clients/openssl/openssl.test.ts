@@ -1,5 +1,6 @@
 // The engine and the provider on one HSM, with the `openssl` on the PATH.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { failNextCall } from '../../support/faults/call-fault.js';
 import {
   ENGINE,
@@ -73,4 +74,17 @@ test('the engine generates one RSA pair in the cluster, even if its session is l
   scene.succeed(`openssl genrsa ${ENGINE} -out once.key 2048`);
   expect(countKeys()).toBe(before + 2);
   scene.expectSignature(PROVIDER, 'once.key');
+});
+
+test('the provider decrypts with OAEP, and the check calls that uncertain', async () => {
+  const oaep = '-inkey rsa.key -pkeyopt rsa_padding_mode:oaep';
+  scene.succeed(`openssl pkeyutl -encrypt ${oaep} -in data -out secret`);
+  await callOperator(scene.daemon.home, 'Pkcs11CheckStart');
+  expect(scene.succeed(`openssl pkeyutl ${PROVIDER} -decrypt ${oaep} -in secret`)).toBe(
+    scene.read('data'),
+  );
+  expect(await callOperator(scene.daemon.home, 'Pkcs11CheckReport')).toMatchObject({
+    findings: [],
+    notes: [{ rule: 'openssl-oaep', outcome: 'uncertain' }],
+  });
 });

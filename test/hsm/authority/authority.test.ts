@@ -84,6 +84,7 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'record-apply': ['member', ['appliance-user'], true],
   'record-extract': ['member', ['appliance-user'], false],
   'key-renew': ['member', ['appliance-user'], false],
+  'object-classes': ['member', ['appliance-user'], false],
   'cluster-key': ['member', ['appliance-user'], false],
   'key-generate': ['member', ['crypto-user'], false],
   'key-pair-generate': ['member', ['crypto-user'], false],

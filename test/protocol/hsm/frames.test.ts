@@ -78,6 +78,7 @@ const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   },
   'record-apply': { masked: bytes(200) },
   'record-extract': { keyId },
+  'object-classes': { ids: [keyId] },
   'key-renew': { masked: bytes(200), revision: 3, stamp: 7 },
   'cluster-key': { keyId },
   'key-generate': { key, spec: { type: 'aes', length: 32 } },

@@ -114,6 +114,7 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'record-prepare': () => ({ keyId, change }),
     'record-apply': () => ({ masked: mostlyFlipped(dice, corpus.record) }),
     'record-extract': () => ({ keyId }),
+    'object-classes': () => ({ ids: [keyId] }),
     'key-renew': () => ({ masked: flippedBytes(dice, corpus.record), revision: 1 + dice.below(4) }),
     discard: () => ({ keyId: other }),
     inventory: () => page,

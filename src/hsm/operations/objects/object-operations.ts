@@ -12,7 +12,7 @@ import {
   checkReveal,
 } from '../../authority/key-authority.js';
 import { enforce, granted } from '../../authority/refusal.js';
-import { heldKey } from '../../state/held-keys.js';
+import { findHeld, heldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import type { Hsm } from '../../state/hsm.js';
 import { mask } from '../../state/masking.js';
@@ -167,6 +167,14 @@ export function copyObject(
     { ...object, spki, ...material },
     { plan, common },
   );
+}
+
+export function listClasses(
+  hsm: Hsm,
+  _session: Session,
+  { ids }: HsmFields<'object-classes'>,
+): HsmResults['object-classes'] {
+  return { classes: ids.map((id) => findHeld(hsm, undefined, id)?.record.object?.class ?? null) };
 }
 
 /** The bytes of an object, if the caller may read them. */

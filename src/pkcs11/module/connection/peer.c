@@ -55,7 +55,7 @@ static bool greet(int socket, bool *is_strict, int64_t deadline) {
                                         0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
   const char *signature = CALL_FORMATS[CALL_C_Initialize].request;
   unsigned char version = 0, reply[sizeof REPLY];
-  char program[PROGRAM_MAX];
+  char program[PROGRAM_MAX], run[PROGRAM_MAX];
   size_t options = describe_program(program);
   struct buffer hello;
   buffer_begin(&hello);
@@ -71,7 +71,7 @@ static bool greet(int socket, bool *is_strict, int64_t deadline) {
   put_array(&hello, HANDSHAKE, sizeof HANDSHAKE - 1);
   put_u8(&hello, 0);
   put_u8(&hello, 1);
-  put_array(&hello, "", 1);
+  put_array(&hello, run, describe_run(run));
   set_u32(hello.bytes + body - options - 4, (uint32_t)(hello.length - body));
   size_t sent = socket_send(socket, "", 0, hello.bytes, hello.length, deadline);
   bool is_heard = sent == hello.length && socket_receive(socket, &version, 1, deadline);

@@ -4,6 +4,7 @@ import { listOrCount } from '../../../protocol/p11/codec.js';
 import { fail } from '../failure.js';
 import { identifyToken } from '../token-identity.js';
 import type { Handlers } from './handlers.js';
+import { readRun } from '../../../protocol/p11/frames.js';
 
 const CRYPTOKI = { major: 2, minor: 40 } as const;
 const MANUFACTURER = 'Keyspan';
@@ -15,12 +16,13 @@ const DONT_BLOCK = 1;
 
 /** Calls about the library, its slots and its tokens. */
 export const GENERAL_CALLS: Handlers = {
-  C_Initialize: (application, [handshake]) => {
+  C_Initialize: (application, [handshake, , reserved]) => {
     if (Buffer.from(handshake ?? []).toString('latin1') !== P11_HANDSHAKE) {
       throw fail('ARGUMENTS_BAD', "the client does not speak p11-kit's protocol");
     }
     if (application.isInitialized) throw fail('CRYPTOKI_ALREADY_INITIALIZED');
     application.isInitialized = true;
+    application.run = readRun(reserved);
     return [];
   },
   C_Finalize: (application) => {

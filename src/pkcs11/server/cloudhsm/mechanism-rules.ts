@@ -40,9 +40,13 @@ const LISTED_ONLY: ReadonlyMap<number, number> = new Map([
 
 const CKD_VENDOR_DEFINED = 0x8000_0000;
 
+function findOaep(parameter: P11Parameter | undefined) {
+  if (parameter?.kind === 'rsa-aes') return parameter.oaep;
+  return parameter?.kind === 'oaep' ? parameter : undefined;
+}
+
 function mixesHashes(parameter: P11Parameter | undefined): boolean {
-  const oaep =
-    parameter?.kind === 'rsa-aes' ? parameter.oaep : parameter?.kind === 'oaep' && parameter;
+  const oaep = findOaep(parameter);
   return oaep ? hashNamed(oaep.hash) !== hashOfMgf(oaep.mgf) : false;
 }
 
@@ -59,6 +63,9 @@ export const MECHANISM_DETECTORS: Detectors<MechanismCall> = {
   },
   'oaep-mgf': ({ parameter }) => mixesHashes(parameter),
   'java-oaep-mgf': ({ parameter }) => mixesHashes(parameter),
+  'oaep-label-pointer': ({ parameter }) => findOaep(parameter)?.label?.length === 0,
+  // OpenSSL removes the padding of OAEP itself, so the HSM sees a raw decryption
+  'openssl-oaep': ({ type, use }) => type === CKM.RSA_X_509 && use === 'DECRYPT',
   'ecdh-standard-kdf': ({ parameter }) =>
     parameter?.kind === 'ecdh' && parameter.kdf > CKD_NULL && parameter.kdf < CKD_VENDOR_DEFINED,
   'eddsa-context': ({ parameter }) => parameter?.kind === 'eddsa' && !!parameter.context?.length,
