@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { awsRequest } from '../../support/aws/aws-request.js';
+import { policy, trusting } from '../../support/aws/principals-fixture.js';
+import { query, type QueryParams } from '../../support/aws/query-client.js';
+import type { SigningOptions } from '../../support/aws/sigv4-signer.js';
+import { useCommands } from '../../support/daemon/everyday.js';
+
+const { daemon, text } = useCommands();
+const AssumeRolePolicyDocument = trusting('arn:aws:iam::444455556666:root');
+
+const findUrl = async (): Promise<string> => (await daemon.status()).endpoints.aws;
+const iam = async (action: string, params: QueryParams, who?: SigningOptions) =>
+  await query(await findUrl(), 'iam', action, params, who);
+const identify = async (who: SigningOptions): Promise<string> =>
+  (await query(await findUrl(), 'sts', 'GetCallerIdentity', {}, who)).one('Arn');
+
+async function readKey(as: string): Promise<SigningOptions> {
+  const env = JSON.parse(await text(`env --json --as ${as}`));
+  return { accessKeyId: env.AWS_ACCESS_KEY_ID, secretAccessKey: env.AWS_SECRET_ACCESS_KEY };
+}
+
+test("a user's key of --as works for IAM too, and only with its secret", async () => {
+  await iam('CreateUser', { UserName: 'alice' });
+  await iam('PutUserPolicy', {
+    UserName: 'alice',
+    PolicyName: 'a',
+    PolicyDocument: policy('iam:*'),
+  });
+  const key = await readKey('alice');
+  expect((await iam('GetUser', {}, key)).one('UserName')).toBe('alice');
+  await expect(identify({ ...key, secretAccessKey: 'test' })).rejects.toThrow(/signature/i);
+});
+
+test('a key of --as needs the permissions that AWS asks for in other services', async () => {
+  await iam('CreateRole', { RoleName: 'maker', AssumeRolePolicyDocument });
+  await iam('PutRolePolicy', {
+    RoleName: 'maker',
+    PolicyName: 'a',
+    PolicyDocument: policy('kms:*'),
+  });
+  const request = { target: 'TrentService.CreateKey', service: 'kms', body: { MultiRegion: true } };
+  const answer = await awsRequest(await findUrl(), {
+    ...request,
+    ...(await readKey('role/maker')),
+  });
+  expect(answer.text).toMatch(/AccessDeniedException.*iam:CreateServiceLinkedRole/);
+});
+
+test("a role's key survives a restart, but does not pass to a new role of that name", async () => {
+  await iam('CreateRole', { RoleName: 'app', AssumeRolePolicyDocument });
+  const key = await readKey('role/app');
+  await daemon.down();
+  await daemon.up();
+  expect(await identify(key)).toBe('arn:aws:sts::123456789012:assumed-role/app/keyspan');
+  await iam('DeleteRole', { RoleName: 'app' });
+  await iam('CreateRole', { RoleName: 'app', AssumeRolePolicyDocument });
+  await expect(identify(key)).rejects.toThrow(/invalid/i);
+});
