@@ -50,6 +50,22 @@ func TestOnlyTheRecipientReadsALetter(t *testing.T) {
 	}
 }
 
+func TestTheSendersRoleCannotReadLetters(t *testing.T) {
+	ks := keyspan.Start(t)
+	ks.Seed("seed.yaml")
+	ks.As("role/sender").Setenv()
+	settings, err := config.LoadDefaultConfig(t.Context())
+	check(t, err)
+	letters := Letters{KMS: kms.NewFromConfig(settings), KeyID: "alias/letters"}
+	letter, err := letters.Encrypt(t.Context(), "carol", "Come at eight.")
+	check(t, err)
+
+	_, err = letters.Decrypt(t.Context(), "carol", letter)
+	if err == nil || !strings.Contains(err.Error(), "AccessDeniedException") {
+		t.Errorf("got %v, want AccessDeniedException", err)
+	}
+}
+
 func TestLettersSurviveTheLossOfAnyHSM(t *testing.T) {
 	ks := keyspan.Start(t)
 	ks.NewAccount().Setenv()

@@ -1,7 +1,9 @@
 import uuid
+from pathlib import Path
 
 import pkcs11
 import pytest
+from aws_encryption_sdk.exceptions import AWSEncryptionSDKClientError
 from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import load_der_public_key
@@ -20,6 +22,16 @@ def test_only_the_recipient_reads_a_letter(letters):
     assert letters.decrypt("carol", letter) == "Come at eight."
     with pytest.raises(Exception, match="(?i)encryption context"):
         letters.decrypt("mallory", letter)
+
+
+def test_the_senders_role_cannot_read_letters(keyspan):
+    keyspan.seed(Path(__file__).with_name("seed.yaml"))
+    key = keyspan.client("kms").describe_key(KeyId="alias/letters")["KeyMetadata"]["Arn"]
+    letters = Letters(keyspan.acting_as("role/sender").client("kms"), key)
+    letter = letters.encrypt("carol", "Come at eight.")
+    with pytest.raises(AWSEncryptionSDKClientError):
+        letters.decrypt("carol", letter)
+    assert "kms:Decrypt" in keyspan.refusals()
 
 
 def test_letters_survive_the_loss_of_any_hsm(keyspan, letters):

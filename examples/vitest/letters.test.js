@@ -20,6 +20,13 @@ test('a letter decrypts for its recipient', async () => {
   await expect(open(kms, { ...letter, to: 'mallory' })).rejects.toThrow();
 });
 
+test("the sender's role cannot read letters", async () => {
+  await keyspan.seed('seed.yaml');
+  const sender = new KMSClient((await keyspan.as('role/sender')).aws);
+  const letter = await seal(sender, { keyId: 'alias/letters', to: 'carol', text: 'Hello.' });
+  await expect(open(sender, letter)).rejects.toThrow('not authorized to perform: kms:Decrypt');
+});
+
 test('no letter is lost when an HSM dies mid-request', async () => {
   const hsm = keyspan.hsm('a');
   const { pid } = await hsm.status();

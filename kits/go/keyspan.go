@@ -93,14 +93,14 @@ func (k *Keyspan) call(method string, given params, result any) {
 	}
 }
 
-// An Account is an AWS account, with the access key of its root.
+// An Account is an AWS account, with the access key of its root, or of the role that As named.
 type Account struct {
 	ID  string
 	AWS AWS
 	// Env has the variables for programs that use this account.
 	Env map[string]string
 
-	t     testing.TB
+	k     *Keyspan
 	unset []string
 }
 
@@ -111,8 +111,8 @@ type describedAccount struct {
 	Unset []string
 }
 
-func (d describedAccount) in(t testing.TB) *Account {
-	return &Account{ID: d.ID, AWS: d.AWS, Env: d.Env, t: t, unset: d.Unset}
+func (d describedAccount) in(k *Keyspan) *Account {
+	return &Account{ID: d.ID, AWS: d.AWS, Env: d.Env, k: k, unset: d.Unset}
 }
 
 // NewAccount creates an empty account. No other account can see its keys.
@@ -120,22 +120,36 @@ func (k *Keyspan) NewAccount() *Account {
 	k.t.Helper()
 	var described describedAccount
 	k.call("account", params{}, &described)
-	return described.in(k.t)
+	return described.in(k)
+}
+
+// As has exactly the permissions of "role/NAME", a user or an ARN: ks.As("role/backend").Setenv().
+func (k *Keyspan) As(who string) *Account {
+	k.t.Helper()
+	return k.engine.started.Account.in(k).As(who)
+}
+
+// As is like Keyspan.As, for a role or user of this account.
+func (a *Account) As(who string) *Account {
+	a.k.t.Helper()
+	var described describedAccount
+	a.k.call("as", params{"who": who, "account": a.ID}, &described)
+	return described.in(a.k)
 }
 
 // Setenv points the environment at this account until the test ends, with t.Setenv.
 func (a *Account) Setenv() {
 	for _, name := range a.unset {
-		a.t.Setenv(name, "")
+		a.k.t.Setenv(name, "")
 		os.Unsetenv(name)
 	}
 	for name, value := range a.Env {
-		a.t.Setenv(name, value)
+		a.k.t.Setenv(name, value)
 	}
 }
 
 // Setenv points the environment at the installation until the test ends, with t.Setenv.
-func (k *Keyspan) Setenv() { k.engine.started.Account.in(k.t).Setenv() }
+func (k *Keyspan) Setenv() { k.engine.started.Account.in(k).Setenv() }
 
 // NewToken creates an empty token, or in CloudHSM's profiles a crypto user who has no keys.
 func (k *Keyspan) NewToken() (token Token) {
@@ -153,7 +167,9 @@ func (k *Keyspan) Seed(seed any) {
 			dependOn(absolute)
 		}
 	}
-	k.call("seed", params{"seed": seed}, nil)
+	var applied struct{ Files []string }
+	k.call("seed", params{"seed": seed}, &applied)
+	dependOn(applied.Files...)
 }
 
 // Snapshot saves keys, policies, users, tokens and the clock for Restore.

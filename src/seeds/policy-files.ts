@@ -1,25 +1,13 @@
 // Wherever a seed takes a policy, it also takes the path of a JSON file.
 import { statSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
-import { expandTilde } from '../core/system/home.js';
 import { FileError, readInputFile, withFile } from '../core/text/input-file.js';
 import { parseInputJson } from '../core/text/input-json.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { line } from '../core/text/printable-text.js';
+import { replacePolicyPaths } from '../protocol/keyspan/policy-paths.js';
 import { SchemaError } from '../protocol/schema.js';
-
-/** The fields that hold policies. `*` stands for each entry of a list or a map. */
-const PLACES = [
-  'accounts.*.policies.*.policy',
-  'accounts.*.groups.*.policies.*',
-  'accounts.*.users.*.policies.*',
-  'accounts.*.roles.*.policies.*',
-  'accounts.*.roles.*.trust',
-  'keys.*.policy',
-  'buckets.*.policy',
-];
 
 /** Where the AWS CLI's output has the policy. */
 interface CliOutput {
@@ -39,27 +27,10 @@ interface CliOutput {
  * @throws SchemaError
  */
 export function loadPolicyFiles(seed: unknown, folder: string): void {
-  for (const place of PLACES) loadPlace(seed, place.split('.'), folder);
+  replacePolicyPaths(seed, folder, readPolicy);
 }
 
-function loadPlace(parent: unknown, [wanted, ...rest]: readonly string[], folder: string): void {
-  if (typeof parent !== 'object' || parent === null) return;
-  for (const [name, value] of Object.entries(parent)) {
-    if (wanted !== '*' && wanted !== name) continue;
-    try {
-      if (rest.length > 0) loadPlace(value, rest, folder);
-      else if (isPath(value)) Reflect.set(parent, name, readPolicy(value, folder));
-    } catch (error) {
-      throw error instanceof SchemaError ? error.within(name) : error;
-    }
-  }
-}
-
-const isPath = (value: unknown): value is string =>
-  typeof value === 'string' && /^[^{"\n]+$/.test(value);
-
-function readPolicy(given: string, folder: string): string {
-  const path = resolve(folder, expandTilde(given.replace(/^file:\/\//, '')));
+function readPolicy(path: string): string {
   try {
     // reading a pipe would block the daemon
     if (!withFile(path, 'read', () => statSync(path).isFile())) {

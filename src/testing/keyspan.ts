@@ -8,6 +8,8 @@ import { credentialVariables, readVariables } from '../installation/client-varia
 import type { JceClient } from '../cloudhsm-client/jce-client.js';
 import { homeModuleVariables } from '../installation/native/home-module.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
+import { readRoleVariables } from '../installation/role-variables.js';
+import { parseArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
@@ -27,19 +29,22 @@ export interface AwsAccess {
   readonly credentials: Credentials;
 }
 
-/** An AWS account, with the access key of its root. */
+/** An AWS account, with the access key of its root, or of the role or user that `as` named. */
 export interface TestAccount {
   /** twelve digits */
   readonly id: string;
   readonly aws: AwsAccess;
   /** environment variables for programs that use this account */
   readonly env: Readonly<Record<string, string>>;
+  /** like `Keyspan.as`, for a role or user of this account */
+  readonly as: (who: string) => Promise<TestAccount>;
 }
 
 /** A fault needs one of `call`, `action` and `hsm`, which is `a` for the HSM in zone a. */
 export interface TestFault extends Partial<FaultSettings> {}
 
 interface Found {
+  readonly root: Credentials;
   readonly status: InstallationStatus;
   readonly env: Readonly<Record<string, string>>;
 }
@@ -71,8 +76,6 @@ export class Keyspan implements AsyncDisposable {
 
   private constructor(home: Home, found: Found, end: () => Promise<void>, test?: TestScope) {
     const { status, env } = found;
-    const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } =
-      env;
     this.home = home.root;
     this.accountId = status.account;
     this.endpoints = status.endpoints;
@@ -80,7 +83,7 @@ export class Keyspan implements AsyncDisposable {
     this.aws = {
       endpoint: status.endpoints.aws,
       region: status.region,
-      credentials: { accessKeyId, secretAccessKey },
+      credentials: found.root,
     };
     this.pkcs11 = {
       module: env['KEYSPAN_PKCS11_MODULE'] ?? '',
@@ -107,9 +110,9 @@ export class Keyspan implements AsyncDisposable {
     end = async (): Promise<void> => undefined,
     added: Readonly<Record<string, string>> = {},
   ): Promise<Keyspan> {
-    const { status, variables } = await readVariables(home);
+    const { status, variables, root } = await readVariables(home);
     const env = { ...variables, ...(await homeModuleVariables(home)), ...added };
-    return new Keyspan(home, { status, env }, end);
+    return new Keyspan(home, { status, env, root }, end);
   }
 
   /**
@@ -216,7 +219,23 @@ export class Keyspan implements AsyncDisposable {
     await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
     await this.#test?.addAccount(id);
     const env = { ...this.env, ...credentialVariables(credentials) };
-    return { id, aws: { ...this.aws, credentials }, env };
+    return this.#toAccount(id, credentials, env);
+  }
+
+  /**
+   * Returns the settings for clients that have exactly the permissions of a role or a user:
+   * `new KMSClient((await keyspan.as('role/backend')).aws)`. No trust policy is needed.
+   * @param who `role/NAME`, a user's name, or an ARN
+   * @param account where a name is looked up
+   */
+  async as(who: string, account: string = this.accountId): Promise<TestAccount> {
+    const env = { ...this.env, ...(await readRoleVariables(this.#home, who, account)) };
+    const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
+    return this.#toAccount(
+      parseArn(who)?.account ?? account,
+      { accessKeyId, secretAccessKey },
+      env,
+    );
   }
 
   /**
@@ -270,6 +289,10 @@ export class Keyspan implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
+  }
+
+  #toAccount(id: string, credentials: Credentials, env: TestAccount['env']): TestAccount {
+    return { id, aws: { ...this.aws, credentials }, env, as: (who) => this.as(who, id) };
   }
 
   async #beforeHsmsChange(): Promise<void> {

@@ -1,8 +1,10 @@
-import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { LIMITS } from '../core/limits.js';
-import { readInputBytes } from '../core/text/input-file.js';
-import { decodeText } from '../core/text/input-text.js';
+import { findHome, type Home } from '../core/system/home.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { addSeedAndTokens, listUnmetFlags } from '../installation/joining.js';
+import { callOperator } from '../installation/operator-client.js';
+import { findOuterRole } from '../installation/role-variables.js';
+import { note } from '../terminal/output.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {
   EphemeralInstallation,
@@ -13,6 +15,7 @@ import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
 import { printClosingLine } from '../reports/closing-line.js';
 import { Keyspan } from './keyspan.js';
+import { hasTokens } from './seed-content.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
@@ -30,11 +33,19 @@ export interface KeyspanOptions extends Omit<
 
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
- * reason.
+ * reason. Inside `keyspan permissions` or a command with `--as`, it joins that installation.
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
   const { seed: ownSeed, clock, ...given } = options;
+  const role = findOuterRole();
+  if (role) {
+    const home = findHome(role.home);
+    return await prepare(
+      await joinKeyspan(home, await callOperator(home, 'Status'), given),
+      options,
+    );
+  }
   const { seed: projectSeed, ...start } = await addProjectSettings<EphemeralOptions>(given);
   const seed = ownSeed ?? projectSeed;
   const installation = await EphemeralInstallation.prepare();
@@ -48,10 +59,7 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
     const stop = (): Promise<void> =>
       printClosingLine(installation.home).then(() => installation.stop());
     const connect = (): Promise<Keyspan> => Keyspan.at(installation.home, stop, added);
-    const keyspan = await connect();
-    if (clock instanceof Date) await keyspan.clock.set(clock);
-    else if (clock !== undefined) await keyspan.clock.advance(clock);
-    if (seed !== undefined) await keyspan.seed(seed);
+    const keyspan = await prepare(await connect(), { clock, seed });
     if (!profile) return keyspan;
     // the variables name the first token of `token`, or else of the seed
     await createTokens(parseTokens(start), installation.home);
@@ -62,17 +70,28 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
   }
 }
 
-async function hasTokens(seed: KeyspanOptions['seed']): Promise<boolean> {
-  // the daemon reports what is wrong with a file
-  const content = typeof seed === 'string' ? await readSeed(seed).catch(() => undefined) : seed;
-  const { tokens } = (content ?? {}) as { tokens?: unknown };
-  return Array.isArray(tokens) && tokens.length > 0;
+async function prepare(
+  keyspan: Keyspan,
+  { clock, seed }: { clock?: KeyspanOptions['clock']; seed?: KeyspanOptions['seed'] },
+): Promise<Keyspan> {
+  if (clock instanceof Date) await keyspan.clock.set(clock);
+  else if (clock !== undefined) await keyspan.clock.advance(clock);
+  if (seed !== undefined) await keyspan.seed(seed);
+  return keyspan;
 }
 
-/** Reads only a file that may have tokens. A pipe could not be read again. */
-async function readSeed(path: string): Promise<unknown> {
-  if (!statSync(path).isFile()) return undefined;
-  const text = decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes));
-  if (!text.includes('tokens')) return undefined;
-  return await (await import('../core/text/input-yaml.js')).parseInputYaml(text);
+/** Adds the seed and the tokens, and warns of options that it is too late for. */
+export async function joinKeyspan(
+  home: Home,
+  status: InstallationStatus,
+  options: EphemeralOptions,
+): Promise<Keyspan> {
+  const unmet = listUnmetFlags(status, options);
+  if (unmet.length > 0) {
+    const what = `the tests use the installation of the surrounding keyspan command`;
+    const otherwise = findOuterRole() ? '' : ', or add --separate';
+    note(`Warning: ${what}. Give ${unmet.join(', ')} to that command${otherwise}.`);
+  }
+  await addSeedAndTokens(home, status, options);
+  return await Keyspan.at(home);
 }

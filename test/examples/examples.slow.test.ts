@@ -133,7 +133,7 @@ test(
     });
     // Go has no hook after the last test, so the installation stops only when the runner is gone
     await temporary.isEmpty();
-    expect(output.match(/^--- PASS/gm)).toHaveLength(5);
+    expect(output.match(/^--- PASS/gm)).toHaveLength(6);
   },
   INSTALL_TIMEOUT_MS,
 );
@@ -150,13 +150,13 @@ test(
 
     await step('Python', async () => {
       const PYTEST_ADDOPTS = '-k "not read_from_java"';
-      expect(await followReadme(python, { ...env, PYTEST_ADDOPTS })).toContain('5 passed');
+      expect(await followReadme(python, { ...env, PYTEST_ADDOPTS })).toContain('6 passed');
     });
     await step('Java', async () => {
       const project = copyExample('java', kits.maven, 'src/test/java/letters/SharedTest.java');
       const own = { ...shared, ...(await prepareCluster()), ...prepareMaven() };
       expect(stripVTControlCharacters(await followReadme(project, own))).toContain(
-        'Tests run: 6, Failures: 0, Errors: 0',
+        'Tests run: 7, Failures: 0, Errors: 0',
       );
     });
     await step('Python reads the answer', async () => {

@@ -300,7 +300,7 @@ describe('the package, installed into an empty folder', () => {
       );
       const installed = await run('npm', ['install', ...QUICK, '--save-dev', tarball], copy);
       expect(installed, installed.stderr).toMatchObject({ code: 0 });
-      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +2 passed/);
+      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +3 passed/);
     },
     INSTALL_MS,
   );

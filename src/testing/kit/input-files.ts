@@ -6,18 +6,23 @@ import {
   readProjectFile,
 } from '../../installation/project-settings.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
+import { listPolicyFiles } from '../seed-content.js';
 
 /** Lists the files that shape an installation, including settings files that do not exist yet. */
 export async function listInputFiles(options: object): Promise<string[]> {
   const file = findProjectFile();
   const settings = file === undefined ? {} : await readProjectFile(file);
-  return [...listProjectPaths(), ...listPathSettings({ ...settings, ...options })];
+  return [...listProjectPaths(), ...(await listNamedFiles({ ...settings, ...options }))];
 }
 
-export function listPathSettings(settings: object): string[] {
+/** Lists the files that settings name, and the policy files of their seed. */
+export async function listNamedFiles(settings: {
+  readonly seed?: string | undefined;
+}): Promise<string[]> {
   const values = new Map<string, unknown>(Object.entries(settings));
-  return ALL_SETTINGS.flatMap(({ name, type }) => {
+  const paths = ALL_SETTINGS.flatMap(({ name, type }) => {
     const value = values.get(name);
     return type.kind === 'path' && typeof value === 'string' ? [resolve(value)] : [];
   });
+  return [...paths, ...(await listPolicyFiles(settings.seed))];
 }

@@ -1,18 +1,17 @@
 // Which installation a kit gets: a surrounding one, that of its run, or one of its own.
 import { resolve } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
-import { findHome, type Home } from '../../core/system/home.js';
-import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
-import { addSeedAndTokens, listUnmetFlags } from '../../installation/joining.js';
+import { findHome } from '../../core/system/home.js';
 import { findStatus } from '../../installation/operator-client.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { note } from '../../terminal/output.js';
-import { Keyspan } from '../keyspan.js';
-import { startKeyspan } from '../start.js';
-import { listInputFiles, listPathSettings } from './input-files.js';
+import { findOuterRole } from '../../installation/role-variables.js';
+import type { Keyspan } from '../keyspan.js';
+import { joinKeyspan, startKeyspan } from '../start.js';
+import { listInputFiles, listNamedFiles } from './input-files.js';
 import { shareInstallation } from './sharing.js';
 
 export interface KitOptions extends EphemeralOptions, RoutingOptions {
@@ -32,14 +31,20 @@ export interface KitInstallation {
 export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
   const { share, separate, perService: _, except: _except, with: _with, ...rest } = given;
   const options = { ...rest, ...(rest.seed !== undefined && { seed: resolve(rest.seed) }) };
+  if (separate && findOuterRole()) {
+    const message =
+      '--separate cannot be used inside keyspan permissions or a command with --as, ' +
+      'because the tests would run as the root of another installation.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
   if (!separate && readVariable('KEYSPAN_HOME')) {
     const home = findHome();
     const status = await findStatus(home);
     // tests must not kill the HSMs or move the clock of an installation that someone keeps
     if (status?.ephemeral) {
       // the surrounding command has read files of its own, but each start rewrites this record
-      const files = [home.daemonRecord, ...listPathSettings(options)];
-      return { keyspan: await join(home, status, options), isJoined: true, files };
+      const files = [home.daemonRecord, ...(await listNamedFiles(options))];
+      return { keyspan: await joinKeyspan(home, status, options), isJoined: true, files };
     }
   }
   const files = await listInputFiles(options);
@@ -48,19 +53,4 @@ export async function openInstallation(given: KitOptions): Promise<KitInstallati
   const run = JSON.stringify([share, options, findProjectFile()]);
   const keyspan = await shareInstallation(run, start, startTimeoutMs(options));
   return { keyspan, isJoined: false, files };
-}
-
-/** Adds the seed and the tokens, and warns of options that it is too late for. */
-async function join(
-  home: Home,
-  status: InstallationStatus,
-  options: EphemeralOptions,
-): Promise<Keyspan> {
-  const unmet = listUnmetFlags(status, options);
-  if (unmet.length > 0) {
-    const what = `the tests use the installation of the surrounding keyspan command`;
-    note(`Warning: ${what}. Give ${unmet.join(', ')} to that command, or add --separate.`);
-  }
-  await addSeedAndTokens(home, status, options);
-  return await Keyspan.at(home);
 }

@@ -24,6 +24,7 @@ import {
 import { takeClosingLine } from '../../reports/closing-line.js';
 import { note } from '../../terminal/output.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
+import { listPolicyFiles } from '../seed-content.js';
 import type { Runner } from '../test-scope.js';
 import type { KitInstallation } from './installation.js';
 
@@ -43,6 +44,7 @@ const FAULT = {
   drop: optional(flag),
   crash: optional(flag),
 };
+const CALLER = object({ who: text({ max: 2_048 }), account: optional(text({ max: 12 })) });
 const TEST = object({ name: text({ min: 0, max: 1 << 20 }), group: optional(flag) });
 
 type Method = (keyspan: Keyspan, params: unknown) => Promise<object | void>;
@@ -60,7 +62,10 @@ const METHODS: Readonly<Record<string, Method>> = {
   token: method(object({ ownModule: optional(flag) }), (keyspan, options) =>
     keyspan.token(options),
   ),
-  seed: method(object({ seed: anything }), (keyspan, { seed }) => keyspan.seed(seed ?? {})),
+  seed: method(object({ seed: anything }), async (keyspan, { seed }) => {
+    await keyspan.seed(seed ?? {});
+    return { files: await listPolicyFiles(seed ?? {}) };
+  }),
   snapshot: method(none, async (keyspan) => ({ snapshot: (await keyspan.snapshot()).id })),
   restore: method(object({ snapshot: name }), (keyspan, { snapshot: id }) =>
     keyspan.restore({ id }),
@@ -182,6 +187,9 @@ export class KitMethods {
       }),
       account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
       closingLine: method(none, async () => ({ text: (await this.#takeClosingLine()) ?? '' })),
+      as: method(CALLER, async (keyspan, { who, account }) =>
+        this.#describeAccount(await keyspan.as(who, account)),
+      ),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
         properties: {
           ...toJavaProperties(this.#route(keyspan.env), process.env),
@@ -191,7 +199,7 @@ export class KitMethods {
     };
   }
 
-  #describeAccount({ id, aws: { credentials, ...aws }, env }: TestAccount): object {
+  #describeAccount({ id, aws: { credentials, ...aws }, env }: Omit<TestAccount, 'as'>): object {
     const { variables, unset } = this.#route(env);
     const all = [...CALLER_VARIABLES, ...unset].filter((one) => !(one in variables));
     return { id, aws: { ...aws, ...credentials }, env: variables, unset: all };

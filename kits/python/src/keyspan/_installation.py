@@ -47,9 +47,10 @@ def _boto3_session() -> Any:
 
 
 class Account:
-    """An AWS account, with the access key of its root."""
+    """An AWS account, with the access key of its root, or of the role that `acting_as` named."""
 
-    def __init__(self, described: Mapping[str, Any]) -> None:
+    def __init__(self, described: Mapping[str, Any], engine: Engine) -> None:
+        self._engine = engine
         aws = described["aws"]
         self.id: str = described["id"]
         #: the arguments for `boto3.client("kms", **aws)`
@@ -66,6 +67,10 @@ class Account:
     def client(self, service: str, **options: Any) -> Any:
         """Returns a boto3 client. `options` go to `boto3.client`."""
         return _boto3_session().client(service, **{**self.aws, **options})
+
+    def acting_as(self, who: str) -> Account:
+        """Has exactly the permissions of "role/NAME" or a user in this account, or of an ARN."""
+        return Account(self._engine.call("as", who=who, account=self.id), self._engine)
 
     @contextlib.contextmanager
     def environment(self) -> Iterator[None]:
@@ -158,7 +163,7 @@ class Keyspan:
         self._test = test
         self._call = functools.partial(engine.call, test=test)
         #: the installation's own account, which has the keys of a seed
-        self.root = Account(engine.started["account"])
+        self.root = Account(engine.started["account"], engine)
         self.account_id, self.aws, self.env = self.root.id, self.root.aws, self.root.env
         #: the directory for `keyspan --home`
         self.home = Path(engine.started["home"])
@@ -171,7 +176,11 @@ class Keyspan:
 
     def account(self) -> Account:
         """Creates an empty account. No other account can see its keys."""
-        return Account(self._call("account"))
+        return Account(self._call("account"), self._engine)
+
+    def acting_as(self, who: str) -> Account:
+        """Has exactly the permissions of "role/NAME", a user or an ARN."""
+        return self.root.acting_as(who)
 
     def token(self) -> Token:
         """Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys."""

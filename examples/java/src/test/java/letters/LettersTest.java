@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyPairAttributesMapBuilder;
+import java.nio.file.Path;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.security.KeyStore;
@@ -37,6 +38,22 @@ class LettersTest {
         assertEquals(zone, letters.decrypt("carol", letter));
         keyspan.hsm(zone).start();
       }
+    }
+  }
+
+  @Test
+  void theSendersRoleCannotReadLetters(Keyspan keyspan) {
+    keyspan.seed(Path.of("seed.yaml"));
+    String key;
+    try (KmsClient root = KmsClient.create()) {
+      key = root.describeKey(r -> r.keyId("alias/letters")).keyMetadata().arn();
+    }
+    keyspan.as("role/sender").setSystemProperties();
+    try (KmsClient kms = KmsClient.create()) {
+      Letters letters = new Letters(kms, key);
+      byte[] letter = letters.encrypt("carol", "Come at eight.");
+      assertThrows(RuntimeException.class, () -> letters.decrypt("carol", letter));
+      assertTrue(keyspan.refusals().contains("kms:Decrypt"));
     }
   }
 

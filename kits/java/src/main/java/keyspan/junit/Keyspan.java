@@ -99,6 +99,16 @@ public final class Keyspan implements AutoCloseable {
     return toAccount(call("account", Map.of()));
   }
 
+  /** Returns settings that have exactly the permissions of {@code role/NAME}, a user or an ARN. */
+  public Account as(String who) {
+    return as(who, root());
+  }
+
+  /** Like {@link #as(String)}, for a role or user of another account. */
+  public Account as(String who, Account account) {
+    return toAccount(call("as", Map.of("who", who, "account", account.id())));
+  }
+
   /** Creates an empty token, or in CloudHSM's profiles a crypto user who has no keys. */
   public Token newToken() {
     // SunPKCS11 never unloads a module, and skips the login if another user has logged in
