@@ -6,6 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { KeyspanClient } from '../../dist/client/client.js';
 import { runScenario } from '../lab/sandbox.mjs';
 import { execFileSync, run, withDeadline } from './deadlines.mjs';
+import { drillCalls } from './drill-calls.mjs';
 import { drill } from './drill.mjs';
 import { median, middle } from './figures.mjs';
 import { archive } from './archive.mjs';
@@ -205,6 +206,7 @@ BENCHMARKS['pkcs11-port'] = () => pkcs11Port({ root, cli: cliAt });
 BENCHMARKS['ml-kem'] = async () => mlKem({ env });
 BENCHMARKS.jce = () => jce({ root, home });
 BENCHMARKS.softhsm = () => softhsm({ root, cli: cliAt, program: CLI });
+BENCHMARKS['drill-calls'] = () => drillCalls({ root, cli: cliAt });
 BENCHMARKS.redirect = () => redirect({ root, cli: cliAt });
 BENCHMARKS['key-stores'] = () =>
   keyStores({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate });

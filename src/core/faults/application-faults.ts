@@ -1,5 +1,6 @@
 // Faults that an application sees, as the endpoints and KMS know them (src/faults/server).
 import { KeyspanError, type ErrorCode } from '../errors.js';
+import type { CountingDrill } from './counting-drill.js';
 import type { FaultRule, Listed } from './fault-rules.js';
 
 /** The target of these faults, where others have an HSM's id. */
@@ -85,7 +86,7 @@ export interface ApplicationFaults {
   /** called when `needsEveryCall` may have become true */
   readonly onArmed: (() => void)[];
   /** present during a drill */
-  readonly drill: object | undefined;
+  readonly drill: CountingDrill<ApplicationCall> | undefined;
   readonly keys: KeyConditions | undefined;
   /**
    * Runs a call, with the fault that is due.

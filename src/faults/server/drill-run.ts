@@ -3,6 +3,13 @@ import {
   isPkcs11Call,
   type ApplicationCall,
 } from '../../core/faults/application-faults.js';
+import {
+  TALLY,
+  type CallCounter,
+  type Counting,
+  type CountingDrill,
+  type Tally,
+} from '../../core/faults/counting-drill.js';
 import { LIMITS } from '../../core/limits.js';
 import { startTime } from '../../core/system/process-identity.js';
 import type { Events } from '../../audit/events.js';
@@ -10,6 +17,7 @@ import type {
   DrillPlan,
   FiredFailure,
   LaterCalls,
+  PlannedFailure,
   RunObservation,
 } from '../../protocol/keyspan/drill.js';
 import { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
@@ -27,6 +35,10 @@ const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 function nameError(call: ApplicationCall, cause: unknown): string {
   if (cause instanceof DroppedResponse) return NO_RESPONSE;
   return call.nameError?.(cause) ?? (cause as { code?: string }).code ?? 'InternalFailure';
+}
+
+function add(counts: Map<string, number>, name: string, times: number): void {
+  counts.set(name, (counts.get(name) ?? 0) + times);
 }
 
 type Caller = Pick<ApplicationCall, 'program' | 'programName'>;
@@ -56,7 +68,8 @@ interface Struck {
 }
 
 /** One run of a drill's command: counts its calls, injects one failure, and notes what follows. */
-export class DrillRun implements Disposable {
+export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
+  counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
   readonly #strikes: Strikes | undefined;
   readonly #programs: ProgramFilter | undefined;
@@ -108,7 +121,12 @@ export class DrillRun implements Disposable {
     };
   }
 
+  get due(): PlannedFailure | undefined {
+    return this.#strikes?.due;
+  }
+
   begin(call: ApplicationCall): DrillStep {
+    this.counter?.collect();
     this.#hasLastingChange ||= LASTING.test(call.name);
     const isDrilled = this.#isDrilled(call);
     const nth = isDrilled ? this.#count(call) : 0;
@@ -117,8 +135,7 @@ export class DrillRun implements Disposable {
     if (injection) this.#noteStrike(call, { call: call.name, nth });
     const note = (error?: string): void => {
       this.#running.delete(call);
-      const { name } = call;
-      if (!error && nth > 0) this.#completed.set(name, (this.#completed.get(name) ?? 0) + 1);
+      if (!error && nth > 0) add(this.#completed, call.name, 1);
       if (call === this.#struck?.call) this.#struck.fired = { ...this.#struck.fired, error };
       else if (relation) this.#noteLater(call, relation, error);
     };
@@ -134,6 +151,36 @@ export class DrillRun implements Disposable {
       }
     };
     return { injection, observe };
+  }
+
+  findCounting(call: ApplicationCall): Counting | undefined {
+    if (!this.#isDrilled(call)) return {};
+    if (!this.#struck) return { tally: TALLY.BEFORE_FAILURE };
+    if (this.#strikes?.isLasting(call)) return undefined;
+    const { caller, recovery, call: struck } = this.#struck;
+    const isSampled = call.programName === caller.programName && !recovery.verdict.recovered;
+    if (call.program !== caller.program) return { tally: TALLY.OTHER_PROCESS, isSampled };
+    const isInSession = call.session !== undefined && call.session === struck.session;
+    return { tally: isInSession ? TALLY.STRUCK_SESSION : TALLY.STRUCK_PROCESS, isSampled };
+  }
+
+  noteCounted(name: string, tally: Tally, times: number): void {
+    add(this.#counts, name, times);
+    if (tally === TALLY.FAILED) return;
+    add(this.#completed, name, times);
+    if (tally === TALLY.BEFORE_FAILURE) return;
+    this.#hasContinued ||= !CLEANS_UP.test(name);
+    if (tally === TALLY.OTHER_PROCESS) return;
+    const session = tally === TALLY.STRUCK_SESSION ? this.#struck?.call.session : undefined;
+    this.#struck?.recovery.noteSuccess({ name, session }, 'same process');
+    this.#group({ name, session }, undefined, times);
+  }
+
+  noteFailed(call: ApplicationCall, error: string): void {
+    this.counter?.collect();
+    this.#count(call);
+    const relation = this.#relate(call);
+    if (relation) this.#noteLater(call, relation, error);
   }
 
   [Symbol.dispose](): void {
@@ -163,6 +210,7 @@ export class DrillRun implements Disposable {
   }
 
   #noteStrike(call: ApplicationCall, site: FiredFailure): void {
+    this.counter?.recall();
     if (this.#struck) {
       if (this.#relate(call) !== 'other') this.#struck.recovery.noteStrike();
       return;
@@ -199,11 +247,11 @@ export class DrillRun implements Disposable {
     if (relation === 'same process') this.#group(call, error);
   }
 
-  #group({ name: call, session }: ApplicationCall, error: string | undefined): void {
+  #group({ name: call, session }: ApplicationCall, error: string | undefined, times = 1): void {
     const sameSession = session !== undefined && session === this.#struck?.call.session;
     const id = `${call} ${error} ${sameSession}`;
-    const count = (this.#later.get(id)?.count ?? 0) + 1;
-    if (count === 1 && this.#later.size >= LIMITS.drill_call_names_max) return;
+    const count = (this.#later.get(id)?.count ?? 0) + times;
+    if (count === times && this.#later.size >= LIMITS.drill_call_names_max) return;
     this.#later.set(id, { call, error, sameSession, count });
   }
 }

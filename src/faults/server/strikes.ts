@@ -48,6 +48,11 @@ export class Strikes implements Disposable {
     this.#left = failure.name.endsWith('-throttles') ? LIMITS.drill_throttled_calls : 1;
   }
 
+  /** the failure, until it has hit its planned call often enough */
+  get due(): PlannedFailure | undefined {
+    return this.#left > 0 ? this.#failure : undefined;
+  }
+
   /** @param count the call's number among those with its name */
   decide(call: ApplicationCall, count: number): Injection | undefined {
     const { call: planned, nth = Infinity, ms = 0 } = this.#failure;

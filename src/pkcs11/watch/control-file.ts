@@ -1,7 +1,10 @@
 import { closeSync, fchmodSync, openSync, readSync, writeSync } from 'node:fs';
-import { CONTROL, WATCH_ASKED_WORDS } from '../../protocol/p11/watch.js';
+import { TALLY } from '../../core/faults/counting-drill.js';
+import { CONTROL, WATCH_ASKED_WORDS, WATCH_CALL_IDS } from '../../protocol/p11/watch.js';
 
 const NUMBER_BYTES = Uint32Array.BYTES_PER_ELEMENT;
+export const TALLIES_PER_CALL = Object.keys(TALLY).length;
+const TALLIES = WATCH_CALL_IDS * TALLIES_PER_CALL;
 
 /** The file that programs map. It is never truncated, because that would crash them. */
 export class ControlFile implements Disposable {
@@ -13,7 +16,7 @@ export class ControlFile implements Disposable {
   /** @param path a name that only the holders of the secret know */
   constructor(path: string) {
     this.#file = openSync(path, 'wx+');
-    writeSync(this.#file, new Uint32Array(CONTROL.greetings + 1));
+    writeSync(this.#file, new Uint32Array(CONTROL.tallies + TALLIES));
     fchmodSync(this.#file, 0o666);
   }
 
@@ -42,6 +45,15 @@ export class ControlFile implements Disposable {
     this.#write('beat', ++this.#beat);
   }
 
+  /** Makes programs ask for the call with this id, once they have made it `allowance` times. */
+  setDue(id: number, allowance: number): void {
+    this.#write('due', id, allowance);
+  }
+
+  readTallies(): Uint32Array {
+    return this.#readMany('tallies', TALLIES);
+  }
+
   /** Makes every program ask before its next call. */
   advanceEpoch(): void {
     this.#write('epoch', ++this.#epoch);
@@ -55,9 +67,13 @@ export class ControlFile implements Disposable {
   }
 
   #read(field: keyof typeof CONTROL): number {
-    const number = new Uint32Array(1);
-    readSync(this.#file, number, 0, NUMBER_BYTES, CONTROL[field] * NUMBER_BYTES);
-    return number[0] ?? 0;
+    return this.#readMany(field, 1)[0] ?? 0;
+  }
+
+  #readMany(field: keyof typeof CONTROL, count: number): Uint32Array {
+    const numbers = new Uint32Array(count);
+    readSync(this.#file, numbers, 0, numbers.byteLength, CONTROL[field] * NUMBER_BYTES);
+    return numbers;
   }
 
   #write(field: keyof typeof CONTROL, ...values: number[]): void {

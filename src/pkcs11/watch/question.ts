@@ -9,7 +9,7 @@ import { CKR } from '../../core/pkcs11.js';
 import { describeTimeout } from '../../core/timeouts.js';
 import type { P11Call } from '../../protocol/p11/calls.js';
 import { hasResults } from '../../protocol/p11/watch-records.js';
-import { LOSES } from '../../protocol/p11/watch.js';
+import { LOSES, ROLE, ROLE_TALLY_SHIFT } from '../../protocol/p11/watch.js';
 import type { ObservedApplication } from '../observed-application.js';
 import { fail, P11Failure, returnValue } from '../server/failure.js';
 import { findLosses, isExempt, nameError, toFailure } from '../server/injected-errors.js';
@@ -34,7 +34,21 @@ export interface Asker {
 /** Keyspan's dialect has a second form of some calls. */
 export const nameForFaults = (name: string): string => name.replace(/2$/, '');
 
-/** SoftHSM2's own refusal, which a drill must see and the program keeps. */
+export const describeAsked = (
+  { known, session, isLengthQuery }: AskedCall,
+  { application, hsm }: Pick<Asker, 'application' | 'hsm'>,
+): ApplicationCall => ({
+  name: nameForFaults(known.name),
+  session: session === 0 ? undefined : `${application.id}/${session}`,
+  program: application.program?.pid ?? `#${application.id}`,
+  programName: application.program?.program,
+  instance: application.life.id,
+  isLengthQuery,
+  findHsm: () => hsm.id,
+  nameError,
+});
+
+/** The library's own refusal, which a drill must see and the program keeps. */
 class OwnRefusal extends P11Failure {}
 
 /**
@@ -42,7 +56,7 @@ class OwnRefusal extends P11Failure {}
  * Each of the two gets exactly one answer, and an error in the first ends the call.
  */
 export class Question {
-  /** the error that the program got instead of SoftHSM2's result */
+  /** the error that the program got instead of the library's result */
   error: unknown;
   readonly #asked: AskedCall;
   readonly #asker: Asker;
@@ -52,19 +66,9 @@ export class Question {
   #resume: ((rv: number) => void) | undefined;
 
   constructor(asked: AskedCall, asker: Asker) {
-    const { known, session, isLengthQuery } = asked;
     this.#asked = asked;
     this.#asker = asker;
-    this.#call = {
-      name: nameForFaults(known.name),
-      session: session === 0 ? undefined : `${asker.application.id}/${session}`,
-      program: asker.application.program?.pid ?? `#${asker.application.id}`,
-      programName: asker.application.program?.program,
-      instance: asker.application.life.id,
-      isLengthQuery,
-      findHsm: () => asker.hsm.id,
-      nameError,
-    };
+    this.#call = describeAsked(asked, asker);
     this.#startWaiting();
     void this.#decide();
   }
@@ -74,7 +78,7 @@ export class Question {
     return this.#call.fault;
   }
 
-  /** Takes SoftHSM2's return value, with which the program asks for the second time. */
+  /** Takes the library's return value, with which the program asks for the second time. */
   resume(rv: number): void {
     if (!this.#resume) return;
     this.#startWaiting();
@@ -139,6 +143,19 @@ export class Question {
     if (!this.#timer) return;
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#asker.answer(rv, losses | (this.#asker.hsm.takeLoss() ? LOSES.OBJECTS : 0));
+    this.#asker.answer(
+      rv,
+      losses | (this.#asker.hsm.takeLoss() ? LOSES.OBJECTS : 0) | this.#findRole(),
+    );
+  }
+
+  #findRole(): number {
+    // the drill does not see these calls, and they must not make it count their program as seen
+    if (isExempt(this.#asked.known.name)) return 0;
+    const counting = this.#asker.faults?.drill?.findCounting(this.#call);
+    if (!counting) return 0;
+    const { tally, isSampled } = counting;
+    if (tally === undefined) return ROLE.FREE;
+    return ROLE.FREE | ROLE.COUNTS | (isSampled ? ROLE.SAMPLED : 0) | (tally << ROLE_TALLY_SHIFT);
   }
 }

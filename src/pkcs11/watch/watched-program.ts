@@ -34,11 +34,12 @@ import {
   type SoftHsmView,
 } from '../observed-application.js';
 import { blameLostLogin, P11Failure } from '../server/failure.js';
+import { isExempt } from '../server/injected-errors.js';
 import { explainReturnValue } from '../trace/general-reasons.js';
 import type { Tracer } from '../trace/tracer.js';
 import { AssignedHsm } from './assigned-hsm.js';
 import type { WatchedLife } from './lives.js';
-import { Question } from './question.js';
+import { describeAsked, Question, type AskedCall } from './question.js';
 
 export interface ProgramOptions {
   readonly library: WatchedLibrary;
@@ -55,6 +56,12 @@ const FILE_ERRORS: ReadonlySet<number> = new Set([
   CKR.FUNCTION_FAILED,
   CKR.DEVICE_ERROR,
 ]);
+
+const readAsked = (reader: P11Reader): AskedCall => ({
+  known: readCall(reader),
+  session: reader.u64(),
+  isLengthQuery: !!reader.u8(),
+});
 
 /** One connection of a program that calls its own library. */
 export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposable {
@@ -109,6 +116,8 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
         return this.#parts.tracer.noteDirectory(this.#directory);
       case MESSAGE.BEFORE:
         return this.#ask(reader);
+      case MESSAGE.FAILED:
+        return this.#noteFailed(reader);
       case MESSAGE.AFTER: {
         const [number, rv] = [reader.u32(), reader.u64()];
         const question = this.#questions.get(String(number));
@@ -180,10 +189,17 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
 
   #ask(reader: P11Reader): void {
     const number = reader.u32();
-    const asked = { known: readCall(reader), session: reader.u64(), isLengthQuery: !!reader.u8() };
+    const asked = readAsked(reader);
     const answer = (rv: number, losses: number): void => this.#answer(number, rv, losses);
     const asker = { application: this, hsm: this.#hsm, faults: this.#parts.faults, answer };
     this.#questions.set(String(number), new Question(asked, asker));
+  }
+
+  #noteFailed(reader: P11Reader): void {
+    const [number, asked, rv] = [reader.u32(), readAsked(reader), reader.u64()];
+    const call = describeAsked(asked, { application: this, hsm: this.#hsm });
+    if (!isExempt(asked.known.name)) this.#parts.faults?.drill?.noteFailed(call, ckrName(rv));
+    this.#answer(number, CKR.OK, 0);
   }
 
   #answer(...numbers: [question: number, rv: number, losses: number]): void {

@@ -4,6 +4,7 @@ import { chmodSync, existsSync, writeFileSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isPkcs11Call } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { ConnectedApplication } from '../../protocol/keyspan/application-views.js';
@@ -21,6 +22,7 @@ import type { RecordSource } from '../trace/tracer.js';
 import { ControlFile } from './control-file.js';
 import { Lives } from './lives.js';
 import { nameForFaults } from './question.js';
+import { Tallies } from './tallies.js';
 import { WatchedProgram, type ProgramOptions } from './watched-program.js';
 
 export interface WatcherOptions extends ProgramOptions {
@@ -39,6 +41,7 @@ async function passTurns(count: number): Promise<void> {
 export class Watcher implements RecordSource, Disposable {
   readonly #options: WatcherOptions;
   readonly #control: ControlFile;
+  readonly #tallies: Tallies;
   readonly #hello: Buffer;
   readonly #server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(socket));
   /** resolves once the newest connection is being read */
@@ -60,6 +63,7 @@ export class Watcher implements RecordSource, Disposable {
     this.#hello = Buffer.concat([Buffer.alloc(4), Buffer.from(secret)]);
     this.#hello.writeUInt32BE(WATCH_VERSION);
     this.#control = new ControlFile(join(dirname(socket), secret));
+    this.#tallies = new Tallies(this.#control);
     writeFileSync(join(dirname(socket), WATCH_SECRET_FILE), secret, { mode: 0o600 });
   }
 
@@ -94,7 +98,10 @@ export class Watcher implements RecordSource, Disposable {
     const { tracer, faults, members, hasHsmFaults, library } = this.#options;
     const hsms = members();
     const isAway = hsms.length > 0 && hsms.every(({ channel }) => !channel);
-    const mustAsk = hasHsmFaults() || isAway;
+    this.#tallies.follow(faults?.drill);
+    // a program that a drill lets count its own calls would miss the command's own faults
+    const hasBoth = faults?.drill && faults.list().some(({ operation }) => isPkcs11Call(operation));
+    const mustAsk = hasHsmFaults() || isAway || hasBoth;
     const names = faults?.needsEveryCall ? (Object.keys(P11_CALLS) as P11CallName[]) : [];
     const asked = names.filter((name) => faults?.concerns(nameForFaults(name)));
     this.#control.update(
@@ -133,6 +140,7 @@ export class Watcher implements RecordSource, Disposable {
   [Symbol.dispose](): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
+    this.#tallies.follow(undefined);
     this.#control[Symbol.dispose]();
     this.#server.close();
     for (const socket of [...this.#strangers, ...this.#programs.keys()]) socket.destroy();

@@ -17,7 +17,12 @@ export const CONTROL = {
   stalled: 5,
   asked: 6,
   greetings: 14,
+  due: 15,
+  allowance: 16,
+  tallies: 17,
 } as const;
+/** `tallies` has a row of `TALLY` counters for each call id below this. */
+export const WATCH_CALL_IDS = 160;
 /** `asked` has this many, with a bit for each call that must ask. Calls may share a bit. */
 export const WATCH_ASKED_WORDS = 8;
 
@@ -45,6 +50,8 @@ export const MESSAGE = {
   AFTER: 7,
   /** the test that the next record belongs to */
   TEST: 8,
+  /** a call that did not ask has failed, in the process that a drill has hit */
+  FAILED: 9,
 } as const;
 
 /** How much of a call its record has. */
@@ -60,6 +67,16 @@ export const LOSES = {
   /** the session objects of all tokens */
   OBJECTS: 16,
 } as const;
+
+/** What an answer says about a program's later calls in a drill. It shares a number with `LOSES`. */
+export const ROLE = {
+  /** it need not ask until the epoch changes */
+  FREE: 0x100,
+  /** it counts its calls in the `TALLY` at `ROLE_TALLY_SHIFT` */
+  COUNTS: 0x200,
+  SAMPLED: 0x400,
+} as const;
+export const ROLE_TALLY_SHIFT = 16;
 
 /** The public attributes that reasons and the check need of an object. */
 export const WATCHED_ATTRIBUTES: readonly number[] = [

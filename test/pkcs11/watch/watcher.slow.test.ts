@@ -220,7 +220,7 @@ test('no record has a PIN, a secret key or plaintext', async () => {
   const [folder, secret] = [temporaryDirectory(), 'a'.repeat(32)];
   writeFileSync(
     join(folder, secret),
-    new Uint32Array(64).fill(WATCH.RUNNING | WATCH.EVERY_CALL | WATCH.CHECK, 0, 1),
+    new Uint32Array(1_024).fill(WATCH.RUNNING | WATCH.EVERY_CALL | WATCH.CHECK, 0, 1),
   );
   const server = createServer().listen(join(folder, 'sock'));
   onTestFinished(() => void server.close());

@@ -7,6 +7,7 @@
 #include "losses.h"
 #include "record.h"
 #include "sessions.h"
+#include "tally.h"
 
 static atomic_bool is_initialized;
 /* whether this thread is in the module's own code, where it may hold a lock */
@@ -47,6 +48,7 @@ static void perform(struct watched_call *call) {
 
 /* Returns whether the call goes on, or keeps its result. */
 static bool obey(struct watched_call *call, struct answer answer) {
+  tally_note_role(call, answer.role);
   losses_apply(call, answer.losses);
   if (answer.rv == CKR_OK) return true;
   call->rv = answer.rv;
@@ -56,7 +58,7 @@ static bool obey(struct watched_call *call, struct answer answer) {
 
 static void perform_if_allowed(struct watched_call *call) {
   find_slot(call);
-  if (!obey(call, link_ask_before(call, record_is_length_query(call)))) return;
+  if (!obey(call, link_ask_before(call))) return;
   perform(call);
   obey(call, link_ask_after(call));
 }
@@ -87,10 +89,16 @@ CK_RV forward(struct watched_call *call) {
   unsigned wishes = link_wishes(call->id);
   if (wishes != 0) record_prepare(call);
   if ((wishes & WATCH_CHECK) && call->id == CALL_C_DestroyObject) record_before_destruction(call);
-  errno = error;
-  if ((wishes & WATCH_ASK) && may_fail(call->id)) perform_if_allowed(call);
-  else perform(call);
-  if (call->question == 0) error = errno;
+  bool is_wanted = (wishes & WATCH_ASK) && may_fail(call->id);
+  unsigned role = is_wanted ? link_role() : 0;
+  if (is_wanted && !tally_admits(call, role)) {
+    perform_if_allowed(call);
+  } else {
+    errno = error;
+    perform(call);
+    error = errno;
+    tally_count(call, role);
+  }
   record_finish(call, wishes);
   if (call->id == CALL_C_Finalize && !is_initialized) link_close();
   is_busy = false;

@@ -46,6 +46,8 @@ static struct life own, parent;
 static uint32_t connections, questions;
 /* the daemon's count of changes to its HSMs when it last answered */
 static atomic_uint epoch;
+/* the ROLE_ flags of that answer */
+static atomic_uint role;
 static atomic_uint generation;
 static atomic_bool has_new_sessions, has_new_directory;
 /* whether the daemon has let a deadline pass, and has read nothing since */
@@ -67,6 +69,7 @@ static void disconnect(enum state next) {
   if (is_ours()) close(descriptor);
   descriptor = -1;
   connections++;
+  role = 0;
   retry_at = now_ms() + RETRY_MS;
   state = next;
 }
@@ -199,6 +202,12 @@ unsigned link_wishes(enum call_id id) {
   return flags | (is_asked || control->epoch != epoch ? WATCH_ASK : 0);
 }
 
+unsigned link_role(void) {
+  /* an answer sets the role first, so it is never older than the epoch */
+  bool is_current = control->epoch == epoch;
+  return is_current && (control->flags & (WATCH_DRILL | WATCH_ASK)) == WATCH_DRILL ? role : 0;
+}
+
 void link_note_unwatched(void) {
   if (link_wishes(0) == 0) return;
   control->lost++;
@@ -274,7 +283,9 @@ static bool receive(uint32_t question, struct answer *answer) {
     struct reader from = {bytes, bytes + sizeof bytes, false};
     if (got == sizeof bytes && get_u32(&from) == question) {
       answer->rv = get_u32(&from);
-      answer->losses = get_u32(&from);
+      unsigned flags = get_u32(&from);
+      answer->losses = flags % ROLE_FREE;
+      answer->role = flags - answer->losses;
       return recv(descriptor, bytes, sizeof bytes, MSG_DONTWAIT) == got;
     }
     bool is_gone = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
@@ -298,30 +309,52 @@ static bool receive(uint32_t question, struct answer *answer) {
   return false;
 }
 
-static struct answer ask(struct buffer *message, uint32_t question) {
-  struct answer answer = {CKR_OK, 0};
-  unsigned current = control->epoch;
+static bool exchange(struct buffer *message, uint32_t question, struct answer *answer) {
   link_end_message(message, HEAD_BYTES);
-  if (!is_frozen() && send_messages(message, true) && receive(question, &answer)) epoch = current;
-  else if (state != ABSENT) control->unanswered++;
+  bool is_answered = !is_frozen() && send_messages(message, true) && receive(question, answer);
+  if (!is_answered && state != ABSENT) control->unanswered++;
   buffer_end(message);
+  return is_answered;
+}
+
+static struct answer ask(struct buffer *message, uint32_t question) {
+  struct answer answer = {.rv = CKR_OK};
+  unsigned current = control->epoch;
+  if (exchange(message, question, &answer)) {
+    role = answer.role;
+    epoch = current;
+  }
   return answer;
 }
 
-struct answer link_ask_before(struct watched_call *call, bool is_length_query) {
-  int before = lock();
+/* Begins a message that names a call, and returns the number of its question. Needs the lock. */
+static uint32_t begin_question(struct buffer *to, unsigned kind, const struct watched_call *call) {
   if (++questions == 0) questions++;
-  call->question = questions;
+  buffer_begin(to);
+  link_begin_message(to, kind);
+  put_u32(to, questions);
+  put_u32(to, call->id);
+  put_ulong(to, CALL_FORMATS[call->id].in_session ? call->words[0] : 0);
+  put_u8(to, call->is_length_query);
+  return questions;
+}
+
+struct answer link_ask_before(struct watched_call *call) {
+  int before = lock();
   struct buffer message;
-  buffer_begin(&message);
-  link_begin_message(&message, MESSAGE_BEFORE);
-  put_u32(&message, call->question);
-  put_u32(&message, call->id);
-  put_ulong(&message, CALL_FORMATS[call->id].in_session ? call->words[0] : 0);
-  put_u8(&message, is_length_query);
+  call->question = begin_question(&message, MESSAGE_BEFORE, call);
   struct answer answer = ask(&message, call->question);
   unlock(before);
   return answer;
+}
+
+void link_report_failure(const struct watched_call *call) {
+  int before = lock();
+  struct buffer message;
+  uint32_t question = begin_question(&message, MESSAGE_FAILED, call);
+  put_ulong(&message, call->rv);
+  exchange(&message, question, &(struct answer){0});
+  unlock(before);
 }
 
 struct answer link_ask_after(const struct watched_call *call) {

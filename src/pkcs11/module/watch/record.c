@@ -40,6 +40,8 @@ static CK_ULONG *find_length(const struct watched_call *call, unsigned output) {
 
 void record_prepare(struct watched_call *call) {
   unsigned output = find_output(call->id);
+  call->is_length_query =
+      output != 0 && call->words[output] == 0 && CALL_FORMATS[call->id].reply[1] == 'y';
   if (output != 0 && call->words[output] != 0) {
     const CK_ULONG *length =
         call->id == CALL_C_FindObjects ? &call->words[2] : find_length(call, output);
@@ -51,11 +53,6 @@ void record_prepare(struct watched_call *call) {
   if (is_readable(template, size) && (call->buffers = malloc(size + 1)) != NULL && size > 0) {
     memcpy(call->buffers, template, size);
   }
-}
-
-bool record_is_length_query(const struct watched_call *call) {
-  unsigned output = find_output(call->id);
-  return output != 0 && call->words[output] == 0 && CALL_FORMATS[call->id].reply[1] == 'y';
 }
 
 /* Writes a length in place of data, and the position of a PIN's colon. */
@@ -144,13 +141,6 @@ static void put_results(struct buffer *to, const struct watched_call *call) {
     for (; count < 2 && reply[count] == 'u'; count++) results[count] = read_result(pointers[count]);
     put_numbers(to, results, count);
   }
-}
-
-static bool has_results(const struct watched_call *call) {
-  if (call->is_injected) return false;
-  if (call->rv == CKR_OK || call->rv == CKR_BUFFER_TOO_SMALL) return true;
-  return call->id == CALL_C_GetAttributeValue &&
-         (call->rv == CKR_ATTRIBUTE_SENSITIVE || call->rv == CKR_ATTRIBUTE_TYPE_INVALID);
 }
 
 /* This does not disturb the session's operation. An invalid handle has no attributes. */

@@ -6,9 +6,6 @@
 /* Saves the sizes of the call's buffers, which the library overwrites. */
 void record_prepare(struct watched_call *call);
 
-/* Whether the call only asks for the length of its output. */
-bool record_is_length_query(const struct watched_call *call);
-
 /* Describes the object of a C_DestroyObject, so that the check knows which key is gone. */
 void record_before_destruction(const struct watched_call *call);
 

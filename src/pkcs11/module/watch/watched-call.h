@@ -10,6 +10,8 @@ struct watched_call {
   const CK_ULONG *words;
   /* the size of its output buffer before the call */
   CK_ULONG capacity;
+  /* whether it only asks for the length of its output */
+  bool is_length_query;
   /* for C_GetAttributeValue: its template before the call, or NULL */
   CK_ATTRIBUTE *buffers;
   /* what the program gets */
@@ -25,6 +27,14 @@ struct watched_call {
   /* whether it names an object by a handle that an injected failure has ended */
   bool has_dead_handle;
 };
+
+/* Whether the call has given its results, or their lengths. */
+static inline bool has_results(const struct watched_call *call) {
+  if (call->is_injected) return false;
+  if (call->rv == CKR_OK || call->rv == CKR_BUFFER_TOO_SMALL) return true;
+  return call->id == CALL_C_GetAttributeValue &&
+         (call->rv == CKR_ATTRIBUTE_SENSITIVE || call->rv == CKR_ATTRIBUTE_TYPE_INVALID);
+}
 
 #define NO_SLOT CK_UNAVAILABLE_INFORMATION
 

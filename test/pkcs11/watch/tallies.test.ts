@@ -1,0 +1,77 @@
+// @module-tag linux
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { findHome } from '../../../src/core/system/home.js';
+import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import type { DrillPlan } from '../../../src/protocol/keyspan/drill.js';
+import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
+import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
+import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
+
+const THROTTLED = LIMITS.drill_throttled_calls;
+const failure = { name: 'cloudhsm-throttles', call: 'C_Digest', nth: 2_500 } as const;
+const programs = new ModulePrograms();
+let keyspan: Keyspan;
+let workload: string;
+let env: NodeJS.ProcessEnv;
+
+beforeAll(async () => {
+  workload = await programs.program('workload', { isSanitized: false });
+  keyspan = await startKeyspan({ softhsm: true, hsms: 1 });
+  env = { ...process.env, ...keyspan.env, ...prepareToken(programs.folder) };
+}, 120_000);
+afterAll(async () => {
+  await keyspan.stop();
+  programs[Symbol.dispose]();
+});
+
+/** @returns what the drill has observed, and how many calls have reached the daemon one by one */
+async function drill(plan: DrillPlan, words: string) {
+  const home = findHome(keyspan.home);
+  const countRecords = async () => (await callOperator(home, 'Pkcs11Refusals')).total;
+  const before = await countRecords();
+  await callOperator(home, 'DrillStart', plan);
+  const args = [...words.split(' '), findModuleLibrary()];
+  const { stdout } = await promisify(execFile)(workload, args, { env });
+  const observed = await callOperator(home, 'DrillFinish');
+  return { ...observed, stdout, records: (await countRecords()) - before };
+}
+
+test('a drill hits exactly its call, although few calls reach the daemon', async () => {
+  const run = await drill({ failure }, 'mixed 80000 1 1');
+  expect(run).toMatchObject({
+    fired: { call: 'C_Digest', nth: 2_500 },
+    calls: { C_Digest: 10_000 + THROTTLED, C_Encrypt: 10_000 },
+    recovery: { recovered: true, failedCalls: THROTTLED },
+  });
+  expect(run.later).toContainEqual({ call: 'C_Digest', sameSession: true, count: 7_501 });
+  expect(run.records).toBeLessThan(100);
+});
+
+test('it counts every call of several threads in several processes', async () => {
+  const { calls, completed, stdout } = await drill({ failure }, 'cheap 36000 3 3');
+  expect([calls['C_Digest'], completed['C_Digest']]).toEqual([18_000 + THROTTLED, 18_000]);
+  expect(stdout).toContain(` ${THROTTLED} errors`);
+});
+
+test('it sees every error of a program that never recovers', async () => {
+  const run = await drill({ failure: { ...failure, name: 'session-lost' } }, 'cheap 20000 1 1');
+  expect(run).toMatchObject({
+    hasContinued: false,
+    recovery: { recovered: false, failedCalls: 100 },
+  });
+});
+
+test('a program that the drill leaves out neither counts nor asks', async () => {
+  const { calls, records } = await drill({ failure, programs: ['other'] }, 'cheap 20000 1 1');
+  expect(calls).toEqual({});
+  expect(records).toBeLessThan(100);
+});
+
+test("the command's own faults still strike", async () => {
+  await keyspan.fault({ call: 'C_Digest', error: 'CKR_DEVICE_ERROR', times: 5 });
+  expect((await drill({}, 'cheap 200 1 1')).stdout).toContain(' 5 errors');
+});
