@@ -4,7 +4,7 @@ import { isActivated } from '../cluster/records/cluster-states.js';
 import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { waitForAnyHsm } from '../cluster/sessions/wait-for-hsm.js';
-import { KeyRestore } from './key-restore.js';
+import { KeyRestore } from '../cluster/control-plane/key-restore.js';
 import { copyKeys, liveKeysIn, type SavedCluster } from './saved-cluster.js';
 import type { CommitPart } from '../core/commit.js';
 import { deadlineIn } from '../core/deadline.js';

@@ -1,4 +1,4 @@
-import type { KeyRestore } from './key-restore.js';
+import type { KeyRestore } from '../cluster/control-plane/key-restore.js';
 import { liveKeysIn } from './saved-cluster.js';
 import type { CommitPart } from '../core/commit.js';
 import { pause } from '../core/deadline.js';

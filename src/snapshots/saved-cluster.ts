@@ -5,6 +5,7 @@ import type { StateImage } from '../store/state-image.js';
 import { decodeLedgerEntry, type LedgerEntry } from '../cluster/keys/key-ledger.js';
 import { readMaskedKeys } from '../cluster/keys/masked-copies.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
+import type { EarlierKey } from '../cluster/control-plane/key-restore.js';
 
 /** A live entry of the ledger. */
 export interface LiveKey {
@@ -14,15 +15,7 @@ export interface LiveKey {
 }
 
 /** A key as it was when a snapshot was taken. */
-export interface SavedKey extends LiveKey {
-  /** undefined if no HSM had it */
-  readonly masked: Uint8Array | undefined;
-  /**
-   * the newest revision that has this record; each restore of a changed record creates a new
-   * revision
-   */
-  revision: number;
-}
+export type SavedKey = LiveKey & EarlierKey;
 
 /** The users and keys of a cluster in a snapshot. They are masked, as in a backup. */
 export interface SavedCluster {

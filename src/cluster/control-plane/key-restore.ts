@@ -1,16 +1,30 @@
-import type { Call } from '../core/call.js';
-import type { CommitPart } from '../core/commit.js';
-import { deadlineIn, pause } from '../core/deadline.js';
-import { KeyspanError, isKeyspanError } from '../core/errors.js';
-import { wasNotStored } from '../core/errors/retryable.js';
-import type { HsmKeyId } from '../core/ids.js';
-import { LIMITS } from '../core/limits.js';
-import { retry } from '../core/tasks/retry.js';
-import type { PreparedKey } from '../core/vault.js';
-import { requestFromAnyHsm } from '../cluster/records/member.js';
-import type { RestoredKey } from '../cluster/keys/replicator.js';
-import type { RunningCluster } from '../cluster/running-cluster.js';
-import type { LiveKey, SavedKey } from './saved-cluster.js';
+import type { Call } from '../../core/call.js';
+import type { CommitPart } from '../../core/commit.js';
+import { deadlineIn, pause } from '../../core/deadline.js';
+import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { wasNotStored } from '../../core/errors/retryable.js';
+import type { HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { retry } from '../../core/tasks/retry.js';
+import type { PreparedKey } from '../../core/vault.js';
+import { requestFromAnyHsm } from '../records/member.js';
+import type { RestoredKey } from '../keys/replicator.js';
+import type { RunningCluster } from '../running-cluster.js';
+import type { LedgerEntry } from '../keys/key-ledger.js';
+
+type PresentKeys = ReadonlyMap<HsmKeyId, { readonly entry: LedgerEntry }>;
+
+/** A key as it was when a snapshot or a backup was taken. */
+export interface EarlierKey {
+  readonly entry: LedgerEntry;
+  /** undefined if no HSM had it */
+  readonly masked: Uint8Array | undefined;
+  /**
+   * the newest revision that has this record; each restore of a changed record creates a new
+   * revision
+   */
+  revision: number;
+}
 
 /** The HSM keys that were created or deleted since a snapshot. */
 export interface KeyDifferences {
@@ -38,21 +52,21 @@ async function forEach<T>(items: readonly T[], work: (item: T) => Promise<void>)
 }
 
 /**
- * Restores the keys of one cluster to a snapshot. A deleted key is first copied to the HSMs; the
- * caller then commits `part` together with the records that refer to the key. Keys that are still
- * uncommitted on disposal are abandoned.
+ * Restores the keys of one cluster to a snapshot or a backup. A deleted key is first copied to the
+ * HSMs; the caller then commits `part` together with the records that refer to the key. Keys that
+ * are still uncommitted on disposal are abandoned.
  */
 export class KeyRestore implements Disposable {
   readonly #cluster: RunningCluster;
-  readonly #saved: ReadonlyMap<HsmKeyId, SavedKey>;
+  readonly #saved: ReadonlyMap<HsmKeyId, EarlierKey>;
   readonly #prepared = new Map<HsmKeyId, { key: PreparedKey; revision: number }>();
 
-  constructor(cluster: RunningCluster, saved: ReadonlyMap<HsmKeyId, SavedKey>) {
+  constructor(cluster: RunningCluster, saved: ReadonlyMap<HsmKeyId, EarlierKey>) {
     this.#cluster = cluster;
     this.#saved = saved;
   }
 
-  differences(present: ReadonlyMap<HsmKeyId, LiveKey>): KeyDifferences {
+  differences(present: PresentKeys): KeyDifferences {
     const { clusterKey } = this.#cluster.record;
     return {
       added: [...present.keys()].filter((id) => !this.#saved.has(id) && id !== clusterKey),
@@ -96,7 +110,7 @@ export class KeyRestore implements Disposable {
    */
   async #prepareKey(id: HsmKeyId): Promise<RestoredKey> {
     const { members, ledger, watermarkAt } = this.#cluster;
-    const { entry, masked } = this.#saved.get(id) as SavedKey;
+    const { entry, masked } = this.#saved.get(id) as EarlierKey;
     const { proof } = entry;
     if (!masked || !proof) throw new KeyspanError('VaultKeyMissing');
     const last = ledger.get(id)?.revision ?? entry.revision;
@@ -134,7 +148,7 @@ export class KeyRestore implements Disposable {
   }
 
   /** Reverts the changed records of keys that were never deleted. */
-  async revertRecords(present: ReadonlyMap<HsmKeyId, LiveKey>): Promise<void> {
+  async revertRecords(present: PresentKeys): Promise<void> {
     const changed = [...this.#saved].flatMap(([id, saved]) => {
       const now = present.get(id);
       const { masked } = saved;

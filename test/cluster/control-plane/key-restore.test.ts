@@ -1,21 +1,21 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { USERS } from '../../src/cluster/records/new-cluster.js';
-import type { ClusterSession } from '../../src/cluster/sessions/cluster-session.js';
-import { KeyRestore } from '../../src/snapshots/key-restore.js';
+import { USERS } from '../../../src/cluster/records/new-cluster.js';
+import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
+import { KeyRestore } from '../../../src/cluster/control-plane/key-restore.js';
 import {
   copyKeys,
   liveKeysIn,
   type LiveKey,
   type SavedKey,
-} from '../../src/snapshots/saved-cluster.js';
-import type { Call } from '../../src/core/call.js';
-import { deadlineIn } from '../../src/core/deadline.js';
-import type { HsmKeyId } from '../../src/core/ids.js';
-import { KEYSPACE } from '../../src/store/keyspace.js';
-import { StateMirror } from '../../src/store/state-image.js';
-import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
-import { eventually } from '../support/daemon/daemon-fixture.js';
-import { expectCode } from '../support/machines/store-calls.js';
+} from '../../../src/snapshots/saved-cluster.js';
+import type { Call } from '../../../src/core/call.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
+import type { HsmKeyId } from '../../../src/core/ids.js';
+import { KEYSPACE } from '../../../src/store/keyspace.js';
+import { StateMirror } from '../../../src/store/state-image.js';
+import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { expectCode } from '../../support/machines/store-calls.js';
 
 const NO_AAD = Buffer.alloc(0);
 const plaintext = Buffer.from('a secret');
