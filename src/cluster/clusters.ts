@@ -16,7 +16,7 @@ import type { ServedCluster } from './served-cluster.js';
 
 export interface ClustersOptions extends Pick<
   RunningClusterOptions,
-  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host'
+  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host' | 'simulated'
 > {
   readonly block: Block;
   /** clusters other than the default cluster that hold KMS keys */

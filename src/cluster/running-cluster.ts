@@ -15,6 +15,7 @@ import { Replicator } from './keys/replicator.js';
 import { StoreAge } from './keys/store-age.js';
 import { LeaderPartitions } from './partitions/leader-partitions.js';
 import { ClusterRecords } from './records/cluster-records.js';
+import { requireWritable } from './records/cluster-states.js';
 import type { ClusterRecord, HsmRecord } from './records/cluster.js';
 import type { Eni } from './records/eni-addresses.js';
 import { FaultInjector, type StepName } from './fault-injector.js';
@@ -50,6 +51,8 @@ import { UserKeys } from './users/user-keys.js';
 
 export interface RunningClusterOptions extends ServedClusterOptions {
   readonly home: Home;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
   /** called when an HSM was repaired or has unexpected copies */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
   /** the time between repair rounds */
@@ -116,6 +119,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
       progress: this.#progress,
       step,
       epoch: () => this.record.epoch,
+      requireWritable: () => this.requireWritable(),
       repair: (member: Member, reason: string) => this.#upkeep.report(member, reason),
       crash: (member: Member) => this.supervisors.get(member)?.crash(),
     };
@@ -173,6 +177,11 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
       this.membership.hsmActive();
     }
     this.#progress.notify();
+  }
+
+  /** @throws KeyspanError HsmWritesLimited during a migration or a rollback */
+  requireWritable(): void {
+    requireWritable(this.record, this.#options.simulated());
   }
 
   /** Whether this daemon runs the cluster's jobs. */

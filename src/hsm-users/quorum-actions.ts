@@ -70,6 +70,7 @@ function approvals({
     QuorumGenerate: ({ session, service, key: reference }, call) =>
       auditedAction(`quorum generate ${service}`, session, async (login) => {
         const { cluster, session: user } = login;
+        cluster.requireWritable();
         const key = reference && (await cluster.keys.resolve(user, reference, call));
         return { tokens: await newTokens(user, { service, ...(key !== undefined && { key }) }) };
       }),

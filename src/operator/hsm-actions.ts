@@ -67,6 +67,7 @@ export function hsmHandlers(parts: HsmParts, events: Events): Pick<OperatorHandl
     HsmAdd: async ({ cluster, az }) =>
       report('add', await addHsm(parts, selectCluster(clusters, cluster), az)),
     HsmRemove: async ({ id }) => {
+      findCluster(id).requireWritable();
       await findCluster(id).membership.remove(id as HsmId);
       events.operatorEvent({ action: 'hsm remove', target: id });
       return { id };

@@ -173,7 +173,7 @@ export const BACKUP_ACTIONS: CloudHsmActions = {
     response: { Policy: field.RESOURCE_POLICY },
     access: on.backup(),
     run: async (parts, params, caller) => ({
-      Policy: requirePolicy(backupByArn(parts, params.ResourceArn, caller)),
+      Policy: backupByArn(parts, params.ResourceArn, caller).policy ?? '{}',
     }),
   }),
   DeleteResourcePolicy: action({

@@ -24,12 +24,18 @@ const FILTERS: FilterTable<ClusterView> = {
 };
 const PER_PAGE = 25;
 
-/** The clusters of the caller's account and region, sorted by id. */
+/** The clusters of the caller's account and region. */
 export const ownClusters = (parts: CloudHsmParts, caller: AwsCaller): ClusterView[] =>
-  parts
-    .clusters()
-    .filter(({ record }) => isOwn(record, caller))
-    .toSorted((a, b) => (a.record.id < b.record.id ? -1 : 1));
+  parts.clusters().filter(({ record }) => isOwn(record, caller));
+
+/** The caller's clusters, including recently deleted ones, sorted by id. */
+async function listWithDeleted(parts: CloudHsmParts, caller: AwsCaller): Promise<ClusterView[]> {
+  const views = new Map(ownClusters(parts, caller).map((view) => [view.record.id, view]));
+  for (const record of await parts.control.deleted()) {
+    if (isOwn(record, caller)) views.set(record.id, { record, members: [] });
+  }
+  return [...views.values()].sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
+}
 
 export const CLUSTER_ACTIONS: CloudHsmActions = {
   DescribeClusters: action({
@@ -45,7 +51,7 @@ export const CLUSTER_ACTIONS: CloudHsmActions = {
       const nowMs = parts.simulated();
       const isWanted = readFilters(Filters, FILTERS);
       const after = parsePageToken(NextToken, (id) => id) ?? '';
-      const selected = ownClusters(parts, caller)
+      const selected = (await listWithDeleted(parts, caller))
         .filter((view) => isWanted(view, nowMs))
         .filter(({ record }) => record.id > after);
       const { items, next } = firstPage(selected, MaxResults, ({ record }) => record.id);

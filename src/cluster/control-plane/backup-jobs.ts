@@ -15,7 +15,7 @@ import {
   excess,
   type BackupRecord,
 } from '../backups/backup-record.js';
-import { dueAt, isActivated } from '../records/cluster-states.js';
+import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
@@ -206,9 +206,15 @@ export class BackupJobs implements AsyncDisposable {
     for (const { id } of excess(own, maxKept, this.#needed())) await backups.remove(id);
   }
 
-  /** The backups that clusters are being restored from. */
+  /** The backups that clusters are being restored from, or may roll back to. */
   #needed(): ReadonlySet<BackupId | null> {
-    return new Set(this.#options.clusters().map(({ record }) => record.restoreFrom));
+    const { clusters, simulated } = this.#options;
+    const needed = clusters().flatMap(({ record }) => {
+      const mayRollBack = simulated() < (record.rollbackUntilMs ?? 0);
+      const rollback = mayRollBack ? record.rollbackBackup : findPendingRollback(record);
+      return [record.restoreFrom, rollback ?? null];
+    });
+    return new Set(needed);
   }
 
   async #purge(): Promise<void> {
@@ -234,7 +240,7 @@ export class BackupJobs implements AsyncDisposable {
 /** Says why a cluster cannot be backed up now, if it cannot. */
 function findObstacle({ record, members }: RunningCluster): string | undefined {
   if (!isActivated(record) || record.certificate === null) return 'it is not active';
-  if (record.restoreFrom !== null) return 'it is still being restored';
+  if (record.restoreFrom ?? findPendingRollback(record)) return 'it is still being restored';
   return members.some(({ channel }) => channel) ? undefined : 'none of its HSMs is in service';
 }
 

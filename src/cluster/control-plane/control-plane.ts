@@ -1,3 +1,4 @@
+import { deadlineIn, within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import {
   isClusterId,
@@ -16,7 +17,14 @@ import { KMS_PURPOSE } from '../keys/key-ledger.js';
 import type { BackupJobs } from './backup-jobs.js';
 import type { Backups } from '../backups/backups.js';
 import { claim, prepareClaim, type Claim } from './claiming.js';
-import { dueAt, isActivated, shownState } from '../records/cluster-states.js';
+import {
+  dueAt,
+  findPendingRollback,
+  HSM1,
+  isActivated,
+  isChangingType,
+  shownState,
+} from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { createCallerCluster, createFromBackup } from './cluster-creation.js';
@@ -27,9 +35,12 @@ import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import type { AccountRegion } from '../records/subnets.js';
 import { removeHsmWhenDue } from './hsm-removal.js';
-import { HSM1, changeHsmType, checkHsmType } from './hsm-types.js';
+import { checkHsmType } from './hsm-types.js';
 import type { Placement } from './placement.js';
 import { refused, wrongState } from './refusals.js';
+import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clusters.js';
+import { changeHsmType } from './migration.js';
+import { finishRollback } from './rollback.js';
 
 /** An account's limits in one region (CloudHSM User Guide, quotas). */
 export interface Quotas {
@@ -76,7 +87,7 @@ export interface NewClusterRequest extends AccountRegion {
 export class ControlPlane implements AsyncDisposable {
   readonly #options: ControlPlaneOptions;
   readonly #closing = new AbortController();
-  /** HSM and cluster removals that are in progress */
+  /** removals and rollbacks that are in progress */
   readonly #work = new Map<string, Promise<void>>();
   /** serializes changes that check quotas */
   readonly #turns = new TaskQueue({
@@ -88,6 +99,7 @@ export class ControlPlane implements AsyncDisposable {
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
     for (const cluster of options.clusters.all) {
+      this.#beginRollback(cluster);
       for (const { id, record } of cluster.members) {
         if (record.leaveMs !== null) this.#beginRemoval(cluster, id);
       }
@@ -175,9 +187,16 @@ export class ControlPlane implements AsyncDisposable {
     await Promise.all([...this.#work].flatMap(([id, work]) => (isClusterId(id) ? work : [])));
   }
 
+  /** Lists the deleted clusters that the API still shows. */
+  async deleted(): Promise<ClusterRecord[]> {
+    await this.finishDeletions();
+    return await listDeletedClusters(this.#options.store, this.#options.simulated());
+  }
+
   /** The cluster's record goes last, so that the next daemon finishes an interrupted deletion. */
   async #erase({ id, record }: RunningCluster): Promise<void> {
-    const { placement, clusters } = this.#options;
+    const { placement, clusters, store } = this.#options;
+    await keepDeletedCluster(store, record);
     await (await placement()).release(record);
     await clusters.erase(id);
   }
@@ -310,6 +329,7 @@ export class ControlPlane implements AsyncDisposable {
     const { clusters, quotas, simulated } = this.#options;
     const { record, members } = cluster;
     const state = shownState(record, simulated());
+    if (isChangingType(state)) throw wrongState(record, state);
     if (state !== 'ACTIVE' && members.length > 0) {
       const message = 'already contains an HSM but has not yet been fully activated';
       throw refused(`Cluster '${record.id}' ${message}`);
@@ -338,6 +358,8 @@ export class ControlPlane implements AsyncDisposable {
   async #deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
     const { simulated, timeScale } = this.#options;
     const { id, record } = member;
+    const state = shownState(cluster.record, simulated());
+    if (isChangingType(state)) throw wrongState(cluster.record, state);
     if (record.leaveMs !== null) throw refused(`HSM '${id}' is being deleted already.`);
     const staying = cluster.members.filter((one) => one.record.leaveMs === null);
     if (staying.length === 1) this.#checkLast(cluster);
@@ -384,8 +406,21 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /** See `changeHsmType`. */
-  changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
-    return changeHsmType(cluster, hsmType, this.#options.simulated(), this.#options.timeScale);
+  async changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
+    const options = { ...this.#options, checkBackup: (id: BackupId) => this.#read(id) };
+    await this.#turns.run(() => changeHsmType(cluster, hsmType, options));
+    this.#beginRollback(cluster);
+    // without a time scale, the next request should see the result, unless that takes long
+    const rollback = this.#work.get(`rollback ${cluster.id}`) ?? Promise.resolve();
+    await within(rollback, deadlineIn(LIMITS.create_wait_ms), 'a rollback').catch(() => undefined);
+  }
+
+  #beginRollback(cluster: RunningCluster): void {
+    if (!findPendingRollback(cluster.record)) return;
+    const { signal } = this.#closing;
+    this.#begin(`rollback ${cluster.id}`, () =>
+      finishRollback(cluster, { ...this.#options, signal }),
+    );
   }
 
   #beginRemoval(cluster: RunningCluster, id: HsmId): void {

@@ -1,11 +1,7 @@
-import { LIMITS } from '../../core/limits.js';
-import { ROLLBACK_MS, dueAt, shownState } from '../records/cluster-states.js';
-import type { RunningCluster } from '../running-cluster.js';
-import { refused, wrongState } from './refusals.js';
+import { HSM1, HSM2 } from '../records/cluster-states.js';
+import { refused } from './refusals.js';
 
-export const HSM1 = 'hsm1.medium';
-const HSM2 = 'hsm2m.medium';
-const UNSUPPORTED = 'Provided HsmType is not supported.';
+export const UNSUPPORTED = 'Provided HsmType is not supported.';
 
 /** Explains for the audit log why CreateCluster refused a type, which AWS's message does not. */
 export const explainRefusedType = ({ message }: Error, hsmType: string): string | undefined =>
@@ -27,35 +23,4 @@ export function checkHsmType(
   if (hsmType === HSM2) return;
   if (mode === 'NON_FIPS') throw refused(`Mode NON_FIPS needs the HsmType ${HSM2}.`);
   if (networkType === 'DUALSTACK') throw refused(`DUALSTACK needs the HsmType ${HSM2}.`);
-}
-
-/**
- * Upgrades a cluster to the newer HSM type, or rolls that back within a day.
- * @throws KeyspanError CloudHsmInvalidRequestException
- */
-export async function changeHsmType(
-  cluster: RunningCluster,
-  hsmType: string,
-  nowMs: number,
-  timeScale: number,
-): Promise<void> {
-  const { record, members } = cluster;
-  const state = shownState(record, nowMs);
-  if (state !== 'ACTIVE') throw wrongState(record, state);
-  if (hsmType === record.hsmType) throw refused(`Cluster '${record.id}' already has that HsmType.`);
-  const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
-  const isUpgrade = record.hsmType === HSM1 && hsmType === HSM2;
-  if (!isRollback && !isUpgrade) throw refused(UNSUPPORTED);
-  if (members.length >= LIMITS.hsms_per_cluster_max) {
-    throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
-  }
-  const dueMs = dueAt('modifyType', nowMs, timeScale, Math.max(1, members.length));
-  await cluster.changeRecord((now) => ({
-    ...now,
-    hsmType,
-    dueMs,
-    state: isRollback ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
-    formerHsmType: isRollback ? null : now.hsmType,
-    rollbackUntilMs: isRollback ? null : Math.floor(nowMs + ROLLBACK_MS),
-  }));
 }

@@ -14,7 +14,7 @@ import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
 import { getFamily } from '../records/cluster.js';
-import { shownState } from '../records/cluster-states.js';
+import { isChangingType, shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
@@ -131,6 +131,13 @@ export class CloudHsmConnector
   protected override createVault(options: VaultReaderOptions, cluster: RunningCluster): Vault {
     const { id, replicator, watermarkAt } = cluster;
     const checkCreate = (): void => {
+      const state = shownState(cluster.record, this.#options.simulated());
+      if (isChangingType(state)) {
+        throw new KeyspanError(
+          'CloudHsmClusterInvalidConfigurationException',
+          `Cluster ${id} takes no new keys in the state ${state}.`,
+        );
+      }
       if (this.#zones(cluster) < ZONES_MIN) throw tooFewHsms(id, ZONES_MIN);
     };
     return new ClusterVault({ ...options, replicator, watermarkAt, checkCreate });

@@ -9,6 +9,7 @@ import { getEniIp, type ClusterRecord, type HsmRecord } from './cluster.js';
 import {
   isBeingCreated,
   getStateMessage,
+  shownHsmType,
   shownState,
   type ShownClusterState,
 } from './cluster-states.js';
@@ -42,6 +43,7 @@ export function describeCluster(
 ): CloudHsmCluster {
   const state = shownState(record, nowMs);
   const message = getStateMessage(state);
+  const isRolledBack = record.formerHsmType === null && state !== 'ROLLBACK_IN_PROGRESS';
   return {
     BackupPolicy: 'DEFAULT',
     BackupRetentionPolicy: { Type: 'DAYS', Value: String(record.retentionDays) },
@@ -50,9 +52,10 @@ export function describeCluster(
     ...(record.createdMs !== null && { CreateTimestamp: record.createdMs / 1_000 }),
     Hsms: members.map((member) => describeHsm(record, member, nowMs)),
     HsmType: record.hsmType,
-    ...(record.rollbackUntilMs !== null && {
-      HsmTypeRollbackExpiration: record.rollbackUntilMs / 1_000,
-    }),
+    ...(record.rollbackUntilMs !== null &&
+      !isRolledBack && {
+        HsmTypeRollbackExpiration: record.rollbackUntilMs / 1_000,
+      }),
     Mode: record.mode,
     NetworkType: record.networkType,
     SecurityGroup: record.securityGroupId ?? deriveSecurityGroupId(record.id),
@@ -81,7 +84,7 @@ export function describeHsm(
     EniId: record.eniId,
     EniIp: getEniIp(record),
     HsmId: record.id,
-    HsmType: cluster.hsmType,
+    HsmType: shownHsmType(cluster, record.id, nowMs),
     State: state,
     ...(message !== undefined && { StateMessage: message }),
   };

@@ -1,3 +1,4 @@
+import { KeyspanError } from '../../core/errors.js';
 import type { ClusterRecord, HsmRecord } from './cluster.js';
 
 /**
@@ -53,12 +54,41 @@ export const dueAt = (step: LifeStep, nowMs: number, scale: number, times = 1): 
 /** Computes the state of a cluster at a given simulated time. */
 export function shownState(record: ClusterRecord, nowMs: number): ShownClusterState {
   const { state, dueMs } = record;
-  const isOver = dueMs === null || nowMs >= dueMs;
+  const isOver = (dueMs === null || nowMs >= dueMs) && !findPendingRollback(record);
   // a restored cluster needs no claim or activation
   if (isOver && isRestored(record)) return 'ACTIVE';
   // an activation is shown after a delay
   if (state === 'ACTIVE') return isOver ? 'ACTIVE' : 'INITIALIZED';
   return (isOver ? OUTCOMES[state] : undefined) ?? state;
+}
+
+/** The backup that a rollback has yet to restore. */
+export const findPendingRollback = ({ state, rollbackBackup }: ClusterRecord) =>
+  state === 'ROLLBACK_IN_PROGRESS' ? rollbackBackup : undefined;
+
+export const isChangingType = (state: ShownClusterState): boolean =>
+  state === 'MODIFY_IN_PROGRESS' || state === 'ROLLBACK_IN_PROGRESS';
+
+/**
+ * The rule `limited-write`.
+ * @throws KeyspanError HsmWritesLimited
+ */
+export function requireWritable(record: ClusterRecord, nowMs: number): void {
+  if (isChangingType(shownState(record, nowMs))) throw new KeyspanError('HsmWritesLimited');
+}
+
+export const HSM1 = 'hsm1.medium';
+export const HSM2 = 'hsm2m.medium';
+
+/** During a migration or a rollback, the HSMs get the cluster's type one after another. */
+export function shownHsmType(
+  { hsmType, typeDueMs }: ClusterRecord,
+  hsm: string,
+  nowMs: number,
+): string {
+  const dueMs = typeDueMs?.[hsm];
+  if (dueMs === undefined || nowMs >= dueMs) return hsmType;
+  return hsmType === HSM1 ? HSM2 : HSM1;
 }
 
 /** Whether the cluster was created from a backup and no request has changed its state since. */

@@ -53,6 +53,10 @@ const clusterSchema = object({
   /** the previous HSM type, to which the cluster can roll back until `rollbackUntilMs` */
   formerHsmType: orElse(nullable(text({ max: 32 })), null),
   rollbackUntilMs: orElse(moment, null),
+  /** the backup from before the migration; a rollback removes this field once it has restored it */
+  rollbackBackup: optional(named<BackupId>()),
+  /** by HSM id: when that HSM has `hsmType`. Until then it has the other type */
+  typeDueMs: optional(mapOf(int({ min: 0 }))),
   mode: orElse(oneOf('FIPS', 'NON_FIPS'), 'FIPS'),
   networkType: orElse(oneOf('IPV4', 'DUALSTACK'), 'IPV4'),
   /** backup retention in days; the fallback is AWS's default */

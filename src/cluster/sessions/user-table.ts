@@ -37,6 +37,8 @@ export interface ChangeOutcome<Op extends HsmOperation> {
 export interface UserTableOptions extends ClusterState {
   /** the table carries the policy for mutual TLS, which it must take from an HSM that is current */
   readonly mtls: Pick<Mtls, 'isOutdatedOn' | 'refresh'>;
+  /** throws in limited-write mode */
+  readonly requireWritable: () => void;
 }
 
 type Extracted = HsmResults['users-extract'];
@@ -152,6 +154,7 @@ export class UserTable extends UserReader<UserTableOptions> {
     affected: AffectedUser,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     return this.#turns.run(async () => {
+      this.options.requireWritable();
       this.#requireCurrentPolicies();
       const outcomes = await run();
       await this.options.step?.('users.changed');

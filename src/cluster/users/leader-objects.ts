@@ -20,6 +20,8 @@ import { Capacity } from './capacity.js';
 interface LeaderObjectsOptions extends ClusterState {
   readonly replicator: Replicator;
   readonly records: RecordChanges;
+  /** throws in limited-write mode */
+  readonly requireWritable: () => void;
 }
 
 /** Replicates and commits the changes to HSM users' token objects. */
@@ -64,6 +66,7 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     call: Call,
     toResult?: (ids: readonly HsmKeyId[]) => CompletionResult,
   ): Promise<readonly HsmKeyId[]> {
+    this.options.requireWritable();
     const prepared = await this.options.replicator.createAll(
       { purpose, count, oneCopyIsEnough },
       async (ids) => (await make(ids)).map(asMasked),
@@ -94,6 +97,8 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     const { store, ledger } = this.options;
     let revision = 0;
     try {
+      // a migration may have begun while the keys were being generated
+      this.options.requireWritable();
       revision = await store.commit(joinParts(...keys.map(({ part }) => part), ...done()));
     } catch (error) {
       for (const key of keys) key.abandon();
@@ -117,12 +122,14 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     if (state !== undefined) {
       throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
     }
+    this.options.requireWritable();
     const prepared = await replicator.importKey(id, made, USER_PURPOSE, call);
     await this.#admit(prepared, USER_PURPOSE);
     await this.#commit(prepared);
   }
 
   async changeOnTokens(request: ObjectChange, run: Prepare, call: Call): Promise<void> {
+    this.options.requireWritable();
     const { keyId, change, approval } = request;
     await this.options.records
       .change({ run: (_, fields) => run(fields, call) }, keyId, change, call, approval)
@@ -133,6 +140,7 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     const { ledger, records, discarder, store } = this.options;
     let revision = 0;
     const commit = async (): Promise<void> => {
+      this.options.requireWritable();
       await run({ keyId: id }, call);
       await ledger.refresh();
       revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));

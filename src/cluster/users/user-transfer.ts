@@ -5,10 +5,11 @@ import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { ClusterUsers, type ClusterUsersOptions } from './cluster-users.js';
 import { checkOutcomes } from './user-changes.js';
+import { HSM1, HSM2 } from '../records/cluster-states.js';
 
 /** An admin's session on a cluster. */
 interface AdminLogin {
-  readonly cluster: { readonly record: Pick<ClusterRecord, 'id' | 'family'> };
+  readonly cluster: { readonly record: Pick<ClusterRecord, 'id' | 'family' | 'hsmType'> };
   readonly session: Pick<ClusterSession, 'runOnEach'>;
 }
 
@@ -28,6 +29,10 @@ export async function replicateUser(
 ): Promise<ListedUser> {
   if (getFamily(source.cluster.record) !== getFamily(destination.cluster.record)) {
     throw new KeyspanError('KeyspanRefused', 'The clusters are not related');
+  }
+  if (source.cluster.record.hsmType === HSM2 && destination.cluster.record.hsmType === HSM1) {
+    const message = `Users cannot be replicated from ${HSM2} to ${HSM1}. Create the user again`;
+    throw new KeyspanError('KeyspanRefused', message);
   }
   const given = await source.session.runOnEach('user-extract', user);
   // the user must exist on all HSMs of the source

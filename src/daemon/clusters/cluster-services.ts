@@ -70,6 +70,7 @@ export async function openClusterServices(
       store,
       secrets,
       log,
+      simulated,
       syncMs: config.keySyncSeconds * 1_000,
       faults: !store.isShared,
       block,

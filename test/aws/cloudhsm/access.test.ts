@@ -34,7 +34,7 @@ async function scene(Statement: object[]) {
   for (const { id } of [cluster, backup]) await tags.add(id, [{ key: 'env', value: 'prod' }]);
   const text = JSON.stringify({ Version: '2012-10-17', Statement });
   const service = cloudHsmService({
-    control: { present: () => [] } as unknown as ControlPlane,
+    control: { present: () => [], deleted: async () => [] } as unknown as ControlPlane,
     backups: { present: () => [backup], find: () => backup } as unknown as BackupRequests,
     simulated: () => 0,
     identities: { of: () => ({ policies: [parsePolicy(text, 'identity')], tags: new Map() }) },

@@ -171,7 +171,7 @@ describe('the backups of a caller', () => {
       return [status, json];
     };
     const none = [400, { __type: NOT_FOUND.name, Message: expect.stringContaining('no resource') }];
-    expect(await ask('GetResourcePolicy', { ResourceArn })).toEqual(none);
+    expect(await ask('GetResourcePolicy', { ResourceArn })).toEqual([200, { Policy: '{}' }]);
     const Statement = {
       Effect: 'Allow',
       Principal: { AWS: '111122223333' },

@@ -36,7 +36,7 @@ const ROOT = buildCaller(`arn:aws:iam::${ACCOUNT}:root`);
 
 /** stubs for the control plane and the backups, which these tests do not use */
 const STUBS = {
-  control: {} as ControlPlane,
+  control: { deleted: async () => [] } as unknown as ControlPlane,
   backups: { present: () => [] } as unknown as BackupRequests,
   simulated: () => 0,
 };

@@ -55,7 +55,7 @@ describe('the HSM type', () => {
       `${shownState(cluster.record, clock.nowMs)} ${cluster.record.hsmType}`;
     await control.changeType(cluster, HSM2);
     expect(shown()).toBe(`MODIFY_IN_PROGRESS ${HSM2}`);
-    await expect(control.changeType(cluster, HSM1)).rejects.toMatchObject({
+    await expect(control.changeType(cluster, HSM2)).rejects.toMatchObject({
       message: `Cluster '${cluster.id}' is in state MODIFY_IN_PROGRESS.`,
     });
     clock.nowMs += STEP_TIMES_MS.modifyType;
@@ -65,7 +65,7 @@ describe('the HSM type', () => {
     expect(shown()).toBe(`ROLLBACK_IN_PROGRESS ${HSM1}`);
     clock.nowMs += STEP_TIMES_MS.modifyType;
     expect(shown()).toBe(`ACTIVE ${HSM1}`);
-    expect(cluster.record.rollbackUntilMs).toBeNull();
+    expect(cluster.record.formerHsmType).toBeNull();
   });
 
   test('cannot be reverted after a day, or set to the current type', async () => {

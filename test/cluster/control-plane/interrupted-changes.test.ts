@@ -30,6 +30,7 @@ async function start({
     changed: ignore,
     repaired: ignore,
     membersChanged: ignore,
+    simulated: Date.now,
     openBackup: (id) => backups.read(id),
   });
   const networks = await Networks.open(store);

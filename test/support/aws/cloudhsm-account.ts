@@ -65,8 +65,10 @@ export class CloudHsmAccount implements AsyncDisposable {
     return (await this.client.send(new sdk.DeleteHsmCommand(input))).HsmId;
   }
 
+  /** Lists the clusters that have not been deleted. */
   async clusters(): Promise<sdk.Cluster[]> {
-    return (await this.client.send(new sdk.DescribeClustersCommand({}))).Clusters ?? [];
+    const { Clusters = [] } = await this.client.send(new sdk.DescribeClustersCommand({}));
+    return Clusters.filter(({ State }) => State !== 'DELETED');
   }
 
   async cluster(id: string | undefined): Promise<sdk.Cluster> {

@@ -46,6 +46,7 @@ export async function emptyClusters(records: readonly ClusterRecord[]): Promise<
     changed: () => undefined,
     repaired: () => undefined,
     membersChanged: () => undefined,
+    simulated: Date.now,
     openBackup: (id) => backups.read(id),
   });
   onTestFinished(() => clusters[Symbol.asyncDispose]());

@@ -1,0 +1,108 @@
+// Starts the migration from hsm1.medium to hsm2m.medium, and its rollback.
+import { isKeyspanError } from '../../core/errors.js';
+import type { BackupId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import {
+  dueAt,
+  HSM1,
+  HSM2,
+  ROLLBACK_MS,
+  shownHsmType,
+  shownState,
+} from '../records/cluster-states.js';
+import type { ClusterRecord } from '../records/cluster.js';
+import type { RunningCluster } from '../running-cluster.js';
+import type { BackupJobs } from './backup-jobs.js';
+import { UNSUPPORTED } from './hsm-types.js';
+import { refused, wrongState } from './refusals.js';
+
+interface MigrationOptions {
+  readonly jobs: Pick<BackupJobs, 'takeComplete'>;
+  /** throws if a backup is unusable */
+  readonly checkBackup: (id: BackupId) => Promise<unknown>;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
+  readonly timeScale: number;
+}
+
+/**
+ * Records the start of a migration or a rollback. `finishRollback` does the rest of a rollback.
+ * @throws KeyspanError CloudHsmInvalidRequestException
+ */
+export async function changeHsmType(
+  cluster: RunningCluster,
+  hsmType: string,
+  options: MigrationOptions,
+): Promise<void> {
+  const { record, members } = cluster;
+  const nowMs = options.simulated();
+  const state = shownState(record, nowMs);
+  const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
+  const isCancelled = isRollback && state === 'MODIFY_IN_PROGRESS';
+  if (state !== 'ACTIVE' && !isCancelled) throw wrongState(record, state);
+  if (hsmType === record.hsmType) throw refused(`Cluster '${record.id}' already has that HsmType.`);
+  if (!isRollback && !(record.hsmType === HSM1 && hsmType === HSM2)) throw refused(UNSUPPORTED);
+  if (members.length >= LIMITS.hsms_per_cluster_max) {
+    throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
+  }
+  // nothing can change during a migration, so cancelling it has nothing to restore
+  const prepare = isRollback ? prepareRollback : backUp;
+  const rollbackBackup = isCancelled ? undefined : await prepare(cluster, options);
+  const times = schedule(cluster, hsmType, options);
+  await cluster.changeRecord((now) => ({
+    ...now,
+    ...times,
+    hsmType,
+    rollbackBackup,
+    state: isRollback ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
+    formerHsmType: isRollback ? null : now.hsmType,
+    rollbackUntilMs: isRollback ? now.rollbackUntilMs : Math.floor(nowMs + ROLLBACK_MS),
+  }));
+}
+
+/** Gives a turn to each HSM that does not have the type yet. */
+function schedule(
+  { record, members }: RunningCluster,
+  hsmType: string,
+  { simulated, timeScale }: MigrationOptions,
+): Pick<ClusterRecord, 'dueMs' | 'typeDueMs'> {
+  const nowMs = simulated();
+  const afterTurns = (turns: number): number => dueAt('modifyType', nowMs, timeScale, turns);
+  const waiting = members.filter(({ id }) => shownHsmType(record, id, nowMs) !== hsmType);
+  return {
+    dueMs: afterTurns(Math.max(1, waiting.length)),
+    typeDueMs: Object.fromEntries(waiting.map(({ id }, at) => [id, afterTurns(at + 1)])),
+  };
+}
+
+/** @returns a backup with the cluster's present keys and users */
+async function backUp(
+  cluster: RunningCluster,
+  { jobs }: MigrationOptions,
+): Promise<BackupId | undefined> {
+  if (cluster.members.length === 0) return cluster.record.restoreFrom ?? undefined;
+  requireHsm(cluster);
+  try {
+    return await jobs.takeComplete(cluster);
+  } catch (error) {
+    throw isKeyspanError(error, 'KeyspanRefused') ? refused(error.message, error) : error;
+  }
+}
+
+/** @returns the backup to restore. A migration that began before Keyspan 0.6.0 has none */
+async function prepareRollback(
+  cluster: RunningCluster,
+  options: MigrationOptions,
+): Promise<BackupId | undefined> {
+  const { rollbackBackup, restoreFrom } = cluster.record;
+  if (rollbackBackup === undefined || rollbackBackup === restoreFrom) return undefined;
+  requireHsm(cluster);
+  await options.checkBackup(rollbackBackup);
+  // the keys that are about to be lost can be recovered from this backup
+  await backUp(cluster, options);
+  return rollbackBackup;
+}
+
+function requireHsm({ id, isServing }: RunningCluster): void {
+  if (!isServing) throw refused(`Cluster '${id}' needs an active HSM to change its HsmType.`);
+}
