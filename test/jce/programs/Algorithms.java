@@ -218,6 +218,8 @@ public final class Algorithms {
   private static void extraction(KeyPair rsa, KeyPair ownRsa, KeyPair ec, KeyPair ownEc)
       throws Exception {
     Check.equal(rsa.getPublic().getEncoded(), ownRsa.getPublic().getEncoded());
+    Check.equal(rsa.getPrivate().getEncoded(), ownRsa.getPrivate().getEncoded());
+    Check.equal(ec.getPrivate().getEncoded(), ownEc.getPrivate().getEncoded());
     Check.equal(
         ((RSAPrivateCrtKey) rsa.getPrivate()).getPrimeQ(),
         ((RSAPrivateCrtKey) ownRsa.getPrivate()).getPrimeQ());
