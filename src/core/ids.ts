@@ -102,3 +102,7 @@ export const isMaskingKeyId = (text: string): text is MaskingKeyId => HEX_32.tes
 
 export const isAccessKeyId = (text: string): boolean => /^\w{3,128}$/.test(text);
 export const isSecretAccessKey = (text: string): boolean => /^[!-~]{1,128}$/.test(text);
+
+/** The name of the token or the crypto user that a kit creates for one test. */
+export const newTestName = (): string => `test_${randomBytes(6).toString('hex')}`;
+export const isTestName = (name: string): boolean => /^test_[0-9a-f]{12}$/.test(name);

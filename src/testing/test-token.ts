@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { ServiceError } from '../client/service-error.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
+import { newTestName } from '../core/ids.js';
 import { CliSession, type Credentials } from '../cloudhsm-client/cli/session.js';
 import { OperatorTransport } from '../cloudhsm-client/cli/transport.js';
 import { provideHomeModule } from '../installation/native/home-module.js';
@@ -27,7 +28,7 @@ export async function createToken(
   standard: TestToken,
   { ownModule }: { readonly ownModule?: boolean | undefined },
 ): Promise<{ readonly token: TestToken; readonly remove: () => Promise<unknown> }> {
-  const [name, pin] = [`test_${randomBytes(6).toString('hex')}`, randomBytes(8).toString('hex')];
+  const [name, pin] = [newTestName(), randomBytes(8).toString('hex')];
   if ((await callOperator(home, 'Status')).tokens) {
     const params = { label: name, pin, soPin: pin };
     const { slot, serial } = await callOperator(home, 'TokenCreate', params);

@@ -42,7 +42,7 @@ const OTHER_PRINCIPALS = ['Service', 'Federated', 'CanonicalUser'];
 /** the id of an account, or the longer one of a CloudFront origin access identity */
 const CANONICAL_ID = /^[0-9a-f]{64}([0-9a-f]{32})?$/;
 const CLOUDFRONT_IDENTITY =
-  /^arn:aws:iam::cloudfront:user\/CloudFront Origin Access Identity [A-Z0-9]+$/;
+  /^arn:aws[a-z-]*:iam::cloudfront:user\/CloudFront Origin Access Identity [A-Z0-9]+$/;
 
 /**
  * Parses and validates a new policy as AWS does.

@@ -16,6 +16,7 @@ import { count, countTimes, findGap, groupByRule, type Group, type Verdict } fro
 type Block = readonly string[];
 
 const RUNNING_SHOWN = 8;
+const NEVER_CUT = /^ *(?:Refused|Why|First request|Instead|In the test|AWS requests|Not checked): /;
 const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 export const nameOutcome = ({ outcome }: Finding): string =>
@@ -75,8 +76,10 @@ export function formatGroup(group: Group, shown = new Set<string>()): Block {
   const call = shown.has(example) ? repeated : example;
   shown.add(example);
   const advices = new Set(group.map((one) => one.advice));
-  const byAdvice = [...advices].map((text) => {
+  const byAdvice = [...advices].flatMap((text) => {
     const subjects = joinSubjects(group.filter((one) => one.advice === text));
+    // the lines for a seed must not be cut off
+    if (!hasOneAdvice && isAboutRequest(first)) return [`  ${subjects}`, `    Instead: ${text}`];
     return `  ${subjects}${hasOneAdvice ? '' : `: ${text}`}`;
   });
   return [
@@ -222,9 +225,7 @@ export function formatSummary(verdict: Verdict): { text: string; isWhole: boolea
     else sizes.listed -= 1;
   }
   // the explanations are few and must be complete, but lists and calls can have any length
-  const isCut = (one: string): boolean =>
-    one.length > width &&
-    !/^(?: {2}(?:Why|First request|Instead|In the test)|Not checked): /.test(one);
+  const isCut = (one: string): boolean => one.length > width && !NEVER_CUT.test(one);
   const text = lines.map((one) => (isCut(one) ? `${one.slice(0, width - 1)}…` : one)).join('\n');
   const losesNames = lines.some((one) => isCut(one) && !one.startsWith('  First call: '));
   return { text, isWhole: lines === whole && !losesNames };

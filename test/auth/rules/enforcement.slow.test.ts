@@ -80,6 +80,29 @@ test('an existing home does not move to another partition', async () => {
   expect(await (await scene.begin()).createKey()).toMatch(/^arn:aws:kms:us-gov-west-1:/);
 });
 
+test('a seed that says arn:aws works in GovCloud, and its grants are bound', async () => {
+  await using scene = new RuleScene();
+  const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));
+  const attached = ['arn:aws:iam::aws:policy/IAMReadOnlyAccess'];
+  const grants = [{ grantee: `arn:aws:iam::${ACCOUNT}:role/app`, operations: ['Encrypt'] }];
+  const seed = scene.daemon.writeSeed({
+    accounts: {
+      [ACCOUNT]: {
+        roles: [
+          { name: 'app', trust },
+          { name: 'reader', trust, attached },
+        ],
+      },
+    },
+    keys: [{ aliases: ['alias/app'], grants }],
+  });
+  await scene.start({ seed, enforce: true });
+  const root = new Actor(scene, ACCOUNT, {});
+  await (await root.assume('reader')).iam('ListRoles', {});
+  await (await root.assume('app')).encrypt('alias/app');
+  expect(await settle((await root.recreate('app')).encrypt('alias/app'))).toMatch(/^AccessDenied/);
+});
+
 interface Choice {
   readonly role: string;
   readonly partition: string;

@@ -1,6 +1,7 @@
 // Sends the same requests to two installations, of which one enforces AWS's rules.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { AwsRuleId } from '../../../src/protocol/aws/rules.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import {
   prepare,
   RuleScene,
@@ -262,4 +263,20 @@ test('a role that is created after the policy matches by name', async () => {
 test("keyspan key create writes its policy in the installation's partition", async () => {
   const words = ['key', 'create', '--user', '444455556666'];
   expect(await keyspan(words, { home: strict.daemon.home.root })).toMatchObject({ code: 0 });
+});
+
+test('a finding names its caller, and the test that owns the account', async () => {
+  const { root, share, absent } = await prepare(lenient);
+  const { home } = lenient.daemon;
+  for (const [name, account] of [
+    ['guilty', root.account],
+    ['innocent', '999999999999'],
+  ] as const) {
+    const begun = { name, pid: process.pid, owner: process.pid, isGroup: false };
+    const { id } = (await callOperator(home, 'TestBegin', begun)) as { id: number };
+    await callOperator(home, 'TestAccount', { id, account });
+  }
+  await share(absent);
+  const firstCall = { function: 'kms:PutKeyPolicy', caller: root.arn('root'), test: 'guilty' };
+  expect((await lenient.report()).findings).toMatchObject([{ firstCall }]);
 });

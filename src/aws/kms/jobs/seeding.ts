@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { aliasArn, keyArn, rootArn } from '../../../core/arn.js';
+import { aliasArn, keyArn, localizeArn, rootArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import type { Call } from '../../../core/call.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
@@ -13,6 +13,7 @@ import {
   type VaultKeyKind,
 } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
+import { bindPrincipals } from '../../../auth/policies/principal-ids.js';
 import { checkAliasName, putAlias } from '../actions/aliases.js';
 import { keyQuota, newKey } from '../actions/key-creation.js';
 import { toKeyMetadata } from '../keys/key-metadata.js';
@@ -204,7 +205,7 @@ const aliasAndGrantParts = (
   seed: KeySeed,
 ): readonly CommitPart[] => [
   ...seed.aliases.map((name) => putAlias(kms, key, name)),
-  ...seed.grants.map((terms, at) => addGrant(key, seededGrant(key, terms, at))),
+  ...seed.grants.map((terms, at) => addGrant(key, seededGrant(key, bindTerms(kms, terms), at))),
 ];
 
 /** Timestamps differ by a millisecond, which keeps the order of materials. */
@@ -220,6 +221,16 @@ function seededMaterial(
   const id = given ? seededMaterialId(seed, given) : newMaterialId();
   if (at === 0) return { id, key, ...rest };
   return { id, key, ...rest, rotation: { date: rest.createdAt, type: 'ON_DEMAND' } };
+}
+
+/** A seed is read before the installation's partition and principals are known. */
+function bindTerms(
+  { identities }: KmsContext,
+  terms: GrantTerms,
+): GrantTerms & Pick<GrantRecord, 'principalIds'> {
+  const [grantee, retiring] = [terms.grantee, terms.retiring].map((arn) => arn && localizeArn(arn));
+  const principalIds = bindPrincipals(identities, [grantee ?? [], retiring ?? []].flat());
+  return { ...terms, grantee, retiring, principalIds };
 }
 
 /** The grant id is derived from the key id, so that it is the same each time. */

@@ -106,7 +106,7 @@ export class RequestQuotas {
     if (this.#overrides[action] === undefined) this.#take(id, KEY_STORE_RATE);
   }
 
-  /** The bucket may go into debt, so that a request which counts twice passes even at a low rate. */
+  /** The bucket may go into debt, so that a request that counts twice passes at any rate. */
   #take(name: string, rate: number, count = 1): void {
     const capacity = Math.max(1, rate);
     const now = this.#monotonic();

@@ -176,10 +176,7 @@ function RecordDetails({ row }: { row: FeedRow }) {
         </Notice>
       )}
       {awsWouldRefuse && (
-        <Notice tone="warn">
-          AWS would refuse this request, because {awsWouldRefuse}. For advice, run the program with{' '}
-          <code>keyspan check</code>.
-        </Notice>
+        <Notice tone="warn">AWS would refuse this request, because {awsWouldRefuse}.</Notice>
       )}
       <CodeBlock label="The whole record" text={text} />
       <div>
