@@ -18,7 +18,7 @@ const GROUPS: OptionGroups = [
   ],
   ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
-  ['PKCS #11:', 'pkcs11-profile pkcs11-group pkcs11-port'],
+  ['PKCS #11:', 'fips pkcs11-profile pkcs11-group pkcs11-port'],
   [
     'AWS:',
     'account auth no-cluster enforce check-principals no-closing-line s3-require-tls time-scale',
@@ -42,7 +42,8 @@ A file for --seed. A key without an id gets the same one every time:
 /** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
 export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
   for (const { name, flag, help, type } of flags) {
-    if (help === undefined) continue;
+    // `check` has its own --fips, which only adds rules to the report
+    if (help === undefined || command.options.some(({ long }) => long === flag)) continue;
     const option = new Option(flag, help);
     if (name === 'zone') option.argParser(parseZone);
     else if (type.choices) option.choices(type.choices);

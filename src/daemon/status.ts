@@ -80,6 +80,7 @@ async function clusterStatus(
     account,
     hsms,
     ...(cluster.mtls.isEnforced && { mtlsEnforced: true }),
+    ...(record.mode === 'FIPS' && { fips: true }),
   };
   // the installation initializes and activates the default cluster
   if (record.origin === 'installation') return status;

@@ -103,6 +103,12 @@ export const SETTINGS = {
     flag: '--hsms <n>',
     help: 'number of HSMs of a new cluster',
   },
+  /** An existing cluster keeps [its mode](docs/cloudhsm-rules.md#fips-mode). */
+  fips: {
+    type: types.boolean,
+    flag: '--fips',
+    help: "create the cluster in FIPS mode, which is AWS's default",
+  },
   /** An existing cluster keeps its region. */
   region: {
     type: { ...types.matching(isRegion, 'a region'), expected: 'a region' },

@@ -20,6 +20,7 @@ function findRunningValues(status: InstallationStatus): Running {
     region,
     account,
     hsms: cluster?.hsms.length ?? 0,
+    fips: cluster?.fips ?? false,
     ownCluster: cluster !== undefined,
     ...findPorts(status),
   };
@@ -94,6 +95,7 @@ function explain(setting: Setting, actual: unknown, format: (value: unknown) => 
     return `the cluster has ${Number(actual)}. Use \`keyspan hsm add\` or \`keyspan hsm remove\`.`;
   }
   const shown = actual === null ? '' : format(actual);
-  if (['region', 'account', 'eniMode'].includes(name)) return `the installation has ${shown}.`;
+  if (['region', 'account', 'eniMode', 'fips'].includes(name))
+    return `the installation has ${shown}.`;
   return `the installation is running ${shown ? `with ${shown}` : 'without it'}. ${restart}`;
 }

@@ -27,6 +27,7 @@ import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './down.js';
 import { lockRestart } from '../../installation/home/restart-lock.js';
 import { up, type UpOptions } from './up.js';
+import { requireMode } from '../../settings/cluster-mode.js';
 
 export function define(program: Command): void {
   const command = program
@@ -97,6 +98,7 @@ async function replaceDaemon(
 ): Promise<number> {
   const previous = await callOperator(home, 'StartSettings');
   requireRestartable(status, previous);
+  requireMode(given.fips, status.cluster);
   const last = describeStart(status, previous);
   using seed = openSeed(given);
   const wanted = { ...inherit(last, given), ...(seed && { seed: seed.path }) };

@@ -36,6 +36,7 @@ import {
   printJson,
 } from '../../terminal/output.js';
 import { describeIgnoredFlags, describeIgnoredSettings } from './ignored-options.js';
+import { requireMode } from '../../settings/cluster-mode.js';
 
 const LOG_LINES = 20;
 const POLL_MS = 100;
@@ -71,6 +72,7 @@ export async function up(given: UpOptions): Promise<number> {
     const home = findHome(options.home);
     const running = await awaitRunning(home, deadline);
     if (running) {
+      requireMode(options.fips, running.cluster);
       if (seed) await applySeed(home, seed);
       for (const warning of await describeIgnoredSettings(home, options, running)) note(warning);
       announce(home, await addTokens(tokens, home, running), { ...options, already: true });

@@ -40,6 +40,7 @@ export interface NewCluster {
   readonly account: string;
   readonly region: string;
   readonly hsms: number;
+  readonly fips?: boolean | undefined;
   readonly block: Block;
   /** where the HSMs of other clusters listen */
   readonly taken?: readonly Eni[];
@@ -65,8 +66,7 @@ export async function createCluster(
     vpcId: newVpcId(),
     origin: 'installation',
     state: 'INITIALIZED',
-    // allows all mechanisms
-    mode: 'NON_FIPS',
+    mode: wanted.fips ? 'FIPS' : 'NON_FIPS',
     subnets: Object.fromEntries(hsms.map(({ az, subnetId }) => [az, subnetId])),
     founder: (founder as HsmRecord).id,
     availability: hsms.length > 1 ? 2 : 1,

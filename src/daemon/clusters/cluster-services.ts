@@ -18,6 +18,7 @@ import type { DaemonConfig } from '../config.js';
 import { loadAddressBlock, ensureAuthorities } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
+import { requireMode } from '../../settings/cluster-mode.js';
 
 export interface ClusterServicesOptions extends Pick<
   ClustersOptions,
@@ -118,8 +119,9 @@ async function ensureOwn(
   block: Block,
   { config, store, secrets, simulated, log }: ClusterServicesOptions,
 ): Promise<void> {
-  const { account, region, hsms, hsmsGiven, ownCluster } = config;
+  const { account, region, hsms, hsmsGiven, ownCluster, fips } = config;
   const { own } = clusters;
+  if (own || !ownCluster) requireMode(fips, own && { fips: own.record.mode === 'FIPS' });
   if (own && hsmsGiven && hsms !== own.members.length) {
     log.warn(
       { hsms: own.members.length },
@@ -130,7 +132,7 @@ async function ensureOwn(
   if (own || !ownCluster) return;
   clusters.checkCapacity(hsms);
   const wanted = { account, region, hsms, block, taken: clusters.takenEnis(), nowMs: simulated() };
-  await clusters.openCluster(await createCluster(store, secrets, wanted));
+  await clusters.openCluster(await createCluster(store, secrets, { ...wanted, fips }));
 }
 
 /**

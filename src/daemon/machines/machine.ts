@@ -40,6 +40,7 @@ const COMMON_SETTINGS = [
   'checkPrincipals',
   'clustersPerRegion',
   'enforce',
+  'fips',
   'grantDelayMs',
   'hsmsPerRegion',
   'keyStoreAddresses',

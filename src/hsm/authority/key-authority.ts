@@ -180,6 +180,13 @@ export function checkFips(isFips: boolean, what: string): Refusal | undefined {
   return refuse && { refuse, message: `${what} is not available in FIPS mode` };
 }
 
+/** KMS is exempt, because on AWS it has HSMs of its own, which offer every key spec. */
+export const checkFipsCurve = (
+  isFips: boolean,
+  { isKms }: Session,
+  curve: Curve | undefined,
+): Refusal | undefined => curve && checkFips(isFips && !isKms, curve);
+
 /** The rule `fips-weak-hash`, in AWS's words. A hash's strength is half of its bits. */
 export function checkHashStrength(hash: HashName, curve: Curve | undefined): Refusal | undefined {
   const hashBytes = HASHES[hash].bytes;

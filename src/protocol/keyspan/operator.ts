@@ -124,6 +124,8 @@ export interface ClusterStatus {
   readonly nextStep?: NextStep | undefined;
   /** whether only clients with a certificate from a registered trust anchor are admitted */
   readonly mtlsEnforced?: true;
+  /** whether the cluster is in FIPS mode */
+  readonly fips?: true;
 }
 
 /** How clients connect to a cluster's HSMs. */

@@ -14,7 +14,7 @@ import { spkiFromSecret } from '../../../token/keys/post-quantum-secret.js';
 import { exportKeyBytes, openWrappedBytes } from '../../../token/keys/key-transport.js';
 import { destroyObject } from '../../../token/objects.js';
 import type { Session } from '../../authority/authority.js';
-import { checkFips } from '../../authority/key-authority.js';
+import { checkFipsCurve } from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { workingHandle } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
@@ -95,7 +95,7 @@ export async function dataKeyPair(
   { keyId, aad, spec, withPlaintext }: HsmFields<'data-key-pair'>,
   timeoutMs: number,
 ): Promise<HsmResults['data-key-pair']> {
-  enforce(checkFips(hsm.fips, spec.curve ?? spec.type));
+  enforce(checkFipsCurve(hsm.fips, session, spec.curve));
   // looked up again below, because the key may change while the pair is being generated
   aesKeyFor(hsm, session, keyId, 'encrypt');
   const { pkcs8, spki } = await newPair(hsm, spec, deadlineIn(timeoutMs));

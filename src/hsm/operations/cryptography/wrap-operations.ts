@@ -10,7 +10,13 @@ import {
   type WrappingKey,
 } from '../../../token/keys/key-wrap.js';
 import type { Session } from '../../authority/authority.js';
-import { checkFips, checkUse, checkWrap, getKeyObject } from '../../authority/key-authority.js';
+import {
+  checkFips,
+  checkFipsCurve,
+  checkUse,
+  checkWrap,
+  getKeyObject,
+} from '../../authority/key-authority.js';
 import { enforce } from '../../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../../state/held-keys.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
@@ -140,6 +146,7 @@ export async function unwrap(
       );
     }
     const unwrapped = keyFromBytes(hsm, kind, bytes, key.keyId);
+    enforce(checkFipsCurve(hsm.fips, session, unwrapped.curve));
     const created = finishObject(hsm, session, key, unwrapped, { plan, common });
     if (!fields.macOf || isPrivate) return created;
     return { ...created, mac: createHmac('sha256', bytes).update(fields.macOf).digest() };

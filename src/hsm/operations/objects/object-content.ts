@@ -31,8 +31,6 @@ import { wrapKey } from '../../../token/keys/wrapping.js';
 import { openSealed, workingHandle, type HeldKey } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import { sealSecret } from '../../state/masking.js';
-import { checkFips } from '../../authority/key-authority.js';
-import { enforce } from '../../authority/refusal.js';
 import {
   computePublicCheckValue,
   des3Key,
@@ -204,7 +202,6 @@ function privateKeyFromBytes(
   if (found.type === 'ec' && found.curve === 'ed25519') {
     const seed = asBuffer(found.seed);
     try {
-      enforce(checkFips(hsm.fips, found.curve));
       return sealedKey(hsm, seed, { keyId, seed: true });
     } finally {
       wipe(seed);

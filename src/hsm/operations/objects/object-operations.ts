@@ -7,7 +7,7 @@ import { flagsOfCopy, checkExtraAttributes, mergeExtra } from '../../authority/k
 import {
   checkDelete,
   checkExtraction,
-  checkFips,
+  checkFipsCurve,
   checkOwner,
   checkReveal,
 } from '../../authority/key-authority.js';
@@ -55,7 +55,7 @@ export async function generatePair(
   const common: CreationOptions = fields;
   const origin = { local: true, common };
   const { privateKey, publicKey: publicAttributes, spec } = fields;
-  enforce(checkFips(hsm.fips, spec.curve ?? spec.type));
+  enforce(checkFipsCurve(hsm.fips, session, spec.curve));
   const secretPlan = planObject(hsm, session, privateKey, { class: 'private-key', ...origin });
   // approvals and shares apply only to the private key
   const { quorum: _, share: __, ...open } = common;
@@ -129,6 +129,7 @@ export function createObject(
   const common: CreationOptions = { isSession: fields.isSession, stamp: fields.stamp };
   const plan = planObject(hsm, session, key, { class: content.kind, local: false, common });
   const newObject = objectFromContent(hsm, content, key.keyId);
+  if (content.kind === 'private-key') enforce(checkFipsCurve(hsm.fips, session, newObject.curve));
   return finishObject(hsm, session, key, newObject, { plan, common });
 }
 
