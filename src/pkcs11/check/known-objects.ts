@@ -139,8 +139,8 @@ export class KnownObjects {
   }
 
   /**
-   * Takes note of a C_FindObjects. Unlike SoftHSM2, other libraries reuse handles, so only a session
-   * object that still exists is sure to have kept its own.
+   * Takes note of a C_FindObjects. Unlike SoftHSM2, other libraries reuse handles, so only a
+   * session object that still exists is sure to have kept its own.
    */
   noteFound(finished: FinishedCall, isOpen: (session: number) => boolean): void {
     const [handles] = finished.result.values ?? [];

@@ -68,7 +68,7 @@ export const LOSES = {
   OBJECTS: 16,
 } as const;
 
-/** What an answer says about a program's later calls in a drill. It shares a number with `LOSES`. */
+/** What an answer says about later calls in a drill. It shares a number with `LOSES`. */
 export const ROLE = {
   /** it need not ask until the epoch changes */
   FREE: 0x100,

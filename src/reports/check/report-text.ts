@@ -150,7 +150,7 @@ export function listCoverage(verdict: Verdict): string[] {
     running.length > 0 && describeRunning(running),
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
     ambiguousKeys > 0 && `the uses of ${count(ambiguousKeys, 'key')} without a unique label or id`,
-    failedCalls > 0 && `${count(failedCalls, 'call')} that SoftHSM2 refused too`,
+    failedCalls > 0 && `${count(failedCalls, 'call')} that the library refused too`,
     unwrappedKeys > 0 && `the size or curve of ${count(unwrappedKeys, 'unused unwrapped key')}`,
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
     'code that did not run',

@@ -105,7 +105,8 @@ describe.each(Object.entries(LIBRARIES))('on %s', { timeout: 240_000 }, (_, prep
 test.each(Object.entries(WITH_INTERFACES))(
   'calls of 3.0 are traced and can fail on %s',
   async (_, prepare) => {
-    const script = `${addFault('C_EncryptMessage', 'CKR_DEVICE_ERROR')} $P interfaces $L; $P interfaces $L; false`;
+    const fault = addFault('C_EncryptMessage', 'CKR_DEVICE_ERROR');
+    const script = `${fault} $P interfaces $L; $P interfaces $L; false`;
     const { stdout, stderr } = await watch(prepare(temporaryDirectory()), script);
     expect(stdout).toMatch(/ENCRYPT.* 30\n[^]*ENCRYPT.* 0\n.*\n11 bytes/);
     expect(stderr).toMatch(/C_EncryptMessage.*11 bytes.*\n.*CKR_DEVICE_ERROR/);

@@ -13,6 +13,8 @@
 /* enough for the modulus of the largest RSA key */
 #define ATTRIBUTE_BYTES 2048
 #define DESCRIBED_MAX 1024
+#define PAGE_BYTES 4096
+#define NEAR_STACK_BYTES 16384
 #define TEST_NAME_BYTES 512
 
 /* whether the last call was refused a sensitive value; only the next one tells what that meant */
@@ -38,6 +40,21 @@ static CK_ULONG *find_length(const struct watched_call *call, unsigned output) {
   return (CK_ULONG *)call->words[call->id == CALL_C_FindObjects ? 3 : output + 1];
 }
 
+/*
+ * Like `is_readable`, whose system call costs as much as a cheap PKCS #11 call. Most arguments are
+ * on the caller's stack, just above this frame, and a page there stays readable once it has been.
+ */
+static bool is_argument_readable(const void *bytes, size_t count) {
+  static _Thread_local uintptr_t known_page;
+  uintptr_t first = (uintptr_t)bytes, page = first / PAGE_BYTES;
+  bool is_near = first - (uintptr_t)__builtin_frame_address(0) < NEAR_STACK_BYTES;
+  if (!is_near || count == 0 || (first + count - 1) / PAGE_BYTES != page) {
+    return is_readable(bytes, count);
+  }
+  if (page != known_page && is_readable(bytes, count)) known_page = page;
+  return page == known_page;
+}
+
 void record_prepare(struct watched_call *call) {
   unsigned output = find_output(call->id);
   call->is_length_query =
@@ -45,14 +62,13 @@ void record_prepare(struct watched_call *call) {
   if (output != 0 && call->words[output] != 0) {
     const CK_ULONG *length =
         call->id == CALL_C_FindObjects ? &call->words[2] : find_length(call, output);
-    if (is_readable(length, sizeof *length)) call->capacity = *length;
+    if (is_argument_readable(length, sizeof *length)) call->capacity = *length;
   }
   if (call->id != CALL_C_GetAttributeValue || call->words[3] > ATTRIBUTES_MAX) return;
   const void *template = (const void *)call->words[2];
   size_t size = call->words[3] * sizeof(CK_ATTRIBUTE);
-  if (is_readable(template, size) && (call->buffers = malloc(size + 1)) != NULL && size > 0) {
-    memcpy(call->buffers, template, size);
-  }
+  if (is_argument_readable(template, size)) call->buffers = malloc(size + 1);
+  if (call->buffers != NULL && size > 0) memcpy(call->buffers, template, size);
 }
 
 /* Writes a length in place of data, and the position of a PIN's colon. */
