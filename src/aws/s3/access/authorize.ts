@@ -115,7 +115,7 @@ export function isAllowed(s3: AccessParts, request: S3Request, permission: Permi
   return evaluate(check.request, check.policies).allowed;
 }
 
-/** Whether no policy allows a request, but no Deny, boundary or session policy forbids it either. */
+/** Whether a request lacks an Allow, but no Deny, boundary or session policy forbids it. */
 export function lacksOnlyAllow(
   s3: AccessParts,
   request: S3Request,
