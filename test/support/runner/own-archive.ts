@@ -9,7 +9,8 @@ import { packRelease, unpackArchive } from '../programs/release-files.js';
  * outside the checkout, so that Node.js does not find the checkout's packages.
  */
 const release = await packRelease();
-const root = mkdtempSync(join(tmpdir(), 'keyspan-archive-'));
+// one copy for each worker could fill the temporary directory in memory
+const root = mkdtempSync(join(process.env['TESTS_MEMORY'] ? '/tmp' : tmpdir(), 'keyspan-archive-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 unpackArchive(release, root);
 process.env['TESTS_ARCHIVE'] = root;
