@@ -3,6 +3,7 @@ import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import { findCacheInUse } from '../core/system/module-profile.js';
 import { line } from '../core/text/printable-text.js';
+import { referToTroubleshooting } from '../core/troubleshooting.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../protocol/p11/watch.js';
@@ -32,7 +33,11 @@ const NOT_ANSWERING =
 
 /** Lists why a command that succeeded may have made no call. */
 export const listCausesOfSilence = ({ isRedirecting, library }: Installation): string =>
-  `${CACHED}\n${isRedirecting ? listWaysPastKeyspan(library) : NOT_LOADED}`;
+  [
+    CACHED,
+    isRedirecting ? listWaysPastKeyspan(library) : NOT_LOADED,
+    referToTroubleshooting('No call arrives'),
+  ].join('\n');
 
 const LOST_AUDITOR = '  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.';
 const OTHER_USER =

@@ -1,6 +1,7 @@
 import { ERRORS, isErrorCode } from '../core/errors.js';
 import { packageFile } from '../core/package-file.js';
 import { printable } from '../core/text/printable-text.js';
+import { referToTroubleshooting } from '../core/troubleshooting.js';
 
 /** Errors as people read them on a terminal: a sentence, and a hint at what to do. */
 const attached = new WeakMap<object, string>();
@@ -14,7 +15,11 @@ export function withHint<T>(error: T, hint: string | undefined): T {
 /** Each pattern is matched against `CODE: MESSAGE`, and the first match wins. */
 const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^KeyspanNotRunning/, 'Start it with `keyspan up -d`, or select another home with --home.'],
-  [/^\w*AccessDenied/, '`keyspan audit tail --denied` shows why, and what would allow it.'],
+  [
+    /^\w*AccessDenied/,
+    '`keyspan audit tail --denied` shows why, and what would allow it. ' +
+      referToTroubleshooting('AccessDenied'),
+  ],
   [/^NotFoundException: Alias/, '`keyspan key list` shows the aliases of all regions.'],
   [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
   [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
@@ -41,6 +46,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^HsmMtlsRequired/, 'Use the cloudhsm-cli of `keyspan cloudhsm-client`, with a certificate.'],
   [/no cluster of its own/, 'Name a cluster with --cluster; `keyspan cluster list` shows them.'],
   [/^(?:CloudHsmInvalidRequest|KeyspanRefused: cluster-)/, '`keyspan status` shows its next step.'],
+  [
+    /KEYSPAN_TIMEOUT_FACTOR\.$/,
+    `Check \`keyspan status\`. ${referToTroubleshooting('A slow start')}`,
+  ],
   [/^(?:KeyspanConnection|KeyspanDeadline|Dependency|KeyUnavail)/, 'Check `keyspan status`.'],
   [/^(?:InternalFailure|KMSInternal)/, 'Check `keyspan logs`; KEYSPAN_DEBUG=1 adds a stack trace.'],
 ];

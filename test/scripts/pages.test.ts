@@ -54,6 +54,15 @@ test('one page lists all environment variables', () => {
   expect([...told].filter((name) => !source.includes(name ?? ''))).toEqual([]);
 });
 
+test('messages point to headings that the page on troubleshooting has', () => {
+  const headings = readFiles(packageFile('.').replace(/\/$/, ''), ['src']).flatMap(({ text }) => [
+    ...text.matchAll(/referToTroubleshooting\('(.+?)'\)/g),
+  ]);
+  expect(headings.length).toBeGreaterThanOrEqual(4);
+  for (const [, heading] of headings)
+    expect(read('docs/troubleshooting.md')).toContain(`\n## ${heading}\n`);
+});
+
 test('the index links to every page', () => {
   const index = read('docs/README.md');
   const names = pages.filter((page) => page.startsWith('docs/')).map((page) => basename(page));

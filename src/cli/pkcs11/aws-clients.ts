@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
 import type { Environment } from '../../core/system/environment.js';
+import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import { warning, type Finding } from './finding.js';
 
 /** The first minor version that reads AWS_ENDPOINT_URL, for each product and major version. */
@@ -31,7 +32,8 @@ export async function diagnoseAwsClients(env: Environment): Promise<Finding[]> {
     const [version, product = '', minor] = /^([\w-]+\/\d+)\.(\d+)\S*/m.exec(said) ?? [];
     const isOld = Number(minor) < (FIRST_MINOR[product] ?? 0);
     const what = `${name} (${version}) ignores AWS_ENDPOINT_URL, and would call the real AWS`;
-    return isOld ? [warning(what, advice)] : [];
+    const more = referToTroubleshooting('A client calls the real AWS');
+    return isOld ? [warning(what, `${advice} ${more}`)] : [];
   });
   return (await Promise.all(findings)).flat();
 }

@@ -1,0 +1,7 @@
+import { packageFile } from './package-file.js';
+
+type Heading = 'No call arrives' | 'AccessDenied' | 'A client calls the real AWS' | 'A slow start';
+
+/** The end of a message that the manual's page on troubleshooting explains. */
+export const referToTroubleshooting = (heading: Heading): string =>
+  `See "${heading}" in ${packageFile('docs/troubleshooting.md')}`;
