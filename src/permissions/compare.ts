@@ -12,7 +12,7 @@ import { formatCounts, listOtherPolicies, listUnknowns, reviewPolicy, section } 
 interface Comparison {
   readonly principal: string;
   readonly passed: boolean;
-  /** whether any run passed; if not, the command may need more than it got to use */
+  /** whether the last run passed; if not, the command may need more than it got to use */
   readonly isComplete: boolean;
   readonly lacking: LearnedPolicy['Statement'];
   readonly unmetConditions: readonly string[];
@@ -24,15 +24,19 @@ interface Comparison {
 /** Keyspan cannot see whether the permissions for other services are used. */
 const EMULATED = /^(?:\*|(?:kms|s3|cloudhsm|iam|sts|ec2|logs|cloudtrail):)/i;
 
+const RESTRICTED = { purpose: 'with its own policies' };
+
 /** @returns the exit code */
 export async function compareWithRole(
   runs: RecordedRuns,
   options: { readonly json?: boolean | undefined },
 ): Promise<number> {
-  const real = await runs.run({ purpose: 'with its own policies' });
+  const real = await runs.run(RESTRICTED);
   // a denial usually stops the command, and so hides what else it needs
   const wide = real.missed.length > 0 ? await runs.run(UNRESTRICTED) : undefined;
-  const expectsDenials = real.code === 0 && wide !== undefined && wide.code !== 0;
+  const needsDenial = real.code === 0 && wide !== undefined && wide.code !== 0;
+  // the command may simply fail whenever it runs a second time
+  const expectsDenials = needsDenial && (await runs.run(RESTRICTED)).code === 0;
   const isLacking = wide !== undefined && !expectsDenials;
   const [furthest, ...more] = isLacking
     ? ([wide, await runs.run(REPETITION)] as const)
@@ -63,6 +67,7 @@ export async function compareWithRole(
     ...(isLacking && added.length === 0 ? real.refusals : []),
     ...reviewPolicy(policy, lacking),
     ...listUnknowns(uses, furthest),
+    ...furthest.warnings,
   ];
   note(remarks.join('\n'));
   printResult(options, comparison, formatComparison(comparison));
@@ -91,7 +96,7 @@ function formatComparison(comparison: Comparison): string {
     ),
     ...(isComplete
       ? formatHeld(name, comparison.held)
-      : ['No run passed, so the comparison is incomplete.']),
+      : ['The last run did not pass, so more may be lacking.']),
     ...(passed ? [`The command passed as ${name}.`] : []),
   ].join('\n');
 }

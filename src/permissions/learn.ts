@@ -3,7 +3,13 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { ALLOW_EVERYTHING } from '../protocol/keyspan/role-actions.js';
 import { EXIT, note, printJson } from '../terminal/output.js';
-import { buildPolicy, nameUses, type LearnedPolicy } from './learned-policy.js';
+import {
+  buildPolicy,
+  listActions,
+  nameUses,
+  type LearnedPolicy,
+  type NamedUse,
+} from './learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import {
   formatCounts,
@@ -53,12 +59,24 @@ export async function learnPolicy(runs: RecordedRuns): Promise<number> {
       : []),
     ...reviewPolicy(policy, needed),
     ...unknowns,
+    ...first.warnings,
+    ...warnOfUnproved(needed, proof),
     policy.Statement.length > 0
       ? 'The command passed with only this policy.'
       : 'The command passed without any identity policy.',
   ];
   note(remarks.join('\n'));
   return EXIT.ok;
+}
+
+/** A command that keeps files, as `make` does, may skip work when it runs again. */
+function warnOfUnproved(needed: readonly NamedUse[], { uses }: RecordedRun): string[] {
+  const proved = listActions(uses);
+  const skipped = listActions(needed).filter((action) => !proved.includes(action));
+  return section(
+    'Warning: the last run did not use these actions, so it has not proved them:',
+    skipped,
+  );
 }
 
 /** IAM accepts no policy without statements. */
@@ -70,7 +88,7 @@ function toText(policy: LearnedPolicy): string | undefined {
   throw new KeyspanError('KeyspanRefused', message);
 }
 
-function fail({ code, refusals }: RecordedRun, lines: readonly string[]): number {
-  note([...refusals, ...lines].join('\n'));
+function fail({ code, refusals, warnings }: RecordedRun, lines: readonly string[]): number {
+  note([...warnings, ...refusals, ...lines].join('\n'));
   return code === 0 ? EXIT.failed : code;
 }

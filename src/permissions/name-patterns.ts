@@ -6,8 +6,8 @@ const FOLDER_NAMES_MAX = 10;
 const AFTER_SEPARATOR = /(?<=[-/_.:=])/;
 /** Part of a time or of a random id, which two runs may share by chance. */
 const NUMERIC_PART = /^(?:\d.*|[a-f]+\d[a-f\d]*.)$/is;
-/** It stays the same when a snapshot is restored, but is different in each installation. */
-const CLUSTER_ID = /(?<=cluster-|hsm-)[a-z2-7]{11}\b/;
+/** In a log group's name. Both runs have the same id, but no other installation does. */
+const CLUSTER_ID = /(?<=^\/aws\/cloudhsm\/cluster-)\w/;
 
 /** The current year, alone or followed by a month and a day. */
 const datePattern = (now: Date): RegExp =>

@@ -23,6 +23,8 @@ export interface RecordedRun extends Recording, Pick<RoleObservation, 'arn'> {
   readonly code: number;
   /** explains the requests that were refused */
   readonly refusals: readonly string[];
+  /** lists the requests that were made with other credentials, and so not recorded for the role */
+  readonly warnings: readonly string[];
 }
 
 const TRUNCATED =
@@ -58,13 +60,19 @@ export class RecordedRuns implements AsyncDisposable {
     if (loss) throw new KeyspanError('KeyspanRefused', `The run shows nothing, because ${loss}.`);
     assert(home && role?.recording, 'a finished run has a recording');
     if (role.recording.isTruncated) throw new KeyspanError('KeyspanRefused', TRUNCATED);
-    const others = this.#count === 1 && warnOfOtherCallers(role);
+    const others = warnOfOtherCallers(role);
     const idle = run.code === 0 && explainIdleRole(role);
-    for (const warning of [others, idle]) if (warning) note(warning);
+    if (idle) note(idle);
     if (this.#count === 1) await printClosingLine(home);
     const refusals = await describeAwsRefusals(home);
     const code = idle ? 1 : run.code;
-    return { ...role.recording, arn: role.arn, code, refusals: refusals ? [refusals] : [] };
+    return {
+      ...role.recording,
+      arn: role.arn,
+      code,
+      refusals: refusals ? [refusals] : [],
+      warnings: others ? [others] : [],
+    };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

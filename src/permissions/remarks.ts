@@ -93,7 +93,8 @@ function reviewResource({ keyBy, Resource, action, hasSucceeded }: NamedUse): st
     return [`Replace ${shortenArn(Resource)} with your real key, or give the key an alias.`];
   if (keyBy === 'tags')
     return [
-      'Check that your real keys have the same tags. On AWS, a new tag may take five minutes to apply.',
+      'Check that your real keys have the same tags.',
+      'On AWS, a new tag may take five minutes to apply.',
     ];
   if (keyBy === 'nothing')
     return [`${Resource} allows every key. To narrow it, create your keys with a tag.`];
@@ -132,7 +133,8 @@ function suggestContexts(uses: Uses): string[] {
     .filter((name) => others.every(({ contextKeys }) => contextKeys?.includes(name)))
     .map(
       (name) =>
-        `Every encryption context had the key ${name}. Consider a condition on kms:EncryptionContext:${name}.`,
+        `Every encryption context had the key ${name}. ` +
+        `Consider a condition on kms:EncryptionContext:${name}.`,
     );
 }
 
@@ -146,14 +148,13 @@ export function listUnknowns(uses: Uses, { hasUploads }: { hasUploads: boolean }
   return section('What a run cannot show:', [
     'Code that did not run, such as error handling, may need more permissions.',
     ...(hasUploads && !actions.includes('s3:AbortMultipartUpload')
-      ? ['If a multipart upload fails, the client needs s3:AbortMultipartUpload.']
+      ? ['If a multipart upload fails, the client may need s3:AbortMultipartUpload.']
       : []),
     ...optional.map((action) => `Without ${action}, S3 leaves TagCount out of its responses.`),
     ...ec2.map(
       ([name, needed]) => `For cloudhsm:${name}, AWS also lists ${Object.keys(needed).join(', ')}.`,
     ),
-    setUp.length > 0
-      ? `Set-up that shares the application's client counts too. If only set-up needs ${setUp.join(', ')}, use a seed.`
-      : "Set-up that shares the application's client counts too.",
+    "Set-up that shares the application's client counts too.",
+    ...(setUp.length > 0 ? [`If only set-up needs ${setUp.join(', ')}, use a seed instead.`] : []),
   ]);
 }

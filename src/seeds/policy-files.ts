@@ -6,7 +6,7 @@ import { FileError, readInputFile, withFile } from '../core/text/input-file.js';
 import { parseInputJson } from '../core/text/input-json.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { line } from '../core/text/printable-text.js';
-import { replacePolicyPaths } from '../protocol/keyspan/policy-paths.js';
+import { replacePolicyPaths } from '../protocol/seed-policy-paths.js';
 import { SchemaError } from '../protocol/schema.js';
 
 /** Where the AWS CLI's output has the policy. */

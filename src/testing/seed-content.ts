@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { LIMITS } from '../core/limits.js';
 import { readInputFile } from '../core/text/input-file.js';
-import { replacePolicyPaths } from '../protocol/keyspan/policy-paths.js';
+import { replacePolicyPaths } from '../protocol/seed-policy-paths.js';
 
 /** the path of a seed file, or its content */
 type GivenSeed = string | object | undefined;

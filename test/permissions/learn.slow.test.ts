@@ -148,3 +148,21 @@ END`;
     { Action: ['sts:AssumeRole'], Resource: 'arn:aws:iam::123456789012:role/lister' },
   ]);
 });
+
+test('the remarks end with what was not proved, and with the requests of the root', async () => {
+  const asRoot = `AWS_ACCESS_KEY_ID=test; AWS_SECRET_ACCESS_KEY=test; ${ENCRYPT}`;
+  const script = `${ENCRYPT}; [ -e done ] || ${LIST_KEYS}; touch done; ${asRoot}`;
+  const { stderr } = await runScript('permissions', seedRole(), script);
+  expect(stderr).toMatch(
+    /Run 3[^]*arrived as \S+:root[^]*has not proved them:\n {2}kms:ListKeys\n/,
+  );
+});
+
+test('a command that passes only once is not taken to expect its denial', async () => {
+  const script = `${LIST_KEYS} || true; mkdir once`;
+  const stdout = expect.stringMatching(/lacks:\n.*kms:ListKeys/);
+  expect(await runScript('permissions --as role/app', seedRole(), script)).toMatchObject({
+    code: 1,
+    stdout,
+  });
+});

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { evaluate } from '../../src/auth/policies/evaluate.js';
 import { parsePolicy } from '../../src/auth/policies/policy-document.js';

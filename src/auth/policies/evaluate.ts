@@ -1,6 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
 import { Memo } from '../../core/memo.js';
-import type { IamIdentity } from './identities.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
@@ -58,8 +57,13 @@ export const toPolicySubject = (
   isBounded: boundary !== undefined,
 });
 
+/** The part of an IamIdentity that decides requests. */
+type OwnPolicies = Omit<Policies, 'resource' | 'identity'> & {
+  readonly policies: Policies['identity'];
+};
+
 /** The policies that the principal's own account applies to it. */
-export const ownPolicies = ({ policies, boundary, session, names }: IamIdentity): Policies => ({
+export const ownPolicies = ({ policies, boundary, session, names }: OwnPolicies): Policies => ({
   identity: policies,
   boundary,
   session,

@@ -199,20 +199,22 @@ export interface AwsBreach extends RuleBreach {
   readonly rule: AwsRuleId;
 }
 
+const CLUSTER_EC2_PERMISSIONS = {
+  'ec2:AuthorizeSecurityGroupEgress': 'security-group',
+  'ec2:AuthorizeSecurityGroupIngress': 'security-group',
+  'ec2:CreateSecurityGroup': 'security-group',
+  'ec2:DescribeSecurityGroups': '*',
+  'ec2:DescribeSubnets': '*',
+  'ec2:RevokeSecurityGroupEgress': 'security-group',
+} as const;
+
 /** The EC2 actions that AWS lists for CloudHSM's actions, with the type of their resource. */
 export const EC2_PERMISSIONS = {
-  CreateCluster: {
-    'ec2:AuthorizeSecurityGroupEgress': 'security-group',
-    'ec2:AuthorizeSecurityGroupIngress': 'security-group',
-    'ec2:CreateSecurityGroup': 'security-group',
-    'ec2:DescribeSecurityGroups': '*',
-    'ec2:DescribeSubnets': '*',
-    'ec2:RevokeSecurityGroupEgress': 'security-group',
-  },
+  CreateCluster: CLUSTER_EC2_PERMISSIONS,
   CreateHsm: {
+    ...CLUSTER_EC2_PERMISSIONS,
     'ec2:CreateNetworkInterface': 'network-interface',
+    'ec2:DeleteNetworkInterface': 'network-interface',
     'ec2:DescribeNetworkInterfaces': '*',
-    'ec2:DescribeSecurityGroups': '*',
-    'ec2:DescribeSubnets': '*',
   },
 } as const;

@@ -23,8 +23,9 @@ test('keyspan aws is set-up, and gets no warning', { tags: ['aws-cli'] }, async 
 
 test('kits and startKeyspan keep the role in the environment, and their own root', async () => {
   const script = `${ENCRYPT}; echo "$AWS_ACCESS_KEY_ID"
-echo '{"id":1,"method":"now"}' | keyspan kit | sed -n 1p
-keyspan kit --separate < /dev/null || true
+mkfifo input
+greet() { keyspan kit --protocol 1 "$@" < input | head -n 1 3> input; }
+greet; greet --separate
 cd package && node --input-type=module -e "
 import { startKeyspan } from 'keyspan/testing';
 const { env, aws } = await startKeyspan();
