@@ -145,7 +145,11 @@ func newSigner(t *testing.T, token keyspan.Token) (Signer, *rsa.PublicKey) {
 			pkcs11.NewAttribute(pkcs11.CKA_MODULUS_BITS, 2048),
 			pkcs11.NewAttribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
 		},
-		[]*pkcs11.Attribute{stored, pkcs11.NewAttribute(pkcs11.CKA_SIGN, true)})
+		[]*pkcs11.Attribute{
+			stored,
+			pkcs11.NewAttribute(pkcs11.CKA_SIGN, true),
+			pkcs11.NewAttribute(pkcs11.CKA_EXTRACTABLE, false),
+		})
 	check(t, err)
 	found, err := module.GetAttributeValue(session, public,
 		[]*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_MODULUS, nil)})

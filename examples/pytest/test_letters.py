@@ -48,7 +48,13 @@ def test_signing_survives_the_loss_of_any_hsm(keyspan):
     label = str(uuid.uuid4())
     with token.open(rw=True, user_pin=keyspan.pkcs11.pin) as session:
         # a stored key is on every HSM, whereas a session key would die with its HSM
-        public, _ = session.generate_keypair(pkcs11.KeyType.RSA, 2048, label=label, store=True)
+        public, _ = session.generate_keypair(
+            pkcs11.KeyType.RSA,
+            2048,
+            label=label,
+            store=True,
+            private_template={pkcs11.Attribute.EXTRACTABLE: False},
+        )
         verifier = load_der_public_key(encode_rsa_public_key(public))
         for zone in "abc":
             keyspan.hsm(zone).kill()

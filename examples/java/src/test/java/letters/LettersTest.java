@@ -84,6 +84,7 @@ class LettersTest {
         library = "%s"
         slot = %d
         attributes(generate, *, *) = { CKA_TOKEN = true }
+        attributes(generate, CKO_PRIVATE_KEY, *) = { CKA_SIGN = true CKA_EXTRACTABLE = false }
         """;
     Provider hsm =
         Security.getProvider("SunPKCS11").configure(config.formatted(token.module(), token.slot()));
