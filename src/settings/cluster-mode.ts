@@ -11,7 +11,7 @@ export function requireMode(
 ): void {
   if (wanted === undefined || wanted === (cluster?.fips ?? false)) return;
   const message = cluster
-    ? `The cluster of this home is ${wanted ? 'not ' : ''}in FIPS mode, and its mode cannot change. ` +
+    ? `The cluster of this home is ${wanted ? 'not ' : ''}in FIPS mode, and that cannot change. ` +
       `Use a new home, or leave out ${wanted ? '--fips' : 'the setting fips'}.`
     : '--fips applies to the default cluster, so it cannot be used with --no-cluster.';
   throw new KeyspanError('KeyspanConfig', message);

@@ -66,8 +66,11 @@ export function shownState(record: ClusterRecord, nowMs: number): ShownClusterSt
 export const findPendingRollback = ({ state, rollbackBackup }: ClusterRecord) =>
   state === 'ROLLBACK_IN_PROGRESS' ? rollbackBackup : undefined;
 
-export const isChangingType = (state: ShownClusterState): boolean =>
+export const isChangingType = (state: string): boolean =>
   state === 'MODIFY_IN_PROGRESS' || state === 'ROLLBACK_IN_PROGRESS';
+
+/** Whether applications can use a cluster in this state. */
+export const isUsable = (state: string): boolean => state === 'ACTIVE' || isChangingType(state);
 
 /**
  * The rule `limited-write`.

@@ -1,5 +1,5 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
-import { shownState } from '../../cluster/records/cluster-states.js';
+import { isUsable, shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { storeShownPassword } from '../../hsm-users/user-change.js';
@@ -94,7 +94,7 @@ function numberSlots(
   const ids = new Map<string, number>();
   return () =>
     clusters.all
-      .filter(({ record }) => shownState(record, simulated()) === 'ACTIVE')
+      .filter(({ record }) => isUsable(shownState(record, simulated())))
       // applications that take the first slot get the same cluster on every machine
       .sort((a, b) => Number(b === clusters.own) - Number(a === clusters.own))
       .map((cluster) => {

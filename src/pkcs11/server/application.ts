@@ -72,7 +72,7 @@ export interface CallObserver {
 
 export interface P11Options {
   readonly observer: CallObserver;
-  /** one slot for each cluster in the ACTIVE state */
+  /** one slot for each cluster that is active or changing its HSM type */
   readonly slots: () => readonly Slot[];
   readonly catalogs: Catalogs;
   readonly events: Events;

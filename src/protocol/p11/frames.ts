@@ -42,7 +42,7 @@ export interface ProgramRun {
   readonly isFirstConnection: boolean;
 }
 
-/** Reads the last argument of C_Initialize: "run ID CONNECTIONS". Only Keyspan's module sends it. */
+/** Reads the last argument of C_Initialize: "run ID CONNECTIONS". Older modules send none. */
 export function readRun(reserved: Uint8Array | null): ProgramRun | undefined {
   const [, id, earlier] =
     /^run ([\da-f]{12}) (\d+)$/.exec(Buffer.from(reserved ?? []).toString()) ?? [];

@@ -1,9 +1,13 @@
 // Follows AWS's page on migrating from hsm1.medium to hsm2m.medium.
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { P11Client } from '../../support/pkcs11/p11-client.js';
+import { refusal } from '../../support/pkcs11/p11-connection.js';
+import { template } from '../../support/pkcs11/p11-fixture.js';
 import { step } from '../../support/step.js';
 
 const [HSM1, HSM2] = ['hsm1.medium', 'hsm2m.medium'];
@@ -21,6 +25,9 @@ async function showProgress(): Promise<unknown[]> {
   const { State, Hsms = [] } = await account.cluster(cluster);
   return [State, ...Hsms.map(({ HsmType }) => HsmType)];
 }
+
+const waitUntilActive = () =>
+  eventually(async () => (await showProgress())[0] === 'ACTIVE' || undefined, 'it is active');
 
 async function logIn(username: string, on = cluster): Promise<string> {
   const role = username === 'admin' ? 'admin' : 'crypto-user';
@@ -97,6 +104,19 @@ test('a migration limits writes, and its rollback loses the later changes', asyn
     expect(await showProgress()).toEqual(['MODIFY_IN_PROGRESS', HSM2, HSM1]);
   });
 
+  await step('PKCS #11 refuses a token key, and the check names the rule', async () => {
+    await callOperator(home(), 'Pkcs11CheckStart');
+    await using client = await P11Client.connect(home().pkcs11Socket);
+    const handle = await client.open((await client.slots())[0] ?? 0);
+    await client.login(handle, `app:${password}`);
+    const key = template({ [CKA.TOKEN]: true, [CKA.VALUE_LEN]: 32 });
+    expect(await refusal(client.generateKey(handle, { type: CKM.AES_KEY_GEN }, key))).toBe(
+      CKR.FUNCTION_FAILED,
+    );
+    const { findings } = await callOperator(home(), 'Pkcs11CheckReport');
+    expect(findings.map(({ rule }) => rule)).toContain('limited-write');
+  });
+
   await step('a rollback during the migration loses nothing', async () => {
     expect((await changeType(HSM1)).Cluster?.HsmTypeRollbackExpiration).toBeInstanceOf(Date);
     await expectLimitedWrites('ROLLBACK_IN_PROGRESS');
@@ -110,10 +130,7 @@ test('a migration limits writes, and its rollback loses the later changes', asyn
     for (const change of changes) await change();
     expect(await listLabels(session)).toEqual(['late', 'new']);
     await changeType(HSM1).then(skipHalfHour).then(skipHalfHour);
-    await eventually(
-      async () => (await showProgress())[0] === 'ACTIVE' || undefined,
-      'it is active',
-    );
+    await waitUntilActive();
     expect(await listLabels(session)).toEqual(['one', 'two']);
     await expect(logIn('newcomer')).rejects.toMatchObject({ code: 'HsmCredentialsRefused' });
   });
@@ -138,5 +155,33 @@ test('a migration limits writes, and its rollback loses the later changes', asyn
         role: 'crypto-user',
       }),
     ).rejects.toThrow('cannot be replicated');
+  });
+
+  await step('the next daemon finishes a rollback that was interrupted', async () => {
+    await changeType(HSM2).then(skipHalfHour).then(skipHalfHour);
+    await callOperator(home(), 'KeyDelete', { session, key: deleted });
+    await generate(session, 'later');
+    // it dies while it brings the deleted key back
+    const rule = {
+      operation: 'create.spread',
+      when: 'after',
+      nth: 1,
+      times: 1,
+      action: { do: 'crash' },
+    };
+    await callOperator(home(), 'FaultAdd', { cluster, hsm: 'daemon', rule });
+    await changeType(HSM1).catch(() => undefined);
+    await eventually(
+      () =>
+        showProgress().then(
+          () => undefined,
+          () => true,
+        ),
+      'the daemon has died',
+    );
+    await account.daemon.kill();
+    await account.up().then(skipHalfHour).then(skipHalfHour);
+    await waitUntilActive();
+    expect(await listLabels(await logIn('app'))).toEqual(['late', 'one', 'two']);
   });
 });
