@@ -258,7 +258,7 @@ export const SETTINGS = {
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /** See [the closing line](docs/aws-differences.md#the-closing-line). */
+  /** See [an example](docs/aws-differences.md). */
   closingLine: {
     type: types.boolean,
     default: true,
