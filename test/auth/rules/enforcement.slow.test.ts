@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { REGION } from '../../support/aws/cloudhsm-account.js';
 import { Actor, prepare, RuleScene, settle, type Story } from '../../support/aws/rule-scene.js';
