@@ -255,6 +255,18 @@ quietly() {
   rm -f "$log"
 }
 
+# conda_prefix NAME PACKAGE: installs a package where the tests keep theirs, and prints the folder.
+conda_prefix() {
+  local prefix=$PWD/node_modules/.cache/keyspan/$1
+  if [[ ! -d $prefix ]]; then
+    have micromamba || die "$2 comes from conda-forge: put micromamba on the PATH."
+    mkdir -p "$(dirname "$prefix")"
+    quietly "installing $2" micromamba create -y -q -p "$prefix-$$" -c conda-forge "$2"
+    mv -T "$prefix-$$" "$prefix" 2>/dev/null || rm -rf "$prefix-$$"
+  fi
+  printf %s "$prefix"
+}
+
 # install_modules [--build-only]: installs the npm packages, or only those that a build needs.
 install_modules() {
   local stamp=node_modules/.package-lock.json
