@@ -1,11 +1,15 @@
 // `--module`, with libraries other than the installed SoftHSM2.
 // @module-tag debian
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { DrillReport } from '../../../src/faults/drill/rows.js';
+import { findHome } from '../../../src/core/system/home.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
+import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { RunDirectory, RunningCommand } from '../../support/daemon/run-directory.js';
 import {
   copySoftHsm,
@@ -144,4 +148,49 @@ test('an inner run cannot ask for SoftHSM2 while another library is checked', as
   const { stderr } = await watch(copySoftHsm(temporaryDirectory()), script, 'check');
   expect(stderr).toContain('cannot apply --softhsm');
   expect(stderr).toMatch(/it loads a file other than .*own\.so/);
+});
+
+// No packaged library has 3.2, so the module of a second installation takes NSS's place.
+describe('on a library with PKCS #11 3.2', () => {
+  let watcher: Keyspan;
+  let token: Keyspan;
+  beforeAll(async () => {
+    const module = relative('.', prepareNss(programs.folder).path);
+    watcher = await startKeyspan({ hsms: 1, module });
+    token = await startKeyspan({ hsms: 1 });
+  }, 120_000);
+  afterAll(() => Promise.all([watcher.stop(), token.stop()]));
+
+  function execute(program: string, listWords: (library: string, pin: string) => string[]) {
+    const { KEYSPAN_PKCS11_MODULE: library = '', KEYSPAN_P11_PIN: pin = '' } = token.env;
+    const own = { KEYSPAN_SOFTHSM_LIBRARY: library, PORTABLE_PIN: pin };
+    const env = { ...process.env, ...watcher.env, ...token.env, ...own };
+    return promisify(execFile)(program, listWords(library, pin), { env });
+  }
+
+  test('the new functions keep their results, are checked, and can fail', async () => {
+    const home = findHome(watcher.home);
+    const driver = await programs.program('version-3-2', { isSanitized: false });
+    const callAll = () => execute(driver, (library, pin) => [library, pin, 'calls']);
+    await callOperator(home, 'Pkcs11CheckStart');
+    await callAll();
+    const { findings, unseen } = await callOperator(home, 'Pkcs11CheckReport');
+    expect(unseen).toBe(0);
+    expect(findings.map(({ subject }) => subject)).toEqual(
+      expect.arrayContaining(['C_EncapsulateKey', 'C_DecapsulateKey', 'C_VerifySignature']),
+    );
+    await watcher.fault({ call: 'C_DecapsulateKey', error: 'CKR_DEVICE_ERROR' });
+    await expect(callAll()).rejects.toMatchObject({ stdout: expect.stringContaining('is 0x30') });
+  }, 120_000);
+
+  test('a failed operation is cancelled, and its key is not used', async () => {
+    const home = findHome(token.home);
+    await watcher.fault({ call: 'C_EncryptUpdate', error: 'CKR_DEVICE_ERROR', times: 2 });
+    // a run without a failure counts the calls that reach the token
+    await callOperator(home, 'DrillStart', {});
+    await execute(portable, (library) => ['twice', library]);
+    const { calls } = await callOperator(home, 'DrillFinish');
+    expect(calls).toMatchObject({ C_EncryptInit: 2, C_SessionCancel: 2 });
+    expect(Object.keys(calls).filter((name) => name.startsWith('C_Encrypt'))).toHaveLength(1);
+  });
 });
