@@ -11,7 +11,7 @@
 
 static atomic_bool is_initialized;
 /* whether this thread is in the module's own code, where it may hold a lock */
-static _Thread_local volatile bool is_busy;
+static PER_THREAD volatile bool is_busy;
 
 static void find_slot(struct watched_call *call) {
   struct session session;

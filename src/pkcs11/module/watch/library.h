@@ -5,6 +5,13 @@
 
 #define EXPORTED __attribute__((visibility("default")))
 
+/* LeakSanitizer can crash on the thread-local storage that glibc allocates at its first use. */
+#ifdef __GLIBC__
+#define PER_THREAD _Thread_local __attribute__((tls_model("initial-exec")))
+#else
+#define PER_THREAD _Thread_local
+#endif
+
 #define MESSAGE_FUNCTIONS(F, verb) \
   F(C_Message##verb##Init, ()) \
   F(C_##verb##Message, ()) \

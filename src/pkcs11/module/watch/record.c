@@ -45,7 +45,7 @@ static CK_ULONG *find_length(const struct watched_call *call, unsigned output) {
  * on the caller's stack, just above this frame, and a page there stays readable once it has been.
  */
 static bool is_argument_readable(const void *bytes, size_t count) {
-  static _Thread_local uintptr_t known_page;
+  static PER_THREAD uintptr_t known_page;
   uintptr_t first = (uintptr_t)bytes, page = first / PAGE_BYTES;
   bool is_near = first - (uintptr_t)__builtin_frame_address(0) < NEAR_STACK_BYTES;
   if (!is_near || count == 0 || (first + count - 1) / PAGE_BYTES != page) {
