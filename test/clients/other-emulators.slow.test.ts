@@ -48,7 +48,7 @@ test(
   'the hierarchical keyring keeps its table on moto',
   { timeout: INSTALL_TIMEOUT_MS },
   async () => {
-    const venv = installOnce('encryption-sdk-4', (folder) => {
+    const venv = installOnce('encryption-sdk-4+six', (folder) => {
       execFileSync(join(condaPackages('python=3.12'), 'bin/python'), ['-m', 'venv', folder]);
       const install = [
         '-m',
@@ -56,6 +56,7 @@ test(
         'install',
         '--disable-pip-version-check',
         'aws-encryption-sdk[MPL]==4.*',
+        'six',
       ];
       execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
     });

@@ -6,7 +6,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import { PuppetRun } from './puppet.js';
 import type { Runner, SCENARIOS } from './scenarios.js';
 
-const NEW_FIELDS = String.raw`"newNull":null,"newList":[true,false,-1.5e-7,{},[],"\"}\\\/\n\u00e9"],`;
+const NEW_FIELDS = String.raw`"none":null,"list":[true,false,-1.5e-7,{},[],"\"}\\\/\n\u00e9"],`;
 
 function runWithCommand(runner: Runner, script: string, env: NodeJS.ProcessEnv): PuppetRun {
   const KEYSPAN_COMMAND = join(temporaryDirectory(), 'command');

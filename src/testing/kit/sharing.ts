@@ -23,7 +23,7 @@ interface Offer {
 }
 
 /**
- * The result's `stop` leaves the installation, and waits for its removal if no other worker uses it.
+ * The result's `stop` leaves the installation. The last worker also waits for its removal.
  * @param timeoutMs how long to wait for another worker that is starting the installation
  */
 export async function shareInstallation(

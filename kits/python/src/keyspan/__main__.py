@@ -14,7 +14,7 @@ def main(*words: str) -> None:
         signal.signal(number, signal.SIG_DFL)
     # KEYSPAN_COMMAND and the PATH may both lead back to this script
     try:
-        os.execv(BUNDLED_COMMAND, [BUNDLED_COMMAND, *words, *sys.argv[1:]])
+        os.execv(BUNDLED_COMMAND, [str(BUNDLED_COMMAND), *words, *sys.argv[1:]])
     except OSError as error:
         sys.exit(f"Cannot run {BUNDLED_COMMAND}: {error.strerror}. Install Keyspan's wheel again.")
 

@@ -61,7 +61,9 @@ export const KITS = [
   {
     id: 'go',
     title: 'go test',
-    summary: `${ABOUT} It needs the Go kit of a release, and keyspan on the PATH. Replace example.com/app with your module.`,
+    summary:
+      `${ABOUT} It needs the Go kit of a release, and keyspan on the PATH. ` +
+      'Replace example.com/app with your module.',
     file: { name: 'failover_test.go', text: GO },
     command: [
       'mkdir -p internal/keyspan',
