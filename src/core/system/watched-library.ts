@@ -2,7 +2,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';
-import { line } from '../text/printable-text.js';
 import { findModuleLibrary } from './module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from './softhsm-library.js';
 import { isTruncated } from './truncated-library.js';
@@ -20,7 +19,7 @@ export interface WatchedLibrary extends SoftHsmFiles {
  */
 export function examineLibrary(path: string = findModuleLibrary()): WatchedLibrary {
   const refuse = (why: string): never => {
-    throw new KeyspanError('KeyspanConfig', line`${path} cannot be watched: ${why}.`);
+    throw new KeyspanError('KeyspanConfig', `${JSON.stringify(path)} cannot be watched: ${why}.`);
   };
   if (!tryOr(() => statSync(path).isFile(), false)) refuse('there is no such file');
   const files = locateSoftHsm(path);

@@ -25,5 +25,5 @@ test.each<[string, () => string | Promise<string>]>([
   ["it is Keyspan's own module", () => provideArtifact('module')],
 ])('a library is refused if %s', async (reason, find) => {
   const path = await find();
-  expect(() => examineLibrary(path)).toThrow(`${path} cannot be watched: ${reason}`);
+  expect(() => examineLibrary(path)).toThrow(`"${path}" cannot be watched: ${reason}`);
 });
