@@ -128,16 +128,16 @@ static void return_session(CK_SESSION_HANDLE session, bool is_usable) {
 
 static bool is_worth_retrying(CK_RV rv) {
   switch (rv) {
-  case CKR_SESSION_HANDLE_INVALID:
-  case CKR_SESSION_CLOSED:
-  case CKR_USER_NOT_LOGGED_IN:
-  case CKR_KEY_HANDLE_INVALID:
-  case CKR_OBJECT_HANDLE_INVALID:
-  case CKR_DEVICE_ERROR:
-  case CKR_DEVICE_REMOVED:
-    return true;
-  default:
-    return false;
+    case CKR_SESSION_HANDLE_INVALID:
+    case CKR_SESSION_CLOSED:
+    case CKR_USER_NOT_LOGGED_IN:
+    case CKR_KEY_HANDLE_INVALID:
+    case CKR_OBJECT_HANDLE_INVALID:
+    case CKR_DEVICE_ERROR:
+    case CKR_DEVICE_REMOVED:
+      return true;
+    default:
+      return false;
   }
 }
 

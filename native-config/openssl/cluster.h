@@ -18,6 +18,6 @@ typedef CK_RV cluster_task(CK_SESSION_HANDLE session, bool is_retry, void *argum
  * Returns the task's error, or REPORTED if the cause is already on the error queue.
  */
 CK_RV cluster_run(cluster_task *task, void *argument);
-#define REPORTED ((CK_RV)-1)
+#define REPORTED ((CK_RV) - 1)
 
 #endif

@@ -26,8 +26,9 @@ static void create_methods(void) {
 
 static int refuse_generation(RSA *key, int bits, int primes, BIGNUM *exponent, BN_GENCB *progress) {
   (void)key, (void)bits, (void)primes, (void)exponent, (void)progress;
-  return FAIL(OPERATION_FAILED, "the engine could not start, so the key would not be in the HSM; "
-                                "openssl engine -t -tt cloudhsm shows why");
+  return FAIL(OPERATION_FAILED,
+              "the engine could not start, so the key would not be in the HSM; "
+              "openssl engine -t -tt cloudhsm shows why");
 }
 
 /*

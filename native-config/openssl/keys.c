@@ -55,8 +55,8 @@ static CK_RV run_use(CK_SESSION_HANDLE session, bool is_retry, void *argument) {
   }
   if (rv != CKR_OK) return rv;
   CK_MECHANISM mechanism = {.mechanism = use->mechanism};
-  rv = (use->is_decryption ? p11->C_DecryptInit : p11->C_SignInit)(session, &mechanism,
-                                                                   key->handle);
+  rv =
+      (use->is_decryption ? p11->C_DecryptInit : p11->C_SignInit)(session, &mechanism, key->handle);
   if (rv != CKR_OK) return rv;
   task->output_bytes = use->output_max;
   return (use->is_decryption ? p11->C_Decrypt : p11->C_Sign)(

@@ -91,8 +91,11 @@ static bool has_supported_curve(const EC_KEY *key) {
 static ECDSA_SIG *ec_sign(const unsigned char *digest, int length, const BIGNUM *k_inverse,
                           const BIGNUM *r, EC_KEY *key) {
   unsigned char pair[SIGNATURE_BYTES_MAX];
-  struct key_use use = {.mechanism = CKM_ECDSA, .input = digest, .input_bytes = (size_t)length,
-                        .output = pair, .output_max = sizeof pair};
+  struct key_use use = {.mechanism = CKM_ECDSA,
+                        .input = digest,
+                        .input_bytes = (size_t)length,
+                        .output = pair,
+                        .output_max = sizeof pair};
   if (!reference_read(EC_KEY_get0_private_key(key), &use.reference)) {
     return software_ec_sign(digest, length, k_inverse, r, key);
   }

@@ -1,6 +1,6 @@
 /*
- * The private number of a reference file, as src/cloudhsm-client/cli/files/reference-pem.ts writes it:
- * a marker and the key's reference. The long form adds padding, so that OpenSSL cannot use it.
+ * The private number of a reference file, as src/cloudhsm-client/cli/files/reference-pem.ts writes
+ * it: a marker and the key's reference. The long form adds padding, so that OpenSSL cannot use it.
  */
 #ifndef REFERENCES_H
 #define REFERENCES_H

@@ -208,7 +208,8 @@ __attribute__((constructor)) static void read_variables(int count, char **words,
 static bool is_unpacked_softhsm(const char *path) {
   /* the loader's lock protects it, and a thread's stack may be small */
   static char moved[PATH_BYTES];
-  if (root[0] == '\0' || path[0] != '/' || measure(root) + measure(path) >= PATH_BYTES) return false;
+  if (root[0] == '\0' || path[0] != '/' || measure(root) + measure(path) >= PATH_BYTES)
+    return false;
   copy(copy(moved, root), path);
   struct stat unused;
   return is_same_file(moved, library) ||

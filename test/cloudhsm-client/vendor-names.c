@@ -32,10 +32,9 @@ static void derive_in_counter_mode(void) {
   OK(p11->C_GenerateKey(session, &(CK_MECHANISM){CKM_AES_KEY_GEN, NULL, 0}, key, 2, &base));
   CK_SP800_108_COUNTER_FORMAT counter = {.ulWidthInBits = 32};
   CK_SP800_108_DKM_LENGTH_FORMAT dkm = {SP800_108_DKM_LENGTH_SUM_OF_KEYS, 32};
-  CK_PRF_DATA_PARAM labelled[] = {FIELD(SP800_108_COUNTER_FORMAT, counter),
-                                  FIELD(SP800_108_DKM_FORMAT, dkm),
-                                  FIELD(SP800_108_PRF_LABEL, "label"),
-                                  FIELD(SP800_108_PRF_CONTEXT, "context")};
+  CK_PRF_DATA_PARAM labelled[] = {
+      FIELD(SP800_108_COUNTER_FORMAT, counter), FIELD(SP800_108_DKM_FORMAT, dkm),
+      FIELD(SP800_108_PRF_LABEL, "label"), FIELD(SP800_108_PRF_CONTEXT, "context")};
   CK_PRF_DATA_PARAM ordered[] = {FIELD(CK_SP800_108_BYTE_ARRAY, "before"),
                                  FIELD(CK_SP800_108_ITERATION_VARIABLE, counter),
                                  FIELD(CK_SP800_108_DKM_LENGTH, dkm)};

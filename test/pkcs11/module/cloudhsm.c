@@ -13,8 +13,10 @@ static CK_SESSION_HANDLE session;
 static CK_BBOOL yes = 1, no = 0;
 static CK_ULONG bytes = 32;
 static CK_ATTRIBUTE aes_key[] = {
-    {0, &(CK_ULONG){4}, sizeof(CK_ULONG)}, {0x100, &(CK_ULONG){0x1f}, sizeof(CK_ULONG)},
-    {0x104, &yes, 1},                      {0x105, &yes, 1},
+    {0, &(CK_ULONG){4}, sizeof(CK_ULONG)},
+    {0x100, &(CK_ULONG){0x1f}, sizeof(CK_ULONG)},
+    {0x104, &yes, 1},
+    {0x105, &yes, 1},
     {0x161, &bytes, sizeof bytes},
 };
 
@@ -84,10 +86,8 @@ static void derive_by_agreement(void) {
 static void wrap(void) {
   CK_MECHANISM_TYPE all[] = {VENDOR | 0x2109, VENDOR | 0x210a, VENDOR | 0x216f};
   CK_ATTRIBUTE may_leave = {0x162, &yes, 1}, length = {0x161, &bytes, sizeof bytes};
-  CK_ATTRIBUTE template[] = {length,
-                             {0x106, &yes, 1},
-                             {0x107, &yes, 1},
-                             {0x40000212, &may_leave, sizeof may_leave}};
+  CK_ATTRIBUTE template[] = {
+      length, {0x106, &yes, 1}, {0x107, &yes, 1}, {0x40000212, &may_leave, sizeof may_leave}};
   CK_OBJECT_HANDLE wrapping = generate(template, COUNT(template)), key = generate(&length, 1);
   for (size_t i = 0; i < COUNT(all); i++) {
     CK_MECHANISM mechanism = {all[i], NULL, 0};

@@ -33,7 +33,8 @@ static inline CK_FUNCTION_LIST *load(const char *path, int flags) {
   return list;
 }
 
-/* Loads a module and returns its default interface, which has 3.2's functions only if it says so. */
+/* Loads a module and returns its default interface, which has 3.2's functions only if it says so.
+ */
 static inline CK_FUNCTION_LIST_3_2 *load_default(const char *path) {
   load(path, 0);
   CK_RV (*get)(CK_UTF8CHAR *, CK_VERSION *, CK_INTERFACE **, CK_FLAGS);

@@ -47,8 +47,8 @@ static void *output_buffer(CK_ULONG_PTR *length) {
 
 static CK_ATTRIBUTE *template(CK_ULONG *length, bool is_filled, int depth) {
   static const CK_ATTRIBUTE_TYPE TYPES[] = {
-      0, 1, 3, 0x11, 0x100, 0x103, 0x161, 0x162, 0x40000211, 0x40000600, 0x80000001, 0x110,
-      CKA_ENCAPSULATE, CKA_DECAPSULATE_TEMPLATE};
+      0,     1,          3,          0x11,       0x100, 0x103,           0x161,
+      0x162, 0x40000211, 0x40000600, 0x80000001, 0x110, CKA_ENCAPSULATE, CKA_DECAPSULATE_TEMPLATE};
   CK_ULONG size = roll(&dice, 5);
   CK_ATTRIBUTE *all = make(size * sizeof *all);
   for (CK_ULONG i = 0; i < size; i++) {
@@ -98,8 +98,8 @@ static void fill_field(unsigned char *base, const struct field *field) {
       for (CK_ULONG i = 0; i < length; i++) {
         const struct layout *kind = field->of + (is_labelled ? i : roll(&dice, 3));
         items[i].type = kind->number;
-        items[i].pValue = kind->size == 0 ? data(&items[i].ulValueLen)
-                                          : parameter(kind, &items[i].ulValueLen);
+        items[i].pValue =
+            kind->size == 0 ? data(&items[i].ulValueLen) : parameter(kind, &items[i].ulValueLen);
       }
       if (roll(&dice, 8) == 0) length = HUGE[roll(&dice, 6)];
       break;
@@ -159,63 +159,114 @@ static CK_RV one_call(CK_FUNCTION_LIST_3_2 *p11) {
   CK_ULONG key = roll(&dice, 3), slots = roll(&dice, 9);
   CK_SESSION_HANDLE s = roll(&dice, 50) == 0 ? HUGE[roll(&dice, 6)] : session;
   switch (roll(&dice, 57)) {
-    case 0: return p11->C_GetSlotList(1, make(slots * 8), &slots);
-    case 1: return p11->C_GetSlotInfo(key, make(sizeof(CK_SLOT_INFO)));
-    case 2: return p11->C_GetTokenInfo(key, make(sizeof(CK_TOKEN_INFO)));
-    case 3: return p11->C_GetMechanismList(key, make(slots * 8), &slots);
-    case 4: return p11->C_GetMechanismInfo(key, 1, make(sizeof(CK_MECHANISM_INFO)));
-    case 5: return p11->C_InitToken(key, first, a, make(32));
-    case 6: return p11->C_InitPIN(s, first, a);
-    case 7: return p11->C_SetPIN(s, first, a, second, b);
-    case 8: return roll(&dice, 8) == 0 ? p11->C_CloseSession(s) : CKR_OK;
-    case 9: return p11->C_GetSessionInfo(s, make(sizeof(CK_SESSION_INFO)));
-    case 10: return p11->C_GetOperationState(s, into, out);
-    case 11: return p11->C_SetOperationState(s, first, a, key, key);
-    case 12: return p11->C_Login(s, key, first, a);
-    case 13: return p11->C_Logout(s);
-    case 14: return p11->C_CreateObject(s, given, t, made);
-    case 15: return p11->C_CopyObject(s, key, given, t, made);
-    case 16: return p11->C_GetObjectSize(s, key, made);
+    case 0:
+      return p11->C_GetSlotList(1, make(slots * 8), &slots);
+    case 1:
+      return p11->C_GetSlotInfo(key, make(sizeof(CK_SLOT_INFO)));
+    case 2:
+      return p11->C_GetTokenInfo(key, make(sizeof(CK_TOKEN_INFO)));
+    case 3:
+      return p11->C_GetMechanismList(key, make(slots * 8), &slots);
+    case 4:
+      return p11->C_GetMechanismInfo(key, 1, make(sizeof(CK_MECHANISM_INFO)));
+    case 5:
+      return p11->C_InitToken(key, first, a, make(32));
+    case 6:
+      return p11->C_InitPIN(s, first, a);
+    case 7:
+      return p11->C_SetPIN(s, first, a, second, b);
+    case 8:
+      return roll(&dice, 8) == 0 ? p11->C_CloseSession(s) : CKR_OK;
+    case 9:
+      return p11->C_GetSessionInfo(s, make(sizeof(CK_SESSION_INFO)));
+    case 10:
+      return p11->C_GetOperationState(s, into, out);
+    case 11:
+      return p11->C_SetOperationState(s, first, a, key, key);
+    case 12:
+      return p11->C_Login(s, key, first, a);
+    case 13:
+      return p11->C_Logout(s);
+    case 14:
+      return p11->C_CreateObject(s, given, t, made);
+    case 15:
+      return p11->C_CopyObject(s, key, given, t, made);
+    case 16:
+      return p11->C_GetObjectSize(s, key, made);
     case 17:
     case 18:
-    case 19: return p11->C_GetAttributeValue(s, key, other, u);
-    case 20: return p11->C_SetAttributeValue(s, key, given, t);
-    case 21: return p11->C_FindObjectsInit(s, given, t);
-    case 22: return p11->C_FindObjects(s, make(slots * 8), slots, made);
+    case 19:
+      return p11->C_GetAttributeValue(s, key, other, u);
+    case 20:
+      return p11->C_SetAttributeValue(s, key, given, t);
+    case 21:
+      return p11->C_FindObjectsInit(s, given, t);
+    case 22:
+      return p11->C_FindObjects(s, make(slots * 8), slots, made);
     case 23:
-    case 24: return p11->C_EncryptInit(s, how, key);
-    case 25: return p11->C_Encrypt(s, first, a, into, out);
-    case 26: return p11->C_EncryptUpdate(s, first, a, into, out);
-    case 27: return p11->C_EncryptFinal(s, into, out);
-    case 28: return p11->C_DecryptInit(s, how, key);
-    case 29: return p11->C_Decrypt(s, first, a, into, out);
-    case 30: return p11->C_DigestInit(s, how);
-    case 31: return p11->C_Digest(s, first, a, into, out);
-    case 32: return p11->C_DigestUpdate(s, first, a);
+    case 24:
+      return p11->C_EncryptInit(s, how, key);
+    case 25:
+      return p11->C_Encrypt(s, first, a, into, out);
+    case 26:
+      return p11->C_EncryptUpdate(s, first, a, into, out);
+    case 27:
+      return p11->C_EncryptFinal(s, into, out);
+    case 28:
+      return p11->C_DecryptInit(s, how, key);
+    case 29:
+      return p11->C_Decrypt(s, first, a, into, out);
+    case 30:
+      return p11->C_DigestInit(s, how);
+    case 31:
+      return p11->C_Digest(s, first, a, into, out);
+    case 32:
+      return p11->C_DigestUpdate(s, first, a);
     case 33:
-    case 34: return p11->C_SignInit(s, how, key);
+    case 34:
+      return p11->C_SignInit(s, how, key);
     case 35:
-    case 36: return p11->C_Sign(s, first, a, into, out);
-    case 37: return p11->C_VerifyInit(s, how, key);
-    case 38: return p11->C_Verify(s, first, a, second, b);
-    case 39: return p11->C_GenerateKey(s, how, given, t, made);
-    case 40: return p11->C_GenerateKeyPair(s, how, given, t, other, u, made, made);
-    case 41: return p11->C_WrapKey(s, how, key, key, into, out);
-    case 42: return p11->C_UnwrapKey(s, how, key, first, a, given, t, made);
-    case 43: return p11->C_DeriveKey(s, how, key, given, t, made);
-    case 44: return p11->C_SeedRandom(s, first, a);
+    case 36:
+      return p11->C_Sign(s, first, a, into, out);
+    case 37:
+      return p11->C_VerifyInit(s, how, key);
+    case 38:
+      return p11->C_Verify(s, first, a, second, b);
+    case 39:
+      return p11->C_GenerateKey(s, how, given, t, made);
+    case 40:
+      return p11->C_GenerateKeyPair(s, how, given, t, other, u, made, made);
+    case 41:
+      return p11->C_WrapKey(s, how, key, key, into, out);
+    case 42:
+      return p11->C_UnwrapKey(s, how, key, first, a, given, t, made);
+    case 43:
+      return p11->C_DeriveKey(s, how, key, given, t, made);
+    case 44:
+      return p11->C_SeedRandom(s, first, a);
     case 45:
-    case 46: return repeat(p11, first, a);
-    case 47: return p11->C_EncapsulateKey(s, how, key, given, t, into, out, made);
-    case 48: return p11->C_DecapsulateKey(s, how, key, given, t, first, a, made);
-    case 49: return p11->C_VerifySignatureInit(s, how, key, first, a);
-    case 50: return p11->C_VerifySignature(s, first, a);
-    case 51: return p11->C_VerifySignatureUpdate(s, first, a);
-    case 52: return p11->C_VerifySignatureFinal(s);
-    case 53: return p11->C_GetSessionValidationFlags(s, key, made);
-    case 54: return p11->C_AsyncJoin(s, first, key, second, b);
-    case 55: return p11->C_WrapKeyAuthenticated(s, how, key, key, first, a, into, out);
-    default: return p11->C_GenerateRandom(s, make(slots), slots);
+    case 46:
+      return repeat(p11, first, a);
+    case 47:
+      return p11->C_EncapsulateKey(s, how, key, given, t, into, out, made);
+    case 48:
+      return p11->C_DecapsulateKey(s, how, key, given, t, first, a, made);
+    case 49:
+      return p11->C_VerifySignatureInit(s, how, key, first, a);
+    case 50:
+      return p11->C_VerifySignature(s, first, a);
+    case 51:
+      return p11->C_VerifySignatureUpdate(s, first, a);
+    case 52:
+      return p11->C_VerifySignatureFinal(s);
+    case 53:
+      return p11->C_GetSessionValidationFlags(s, key, made);
+    case 54:
+      return p11->C_AsyncJoin(s, first, key, second, b);
+    case 55:
+      return p11->C_WrapKeyAuthenticated(s, how, key, key, first, a, into, out);
+    default:
+      return p11->C_GenerateRandom(s, make(slots), slots);
   }
 }
 

@@ -1,4 +1,5 @@
-/* Checks that the module leaves the process as it found it: guest SCENARIO LIBRARY [OTHER_LIBRARY] */
+/* Checks that the module leaves the process as it found it: guest SCENARIO LIBRARY [OTHER_LIBRARY]
+ */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <sys/socket.h>

@@ -109,15 +109,33 @@ static void parse(struct state *state, word *into) {
     char *end;
     word n = strtoul(token + 1, &end, 16);
     switch (*token) {
-      case 'n': *into = n; break;
-      case 'v': *(word *)watch(state, 'v', into, 0) = n; break;
-      case 'b': *into = (word)parse_bytes(state, token + 1); break;
-      case 'z': *into = (word)make_pattern(state, n); break;
-      case 'o': *into = (word)watch(state, 'o', allocate(state, n), n); break;
-      case 'x': *into = (word)allocate(state, n); break;
-      case 'F': *into = (word)watch(state, 'F', allocate(state, n * sizeof n), n); break;
-      case 'h': *into = state->handles[n]; break;
-      case 'm': *into = (word)use_mutex; break;
+      case 'n':
+        *into = n;
+        break;
+      case 'v':
+        *(word *)watch(state, 'v', into, 0) = n;
+        break;
+      case 'b':
+        *into = (word)parse_bytes(state, token + 1);
+        break;
+      case 'z':
+        *into = (word)make_pattern(state, n);
+        break;
+      case 'o':
+        *into = (word)watch(state, 'o', allocate(state, n), n);
+        break;
+      case 'x':
+        *into = (word)allocate(state, n);
+        break;
+      case 'F':
+        *into = (word)watch(state, 'F', allocate(state, n * sizeof n), n);
+        break;
+      case 'h':
+        *into = state->handles[n];
+        break;
+      case 'm':
+        *into = (word)use_mutex;
+        break;
       case 'H':
         state->handles[n] = 0;
         *into = (word)&state->handles[n];
@@ -127,12 +145,15 @@ static void parse(struct state *state, word *into) {
         *into = state->buffers[n].length;
         break;
       case 'O':
-      case 'X': into = parse_buffer(state, *token, n, strtoul(end + 1, NULL, 16), into); break;
+      case 'X':
+        into = parse_buffer(state, *token, n, strtoul(end + 1, NULL, 16), into);
+        break;
       case '[':
         *into = (word)allocate(state, WORDS_MAX * sizeof n);
         parse(state, (word *)*into);
         break;
-      default: exit(2);
+      default:
+        exit(2);
     }
   }
 }

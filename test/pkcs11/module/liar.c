@@ -158,8 +158,8 @@ static bool answer(int peer, bool is_first) {
   bool goes_on = roll(&dice, 500) != 0;
   buffer_begin(&reply);
   if (is_first) {
-    static const unsigned char HELLO[] = {DIALECT, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
-                                          0,       0, 0, 1, 0, 0, 0, 0};
+    static const unsigned char HELLO[] = {DIALECT, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0,
+                                          0,       8, 0, 0, 0, 1, 0, 0, 0, 0};
     put_bytes(&reply, HELLO, sizeof HELLO);
   } else {
     goes_on = put_reply(&reply, code, rest) && goes_on;

@@ -24,7 +24,8 @@ static CK_SESSION_HANDLE session;
 static CK_MECHANISM ML_KEM = {0x17, NULL, 0};
 static CK_BBOOL NO = CK_FALSE;
 static CK_ULONG GENERIC = CKK_GENERIC_SECRET;
-static CK_ATTRIBUTE READABLE[] = {{CKA_KEY_TYPE, &GENERIC, sizeof GENERIC}, {CKA_SENSITIVE, &NO, 1}};
+static CK_ATTRIBUTE READABLE[] = {{CKA_KEY_TYPE, &GENERIC, sizeof GENERIC},
+                                  {CKA_SENSITIVE, &NO, 1}};
 
 static void print_hex(const CK_BYTE *bytes, CK_ULONG length) {
   for (CK_ULONG i = 0; i < length; i++) printf("%02x", bytes[i]);
@@ -46,21 +47,23 @@ static void print_attribute(CK_OBJECT_HANDLE key, CK_ATTRIBUTE_TYPE type) {
 static void generate(CK_ULONG set, CK_ATTRIBUTE *more, CK_OBJECT_HANDLE pair[2]) {
   CK_MECHANISM mechanism = {0x0f, NULL, 0};
   CK_ATTRIBUTE open = {0x61d, &set, sizeof set};
-  CHECK(CKR_OK, p11->C_GenerateKeyPair(session, &mechanism, &open, 1, more, more != NULL, pair,
-                                       pair + 1));
+  CHECK(CKR_OK,
+        p11->C_GenerateKeyPair(session, &mechanism, &open, 1, more, more != NULL, pair, pair + 1));
 }
 
 static void run_encapsulate(CK_ULONG set, const char *hex) {
   CK_BYTE value[BYTES_MAX], ciphertext[BYTES_MAX];
   CK_ULONG length = 0, class = CKO_PUBLIC_KEY, type = CKK_ML_KEM;
   while (length < BYTES_MAX && sscanf(hex + 2 * length, "%2hhx", value + length) == 1) length++;
-  CK_ATTRIBUTE template[] = {{CKA_CLASS, &class, sizeof class}, {CKA_KEY_TYPE, &type, sizeof type},
-                             {CKA_PARAMETER_SET, &set, sizeof set}, {CKA_VALUE, value, length}};
+  CK_ATTRIBUTE template[] = {{CKA_CLASS, &class, sizeof class},
+                             {CKA_KEY_TYPE, &type, sizeof type},
+                             {CKA_PARAMETER_SET, &set, sizeof set},
+                             {CKA_VALUE, value, length}};
   CK_OBJECT_HANDLE key, secret;
   CHECK(CKR_OK, p11->C_CreateObject(session, template, COUNT(template), &key));
   length = sizeof ciphertext;
-  CHECK(CKR_OK, p11->C_EncapsulateKey(session, &ML_KEM, key, READABLE, 2, ciphertext, &length,
-                                      &secret));
+  CHECK(CKR_OK,
+        p11->C_EncapsulateKey(session, &ML_KEM, key, READABLE, 2, ciphertext, &length, &secret));
   print_hex(ciphertext, length);
   print_attribute(secret, CKA_VALUE);
 }
@@ -78,8 +81,8 @@ static void run_decapsulate(CK_ULONG set) {
   FILE *file = fopen("ciphertext", "rb");
   CK_ULONG length = fread(ciphertext, 1, sizeof ciphertext, file);
   fclose(file);
-  CHECK(CKR_OK, p11->C_DecapsulateKey(session, &ML_KEM, pair[1], READABLE, 2, ciphertext, length,
-                                      &secret));
+  CHECK(CKR_OK,
+        p11->C_DecapsulateKey(session, &ML_KEM, pair[1], READABLE, 2, ciphertext, length, &secret));
   print_attribute(secret, CKA_VALUE);
 }
 
@@ -172,7 +175,8 @@ static void check_verification(CK_FUNCTION_LIST *old) {
     CHECK(CKR_OPERATION_ACTIVE, p11->C_VerifySignatureInit(session, &ecdsa, open, signature, 64));
     CHECK(CKR_OPERATION_NOT_INITIALIZED, p11->C_VerifySignature(session, digest, 32));
     CHECK(CKR_OK, p11->C_Verify(session, digest, 32, signature, 64));
-    CHECK(CKR_SIGNATURE_LEN_RANGE, p11->C_VerifySignatureInit(session, &ecdsa, open, signature, 63));
+    CHECK(CKR_SIGNATURE_LEN_RANGE,
+          p11->C_VerifySignatureInit(session, &ecdsa, open, signature, 63));
     CHECK(CKR_OK, p11->C_VerifySignatureInit(session, &ecdsa, open, signature, 64));
     CHECK(CKR_OPERATION_ACTIVE, p11->C_VerifyInit(session, &ecdsa, open));
     CHECK(CKR_OPERATION_NOT_INITIALIZED, p11->C_Verify(session, digest, 32, signature, 64));

@@ -196,7 +196,8 @@ static CK_RV try_once(struct request *request) {
     note_idle(request, rv);
     rv = explain(handle, rv);
     /* a search shows a lost login only by finding less */
-    if (rv == CKR_USER_NOT_LOGGED_IN || request->id == CALL_C_FindObjectsInit) session_doubt_logins();
+    if (rv == CKR_USER_NOT_LOGGED_IN || request->id == CALL_C_FindObjectsInit)
+      session_doubt_logins();
     pthread_mutex_unlock(&module_lock);
   }
   connection_release(connection);
@@ -265,8 +266,8 @@ static CK_RV perform(struct request *request) {
     rv = is_ready() ? try_once(request) : CKR_CRYPTOKI_NOT_INITIALIZED;
   }
   if (rv == CKR_UNSENT) return CKR_DEVICE_ERROR;
-  bool is_own = !request->is_sent && rv != CKR_NO_DAEMON && rv != CKR_DEVICE_ERROR &&
-                rv != CKR_DEVICE_MEMORY;
+  bool is_own =
+      !request->is_sent && rv != CKR_NO_DAEMON && rv != CKR_DEVICE_ERROR && rv != CKR_DEVICE_MEMORY;
   return is_own ? report_refusal(request, rv) : rv;
 }
 

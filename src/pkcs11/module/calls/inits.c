@@ -29,8 +29,14 @@ static struct known_init describe_init(const struct request *request,
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
   CK_OBJECT_HANDLE key = request->operation == DIGEST ? 0 : request->values.arguments[2].number;
   CK_ULONG shape = connection_is_strict() ? hash_parameter_shape(mechanism) : 0;
-  return (struct known_init){session->connection, session->slot, request->operation,
-                             mechanism->mechanism, key, shape, 0, UNDECIDED};
+  return (struct known_init){session->connection,
+                             session->slot,
+                             request->operation,
+                             mechanism->mechanism,
+                             key,
+                             shape,
+                             0,
+                             UNDECIDED};
 }
 
 static bool is_same(const struct known_init *a, const struct known_init *b) {

@@ -5,7 +5,7 @@
 
 /* While nobody traces, only one in this many successful calls is reported. */
 #define SKIPPED 256
-#define NO_MECHANISM ((CK_ULONG)-1)
+#define NO_MECHANISM ((CK_ULONG) - 1)
 
 static atomic_int left_to_skip;
 

@@ -70,7 +70,9 @@ CK_RV request_exchange(struct connection *connection, struct request *request, C
   return rv;
 }
 
-void request_mark_unanswered(struct buffer *init) { init->bytes[OPTION_OFFSET] = UNANSWERED_OPTION; }
+void request_mark_unanswered(struct buffer *init) {
+  init->bytes[OPTION_OFFSET] = UNANSWERED_OPTION;
+}
 
 CK_RV request_own(struct connection *connection, enum call_id id, CK_ULONG remote, CK_ULONG number,
                   CK_ULONG *result) {

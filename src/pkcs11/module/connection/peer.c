@@ -51,8 +51,8 @@ static bool receive_is_full(int socket, int64_t deadline) {
  * do not know the version reply with a lower one.
  */
 static bool greet(int socket, bool *is_strict, int64_t deadline) {
-  static const unsigned char REPLY[] = {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
-                                        0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
+  static const unsigned char REPLY[] = {
+      0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
   const char *signature = CALL_FORMATS[CALL_C_Initialize].request;
   unsigned char version = 0, reply[sizeof REPLY];
   char program[PROGRAM_MAX], run[PROGRAM_MAX];
@@ -93,8 +93,8 @@ static int open_socket(const struct address *address) {
   /* without a timeout, connect would block once a daemon stops accepting and its backlog is full */
   struct timeval timeout = {CONNECT_TIMEOUT_MS / 1000, CONNECT_TIMEOUT_MS % 1000 * 1000};
   setsockopt(found, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-  if (connect(found, (struct sockaddr *)&endpoint, sizeof endpoint) == 0 && is_trusted(found,
-      address)) {
+  if (connect(found, (struct sockaddr *)&endpoint, sizeof endpoint) == 0 &&
+      is_trusted(found, address)) {
     return found;
   }
   close(found);

@@ -20,7 +20,7 @@
 #define STREAM SOCK_STREAM
 #endif
 
-#define NO_SOCKET ((ino_t)-1)
+#define NO_SOCKET ((ino_t) - 1)
 
 int64_t now_ms(void) {
   struct timespec now;

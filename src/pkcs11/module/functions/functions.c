@@ -31,7 +31,8 @@ static CK_RV get_info_3_0(CK_INFO *info) { return get_info(info, (CK_VERSION){3,
 static CK_RV get_info_3_2(CK_INFO *info) { return get_info(info, (CK_VERSION){3, 2}); }
 
 #define FIVE unsupported, unsupported, unsupported, unsupported, unsupported
-#define FUNCTIONS_UP_TO_3_0 CK_FUNCTIONS(ENTRY) CK_FUNCTIONS_3_0(ENTRY){FIVE, FIVE, FIVE, FIVE}
+#define FUNCTIONS_UP_TO_3_0 \
+  CK_FUNCTIONS(ENTRY) CK_FUNCTIONS_3_0(ENTRY) { FIVE, FIVE, FIVE, FIVE }
 
 #define C_GetInfo get_info_3_0
 static CK_FUNCTION_LIST_3_0 list_3_0 = {{3, 0}, FUNCTIONS_UP_TO_3_0};
@@ -41,7 +42,8 @@ static CK_FUNCTION_LIST_3_2 list_3_2 = {{3, 2}, FUNCTIONS_UP_TO_3_0, CK_FUNCTION
 #undef C_GetInfo
 
 static CK_UTF8CHAR name[] = "PKCS 11";
-static CK_INTERFACE up_to_3_2[] = {{name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
+static CK_INTERFACE up_to_3_2[] = {
+    {name, &list_3_2, 0}, {name, &list_3_0, 0}, {name, &list_2_40, 0}};
 /* SoftHSM2 and CloudHSM have only 2.40, so their profiles offer 3.0 only on request. */
 static CK_INTERFACE up_to_3_0[] = {{name, &list_2_40, 0}, {name, &list_3_0, 0}};
 

@@ -128,12 +128,12 @@ CK_RV C_GetSlotInfo(CK_SLOT_ID slot, CK_SLOT_INFO *info) {
 
 CK_RV C_GetTokenInfo(CK_SLOT_ID slot, CK_TOKEN_INFO *info) {
   if (info == NULL) return bad_arguments(CALL_C_GetTokenInfo);
-  return call(CALL_C_GetTokenInfo, CONVERT_SLOT(slot), info->label, info->manufacturerID, info->model,
-              info->serialNumber, &info->flags, &info->ulMaxSessionCount, &info->ulSessionCount,
-              &info->ulMaxRwSessionCount, &info->ulRwSessionCount, &info->ulMaxPinLen,
-              &info->ulMinPinLen, &info->ulTotalPublicMemory, &info->ulFreePublicMemory,
-              &info->ulTotalPrivateMemory, &info->ulFreePrivateMemory, &info->hardwareVersion,
-              &info->firmwareVersion, info->utcTime);
+  return call(CALL_C_GetTokenInfo, CONVERT_SLOT(slot), info->label, info->manufacturerID,
+              info->model, info->serialNumber, &info->flags, &info->ulMaxSessionCount,
+              &info->ulSessionCount, &info->ulMaxRwSessionCount, &info->ulRwSessionCount,
+              &info->ulMaxPinLen, &info->ulMinPinLen, &info->ulTotalPublicMemory,
+              &info->ulFreePublicMemory, &info->ulTotalPrivateMemory, &info->ulFreePrivateMemory,
+              &info->hardwareVersion, &info->firmwareVersion, info->utcTime);
 }
 
 CK_RV C_GetMechanismList(CK_SLOT_ID slot, CK_MECHANISM_TYPE *types, CK_ULONG_PTR count) {
@@ -150,7 +150,8 @@ CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF
   static const CK_UTF8CHAR NO_LABEL[32];
   if (label != NULL) return call(CALL_C_InitToken2, slot, pin, pin_length, label);
   if (!call_is_strict()) return bad_arguments(CALL_C_InitToken);
-  /* SoftHSM2 checks the slot and the PIN's length first; a missing PIN fails like a missing label */
+  /* SoftHSM2 checks the slot and the PIN's length first; a missing PIN fails like a missing label
+   */
   bool is_too_short_or_long = pin_length < TOKEN_PIN_MIN || pin_length > TOKEN_PIN_MAX;
   if (is_too_short_or_long) return call(CALL_C_InitToken2, slot, pin, pin_length, NO_LABEL);
   return call(CALL_C_InitToken2, slot, NULL, 0UL, NO_LABEL);

@@ -59,8 +59,7 @@ KEY_INIT(C_VerifyInit, VERIFY)
 
 CK_RV C_Verify(CK_SESSION_HANDLE session, CK_BYTE_PTR data, CK_ULONG length, CK_BYTE_PTR signature,
                CK_ULONG signature_length) {
-  return call_part(VERIFY, LAST, CALL_C_Verify, session, data, length, signature,
-                   signature_length);
+  return call_part(VERIFY, LAST, CALL_C_Verify, session, data, length, signature, signature_length);
 }
 
 ABSORB(C_VerifyUpdate, VERIFY)

@@ -159,8 +159,7 @@ static CK_RV put_field(struct buffer *to, const struct field *field, const unsig
     case FIELD_LIST:
       return put_items(to, field->of, pointer_at(base, field->at), ulong_at(base, field->more));
     case FIELD_LABELLED:
-      return put_labelled(to, field->of, pointer_at(base, field->at),
-                          ulong_at(base, field->more));
+      return put_labelled(to, field->of, pointer_at(base, field->at), ulong_at(base, field->more));
     case FIELD_NO_ULONG:
       put_ulong(to, 0);
       return CKR_OK;

@@ -59,8 +59,8 @@ static CK_RV put_nested(struct buffer *to, const CK_ATTRIBUTE *attribute, struct
   bool is_ragged = attribute->ulValueLen % sizeof(CK_ATTRIBUTE) != 0;
   if (is_ragged && !to->keeps_mistakes) return CKR_ATTRIBUTE_VALUE_INVALID;
   budget->depth++;
-  CK_RV rv = put_attributes(to, attribute->pValue, attribute->ulValueLen / sizeof(CK_ATTRIBUTE),
-                            budget);
+  CK_RV rv =
+      put_attributes(to, attribute->pValue, attribute->ulValueLen / sizeof(CK_ATTRIBUTE), budget);
   budget->depth--;
   return rv;
 }
@@ -247,8 +247,7 @@ static void get_value(struct reader *from, const CK_ATTRIBUTE *into, size_t leng
 }
 
 /* Reads attributes. In a nested template, their types come from the token. */
-static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG count,
-                           unsigned depth) {
+static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG count, unsigned depth) {
   for (CK_ATTRIBUTE *one = all; one < all + count && !from->is_bad; one++) {
     uint32_t type = get_u32(from);
     if (depth > 0) {

@@ -1,4 +1,5 @@
-/* src/installation/softhsm/examine-directory.ts does the same for programs that never load the library. */
+/* src/installation/softhsm/examine-directory.ts does the same for programs that never load the
+ * library. */
 #define _GNU_SOURCE
 #include "directory.h"
 #include <dirent.h>

@@ -237,8 +237,8 @@ static bool try_to_send(const struct buffer *all, bool waits) {
   put_news(&news, &has_new_directory, MESSAGE_DIRECTORY, directory_put);
   put_news(&news, &has_new_sessions, MESSAGE_TOKENS, sessions_put_tokens);
   size_t first = news.is_full ? 0 : news.length;
-  size_t sent = socket_send(descriptor, news.bytes, first, all->bytes, all->length,
-                            find_deadline(waits));
+  size_t sent =
+      socket_send(descriptor, news.bytes, first, all->bytes, all->length, find_deadline(waits));
   bool is_sent = sent == first + all->length, is_gone = errno == EPIPE || errno == ECONNRESET;
   buffer_end(&news);
   is_stalled = !is_sent && !is_gone && (waits || is_stalled);
