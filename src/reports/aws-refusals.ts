@@ -7,9 +7,10 @@ import { formatAuditLine } from './audit-line.js';
 import { explainEntry, isDenied, type DeniedEntry } from './denials.js';
 
 const SHOWN_MAX = 5;
+const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;
 const MISSING_KEY = /^(?:Key '(\S+)' does not exist|Alias (\S+) is not found)/;
 
-/** Lists the last requests that were denied or named an unknown key, each with its remedy. */
+/** Lists the last requests that were denied, or had an unknown key or an invalid policy or ARN. */
 export async function describeAwsRefusals(home: Home): Promise<string | undefined> {
   const { records } = await callOperator(home, 'AwsRefusals');
   // a call that S3 makes to KMS fails twice with the same explanation
@@ -17,7 +18,7 @@ export async function describeAwsRefusals(home: Home): Promise<string | undefine
   for (const record of records) {
     const entry = JSON.parse(record) as DeniedEntry;
     const missing = findMissingKey(entry);
-    if (!missing && !isDenied(entry) && entry.errorCode !== 'NotFoundException') continue;
+    if (!missing && !isDenied(entry) && !SET_UP_ERROR.test(String(entry.errorCode))) continue;
     const lines = missing ? await explainMissingKey(home, missing) : explainEntry(entry);
     headings.set(lines.join('\n    '), formatAuditLine(record));
   }

@@ -28,6 +28,8 @@ const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skip
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
     If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
+const NO_REQUESTS = `No AWS request reached Keyspan. If the command sent any, they went elsewhere:
+its client may have an endpoint of its own, or be too old to read AWS_ENDPOINT_URL.`;
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
 
@@ -91,6 +93,7 @@ export async function reportOnCalls(
   const usesOnlyAws = !options.expectsCalls && Boolean(seen?.requests);
   const missesCalls = expectsCalls && seen?.total === 0 && !usesOnlyAws;
   if (missesCalls && problems.length === 0 && !isInterrupted) {
+    if (!options.expectsCalls) note(NO_REQUESTS);
     note(
       hasFailed && !library
         ? explainEarlyFailure()

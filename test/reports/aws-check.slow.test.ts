@@ -42,6 +42,32 @@ test('a finding goes away with its advice, or with a baseline', async () => {
   }
 });
 
+test.each(['true', 'false'])(
+  'a check of `%s` also says how AWS requests get lost',
+  async (script) => {
+    const { code, stderr } = await run('check', [], script);
+    expect(stderr).toMatch(/^No AWS request reached Keyspan[^]*AWS_ENDPOINT_URL[^]*LD_AUDIT/);
+    expect(code).toBe(1);
+  },
+);
+
+test('a check says that it has not judged the requests that failed', async () => {
+  const { stderr } = await run('check', ['--enforce'], `${WRONG}; ${CORRECT}`);
+  expect(stderr).toContain('Not checked: 1 AWS request that Keyspan refused too;');
+});
+
+test('a run that fails with --enforce names the missing role', async () => {
+  const { stderr } = await run('run', ['--enforce'], WRONG);
+  expect(stderr).toMatch(/were refused:[^]*missing role\/team\/absent[^]*--seed/);
+});
+
+test("--program also leaves out Keyspan's own commands", async () => {
+  const script = `${WRONG}; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L`;
+  const { code, stderr } = await run('check', ['--program', 'pkcs11-tool'], script);
+  expect(stderr).toContain('the calls of keyspan, which --program left out');
+  expect(code).toBe(0);
+});
+
 const oldBaseline = (calls: number): string[] => [
   '--baseline',
   writeFile(JSON.stringify({ version: 1, calls, findings: [] })),

@@ -34,6 +34,7 @@ export class RequestCheck implements RuleWatcher {
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
   #programs: ProgramFilter | undefined;
   #isListing = false;
+  #failed = 0;
 
   constructor(tests: RunningTests, leniencies: Leniencies | undefined) {
     this.#tests = tests;
@@ -42,13 +43,15 @@ export class RequestCheck implements RuleWatcher {
 
   get report(): RequestReport {
     const requests = [...this.#actions.values()].reduce((sum, count) => sum + count, 0);
-    return { requests, actions: Object.fromEntries(this.#actions), ...this.#findings.content };
+    const actions = Object.fromEntries(this.#actions);
+    return { requests, failedRequests: this.#failed, actions, ...this.#findings.content };
   }
 
   startListing(programs?: ProgramFilter): void {
     this.#programs = programs;
     this.#findings.clear();
     this.#actions.clear();
+    this.#failed = 0;
     this.#isListing = true;
   }
 
@@ -60,7 +63,7 @@ export class RequestCheck implements RuleWatcher {
   noteRequest(event: ApiCallEvent): void {
     const isRefused = event.breaches?.some(({ isUncertain }) => !isUncertain);
     if (isRefused && this.#leniencies) this.#leniencies.requests += 1;
-    if (this.#isListing && !this.#ignored.has(event.requestId)) this.#list(event);
+    if (this.#isListing && this.#isSelected(event)) this.#list(event);
   }
 
   noteBreach({ breach, action, ...request }: BreachEvent): void {
@@ -68,11 +71,22 @@ export class RequestCheck implements RuleWatcher {
     this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
   }
 
+  #isSelected({ door, requestId, caller }: ApiCallEvent): boolean {
+    // ReplicateKey, for example, has a second record in the other region
+    if (caller.origin?.viaService === 'kms') return false;
+    // Keyspan's own commands do not arrive over the network
+    if (door === 'operator') return this.#programs?.admits('keyspan') ?? true;
+    return !this.#ignored.has(requestId);
+  }
+
   #list(event: ApiCallEvent): void {
     const { requestId, resource, breaches = [] } = event;
     const { arn: caller, account } = event.caller.principal;
     const name = `${event.service}:${event.action}`;
-    if (!INTERNAL.has(event.door)) this.#actions.set(name, (this.#actions.get(name) ?? 0) + 1);
+    if (!INTERNAL.has(event.door)) {
+      this.#actions.set(name, (this.#actions.get(name) ?? 0) + 1);
+      if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
+    }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];
     for (const breach of [...breaches, ...uncertainties]) {
       const test = this.#tests.findNameByAccount(account);

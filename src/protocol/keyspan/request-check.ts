@@ -29,6 +29,8 @@ export const isAboutRequest = (finding: AnyFinding): finding is RequestFinding =
 export interface RequestReport {
   /** how many AWS requests were checked */
   readonly requests: number;
+  /** how many of them failed, and so could not break a rule */
+  readonly failedRequests: number;
   /** how many of them each action had */
   readonly actions: Readonly<Record<string, number>>;
   readonly findings: readonly AnyFinding[];

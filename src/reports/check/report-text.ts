@@ -151,6 +151,8 @@ export function listCoverage(verdict: Verdict): string[] {
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
     ambiguousKeys > 0 && `the uses of ${count(ambiguousKeys, 'key')} without a unique label or id`,
     failedCalls > 0 && `${count(failedCalls, 'call')} that the library refused too`,
+    verdict.failedRequests > 0 &&
+      `${count(verdict.failedRequests, 'AWS request')} that Keyspan refused too`,
     unwrappedKeys > 0 && `the size or curve of ${count(unwrappedKeys, 'unused unwrapped key')}`,
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
     'code that did not run',
