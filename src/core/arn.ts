@@ -40,12 +40,15 @@ export function findPartition(region: string): Partition {
 
 /** An installation is in one AWS partition for life, and a daemon serves one installation. */
 let ownPartition: Partition = 'aws';
+let isOwnEnforced = false;
 
 export const getPartition = (): Partition => ownPartition;
+export const isPartitionEnforced = (): boolean => isOwnEnforced;
 
 /** A daemon calls this once, before it reads a record that has an ARN. */
-export function setPartition(partition: Partition): void {
+export function setPartition(partition: Partition, { enforce = false } = {}): void {
   ownPartition = partition;
+  isOwnEnforced = enforce;
 }
 
 /** Moves an ARN that begins with `arn:aws:` to the installation's partition. */

@@ -47,7 +47,7 @@ export async function startDaemon(
   try {
     if ('error' in parts) throw parts.error;
     const { key, store, local, seed } = parts;
-    setPartition(await readPartition(store, config.region));
+    setPartition(await readPartition(store, config.region), config);
     const sealer = new Sealer(key);
     const clock = cleanup.use(await OperatorClock.open(store));
     const audit = cleanup.use(await openAudit({ home: config.home, store: local, sealer, log }));

@@ -18,6 +18,7 @@ import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.j
 import {
   absent,
   decodeIamRecord,
+  iamArn,
   putRole,
   type DeletionsRecord,
   type PolicyHolder,
@@ -128,6 +129,17 @@ export class Directory implements Identities, AsyncDisposable {
    */
   findId(principal: Principal): string | undefined {
     return this.#lookUp(principal).id;
+  }
+
+  findUserArn(account: string, id: string): string | undefined {
+    const user = this.users(account).find((one) => one.id === id);
+    return user && iamArn('user', user);
+  }
+
+  findNamesake({ type, account, arn, names }: Principal): string | undefined {
+    const name = lastPart(names.at(-1) ?? arn);
+    const found = type === 'User' ? this.user(account, name) : this.role(account, name);
+    return found && iamArn(found.kind, found);
   }
 
   hasPrincipals(account: string): boolean {

@@ -1,4 +1,4 @@
-import { localizeArn } from '../../core/arn.js';
+import { isPartitionEnforced, localizeArn } from '../../core/arn.js';
 import { OPERATORS, type Test } from './condition-operators.js';
 import type { ConditionContext } from './policy-variables.js';
 
@@ -53,7 +53,8 @@ export function readCondition(
   const known = OPERATORS.get(word);
   if (!known) return undefined;
   // a value may be an ARN of this installation, or the user's own text
-  const spellings = [...new Set([...values, ...values.map(localizeArn)])];
+  const localized = isPartitionEnforced() ? [] : values.map(localizeArn);
+  const spellings = [...new Set([...values, ...localized])];
   const tests = spellings.map((value) => known.read(value, options.variables));
   const readable = tests.filter((test) => test !== undefined);
   const isReadable = readable.length === tests.length;

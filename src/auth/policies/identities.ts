@@ -57,6 +57,10 @@ export interface Identities {
    * An unknown principal has no policies. This runs for every request, so it must not do I/O.
    */
   of(principal: Principal): IamIdentity;
+  /** The current ARN of the user who has this unique id. */
+  findUserArn?(account: string, id: string): string | undefined;
+  /** The ARN of the user or role that has this name, whatever its path and letter case. */
+  findNamesake?(principal: Principal): string | undefined;
   /** Whether someone has created users or roles in an account. */
   hasPrincipals?(account: string): boolean;
   /** The organization of an account, if it has one. Like `of`, this does no I/O. */

@@ -2,7 +2,7 @@
 import { localizeArn } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { list, optional, text, tuple } from '../../protocol/schema.js';
-import { readPrincipal, withoutPath, type Principal } from '../principal.js';
+import { parsePrincipal, readPrincipal, withoutPath, type Principal } from '../principal.js';
 import type { Identities } from './identities.js';
 import type { PolicyDocument } from './policy-document.js';
 import { indexStatements } from './policy-index.js';
@@ -53,18 +53,43 @@ export function isRecreated(
   return ids.some(([arn, id]) => names.includes(arn) && !userId.startsWith(id));
 }
 
-/** The policy as AWS applies it: its deleted principals match nobody. */
-export function withoutOrphans(
+/** The new ARN of the user that `arn` is bound to, if that user has been renamed since. */
+export function findRenamed(
+  identities: Identities,
+  ids: PrincipalIds | undefined,
+  arn: string,
+): string | undefined {
+  const id = findOrphanedId(identities, ids, arn);
+  return id && identities.findUserArn?.(parsePrincipal(arn).account, id);
+}
+
+/** Whether the caller has the id of a bound user, but another name. This is a hot path. */
+export function isRenamed(identities: Identities, ids: PrincipalIds, caller: Principal): boolean {
+  if (caller.type !== 'User') return false;
+  const { userId } = identities.of(caller);
+  return ids.some(([arn, id]) => id === userId && arn !== caller.arn);
+}
+
+/** How AWS names a bound principal today: a renamed one by its new ARN, a deleted one by its id. */
+export const resolvePrincipal = (
+  identities: Identities,
+  ids: PrincipalIds | undefined,
+  arn: string,
+): string => findRenamed(identities, ids, arn) ?? findOrphanedId(identities, ids, arn) ?? arn;
+
+/** The policy as AWS applies it: it follows renamed users, and deleted principals match nobody. */
+export function resolvePolicy(
   identities: Identities,
   ids: PrincipalIds | undefined,
   document: PolicyDocument,
 ): PolicyDocument {
+  const resolve = (arn: string): string => resolvePrincipal(identities, ids, arn);
   const statements = document.statements.map((statement) => {
     const { principals } = statement;
     if (!principals) return statement;
-    const kept = [...principals.arns].filter((arn) => !findOrphanedId(identities, ids, arn));
-    const [arns, pathless] = [new Set(kept), new Set(kept.map(withoutPath))];
-    const texts = principals.texts.map((one) => findOrphanedId(identities, ids, one) ?? one);
+    const resolved = [...principals.arns].map(resolve);
+    const [arns, pathless] = [new Set(resolved), new Set(resolved.map(withoutPath))];
+    const texts = principals.texts.map(resolve);
     return { ...statement, principals: { ...principals, arns, pathless, texts } };
   });
   return { statements, index: indexStatements(statements) };

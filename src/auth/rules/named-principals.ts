@@ -68,7 +68,9 @@ function judge(
   }
   if (principal.type === 'Account') return undefined;
   const subject = naming(`the missing ${shortenArn(name)}`);
-  return { rule: RULE_BY_PLACE[place], subject, advice: adviseDeclaring(principal) };
+  const namesake = identities.findNamesake?.(principal);
+  const advice = namesake ? `Use its exact path and name: ${namesake}` : adviseDeclaring(principal);
+  return { rule: RULE_BY_PLACE[place], subject, advice };
 }
 
 /** Leaves out the account, which a kit chooses anew for each test, so that baselines match. */

@@ -4,8 +4,11 @@ import { principalArn, type Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import {
   findOrphanedId,
+  findRenamed,
   isRecreated,
-  withoutOrphans,
+  isRenamed,
+  resolvePolicy,
+  resolvePrincipal,
   type PrincipalIds,
 } from '../policies/principal-ids.js';
 import type { Principal } from '../principal.js';
@@ -24,8 +27,10 @@ export function selectPolicy(
   caller: Principal,
 ): PolicyDocument {
   const { document, principalIds: ids } = bound;
-  const hasLostAccess = ids && matchesById(identities) && isRecreated(identities, ids, caller);
-  return hasLostAccess ? withoutOrphans(identities, ids, document) : document;
+  if (!ids) return document;
+  const hasLostAccess = matchesById(identities) && isRecreated(identities, ids, caller);
+  const isOutdated = hasLostAccess || isRenamed(identities, ids, caller);
+  return isOutdated ? resolvePolicy(identities, ids, document) : document;
 }
 
 /** Whether policies that have allowed a request did so only by a deleted principal's name. */
@@ -36,7 +41,9 @@ export function reliesOnPredecessor(
 ): boolean {
   const { resource } = policies;
   if (!resource || !isRecreated(identities, ids, request.principal)) return false;
-  const document = withoutOrphans(identities, ids, resource.document);
+  // `selectPolicy` has already resolved the policy for a renamed user
+  if (ids && isRenamed(identities, ids, request.principal)) return false;
+  const document = resolvePolicy(identities, ids, resource.document);
   return !evaluate(request, { ...policies, resource: { ...resource, document } }).allowed;
 }
 
@@ -45,6 +52,20 @@ export function noteRecreated(identities: Identities, request: RuledRequest, pla
   const { principal } = request.caller;
   const name = shortenArn(principalArn(principal, identities.of(principal)));
   noteBreach(request.call, { rule, subject: `the recreated ${name} relies on an older ${place}` });
+}
+
+/** Notes that a caller reads an ARN where AWS would show a unique id. */
+export function noteOrphans(
+  identities: Identities,
+  { call }: RuledRequest,
+  ids: PrincipalIds = [],
+): void {
+  if (matchesById(identities)) return;
+  for (const [arn, id] of ids) {
+    if (resolvePrincipal(identities, ids, arn) !== id) continue;
+    const subject = `reading a policy that is bound to the deleted ${shortenArn(arn)}`;
+    noteBreach(call, { rule: 'orphaned-policy', subject });
+  }
 }
 
 /** Under enforcement, a deleted principal is shown by its unique id, as on AWS. */
@@ -60,14 +81,17 @@ const AWS_PRINCIPALS = new RegExp(
   'g',
 );
 
-/** Applies `showPrincipal` to a policy's text. Its layout and its conditions stay as they are. */
+/** Updates the renamed and deleted principals in a policy's text. The rest stays as it is. */
 export function showPolicy(
   identities: Identities,
   ids: PrincipalIds | undefined,
   text: string,
 ): string {
-  if (!ids || !matchesById(identities)) return text;
-  const show = (json: string): string =>
-    JSON.stringify(showPrincipal(identities, ids, JSON.parse(json) as string));
+  if (!ids) return text;
+  const show = (json: string): string => {
+    const arn = JSON.parse(json) as string;
+    const shown = findRenamed(identities, ids, arn) ?? showPrincipal(identities, ids, arn);
+    return shown === arn ? json : JSON.stringify(shown);
+  };
   return text.replaceAll(AWS_PRINCIPALS, (element) => element.replaceAll(JSON_STRING, show));
 }

@@ -1,7 +1,7 @@
 // The uncertain rules that a request's parameters decide. Only a running check looks for them.
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import { DEFAULT_REGIONS } from '../../cluster/vpc/regions.js';
-import { findPartition } from '../../core/arn.js';
+import { findPartition, getPartition } from '../../core/arn.js';
 import type { AwsBreach } from '../../protocol/aws/rules.js';
 
 const ENABLED_REGIONS: ReadonlySet<string> = new Set([
@@ -22,6 +22,10 @@ export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Itera
   const { ReplicaRegion: replica, KeyStorePassword: password } = params;
   if (!ENABLED_REGIONS.has(region) && !OPT_IN_REGIONS.has(region)) {
     yield { rule: 'unknown-region', subject: `a request to the unknown region ${region}` };
+  }
+  if (findPartition(region) !== getPartition()) {
+    const subject = `a request to ${region}, which is not in the partition ${getPartition()}`;
+    yield { rule: 'region-partition', subject };
   }
   if (typeof replica === 'string' && !canReplicate({ from: region, to: replica })) {
     yield { rule: 'replica-region', subject: `replicating a key from ${region} to ${replica}` };

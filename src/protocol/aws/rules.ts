@@ -124,6 +124,14 @@ const UNCERTAIN_RULES = {
     advice: "Make sure that it exists on AWS, and that its account has enabled the key's region.",
     source: issue('aws/aws-cdk', 26_482),
   },
+  'orphaned-policy': {
+    kind: 'principal',
+    outcome,
+    title: 'reading a key policy or bucket policy that is bound to a deleted user or role',
+    reason: 'AWS returns the old unique id instead of the ARN, and refuses to save that text again',
+    advice: 'If you edit and save this policy, first remove the ids that begin with AROA or AIDA.',
+    source: CERTAIN_RULES['deleted-principal'].source,
+  },
   'service-principal': {
     kind: 'principal',
     outcome,
@@ -153,6 +161,15 @@ const UNCERTAIN_RULES = {
     outcome,
     title: 'a condition with an ARN in another partition',
     reason: 'AWS saves the policy, but none of its own ARNs matches the value',
+    source: 'inferred',
+  },
+  'region-partition': {
+    kind: 'partition',
+    outcome,
+    title: 'a request to a region in another partition than the installation',
+    reason:
+      'Keyspan judges ARNs by its own partition, so it accepts the wrong ones for this region',
+    advice: 'Start a new installation, and name this region with --region.',
     source: 'inferred',
   },
   'replica-region': {

@@ -202,6 +202,7 @@ const UNCERTAINTIES: [AwsRuleId, Story][] = [
       await root.kms('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
     },
   ],
+  ['region-partition', ({ root }) => root.in('cn-north-1').kms('ListKeys', {})],
   ['unknown-region', ({ root }) => root.in('us-gov-north-9').kms('ListKeys', {})],
 ];
 
@@ -230,6 +231,17 @@ const CORRECT: Record<string, Story> = {
     await root.recreate('app');
     await (await appWith(root, allow('kms:*', { Resource: 'arn:*:kms:*:*:key/*' }))).encrypt(KeyId);
   },
+  'a renamed user whom policies name': async ({ root, KeyId, share }) => {
+    const [user, arn] = [await root.createUser('old'), root.arn('user/old')];
+    await Promise.all([share(arn), root.shareBucket(arn), root.createRole('next', arn)]);
+    await root.iam('UpdateUser', { UserName: 'old', NewUserName: 'new', NewPath: '/team/' });
+    await Promise.all([user.encrypt(KeyId), user.s3('GET'), user.assume('next')]);
+    const { Policy } = await root.kms('GetKeyPolicy', { KeyId });
+    expect(Policy).toContain(root.arn('user/team/new'));
+    await root.kms('PutKeyPolicy', { KeyId, Policy });
+  },
+  "creating Security Lake's role": ({ root }) =>
+    root.iam('CreateServiceLinkedRole', { AWSServiceName: 'securitylake.amazonaws.com' }),
   'naming a service-linked role': async ({ root, share }) => {
     const AWSServiceName = 'autoscaling.amazonaws.com';
     await root.iam('CreateServiceLinkedRole', { AWSServiceName, CustomSuffix: 'a' });
@@ -250,6 +262,47 @@ test.each(Object.entries(CORRECT))('%s has no finding', async (_, story) => {
     await story(await prepare(scene));
     expect(await scene.report()).toMatchObject({ findings: [], notes: [] });
   }
+});
+
+test('a user does not escape a Deny by being renamed', async () => {
+  const root = await lenient.begin();
+  const user = await root.createUser('old');
+  const all = allow('kms:*', { Principal: '*', Resource: '*' });
+  const denial = { ...all, Effect: 'Deny', Principal: { AWS: root.arn('user/old') } };
+  const KeyId = await root.createKey({ Policy: policy(all, denial) });
+  await root.iam('UpdateUser', { UserName: 'old', NewUserName: 'new' });
+  expect(await settle(user.encrypt(KeyId))).toMatch(/explicit deny/);
+});
+
+test('the check mentions reading a policy in which AWS would show an id', async () => {
+  const { root, KeyId, share, app } = await prepare(lenient);
+  await Promise.all([share(app), root.shareBucket(app)]);
+  await root.recreate('app');
+  await Promise.all([root.kms('GetKeyPolicy', { KeyId }), root.s3('GET', 'policy')]);
+  const notes = [{ rule: 'orphaned-policy', count: 2 }];
+  expect(await lenient.report()).toMatchObject({ findings: [], notes });
+});
+
+test('in GovCloud, a condition with arn:aws matches only without --enforce', async () => {
+  const story: Story = async ({ root, KeyId, app }) =>
+    (await appWith(root, allow('kms:*', when('aws:PrincipalArn', toStandard(app))))).encrypt(KeyId);
+  await story(await prepare(lenient));
+  expect(await settle(story(await prepare(strict)))).toMatch(/^AccessDeniedException/);
+});
+
+test("with --enforce, a recreated role cannot list its predecessor's grants", async () => {
+  const { root, KeyId, app } = await prepare(strict);
+  const retiring = { RetiringPrincipal: app };
+  await root.grant(KeyId, app, retiring);
+  await root.recreate('app');
+  const { GrantId } = await root.grant(KeyId, app, retiring);
+  expect(await root.kms('ListRetirableGrants', retiring)).toMatchObject({ Grants: [{ GrantId }] });
+});
+
+test.each(['role/team/app', 'role/APP'])('the advice for %s gives the right ARN', async (name) => {
+  const { root, share, app } = await prepare(lenient);
+  await share(root.arn(name));
+  expect((await lenient.report()).findings[0]?.advice).toContain(app);
 });
 
 test('a role that is created after the policy matches by name', async () => {

@@ -134,6 +134,16 @@ export class Actor {
     return (await this.iam('CreateRole', { RoleName, AssumeRolePolicyDocument })).one('RoleId');
   }
 
+  async createUser(UserName: string): Promise<Actor> {
+    await this.iam('CreateUser', { UserName });
+    const key = await this.iam('CreateAccessKey', { UserName });
+    return new Actor(this.#scene, this.account, {
+      region: REGION,
+      accessKeyId: key.one('AccessKeyId'),
+      secretAccessKey: key.one('SecretAccessKey'),
+    });
+  }
+
   async recreate(RoleName: string): Promise<Actor> {
     await this.iam('DeleteRole', { RoleName });
     await this.createRole(RoleName);

@@ -121,8 +121,10 @@ async function listRetirableGrants(
   const paths = kms.records.grants
     .pathsOfRetiring(principal)
     .filter((path) => after === undefined || path > after);
-  const here = (grant: StoredGrant): boolean => grant.region === caller.region;
-  const found = firstMatching(kms, paths, Limit + 1, here);
+  const isListed = ({ region, principalIds }: StoredGrant): boolean =>
+    region === caller.region &&
+    showPrincipal(kms.identities, principalIds, principal) === principal;
+  const found = firstMatching(kms, paths, Limit + 1, isListed);
   const { items, fields } = paginate(found, Limit, (grant) => grant.path);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }

@@ -12,7 +12,7 @@ import {
 import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
 import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
 import { checkConditions } from '../../../auth/rules/partitions.js';
-import { showPolicy } from '../../../auth/rules/recreated-principals.js';
+import { noteOrphans, showPolicy } from '../../../auth/rules/recreated-principals.js';
 import { AccessContext, type AccessDetails } from '../access/access-context.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKey } from '../keys/key-change.js';
@@ -120,6 +120,7 @@ async function getKeyPolicy(
   const { PolicyName = POLICY_NAME } = request.params;
   const key = findAuthorized(kms, request, { keys: () => [policyNameCondition(PolicyName)] });
   requirePolicyName(PolicyName);
+  noteOrphans(kms.identities, request, key.principalIds);
   return {
     Policy: rewritePolicy(showPolicy(kms.identities, key.principalIds, key.policy)),
     PolicyName,

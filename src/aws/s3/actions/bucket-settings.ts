@@ -10,7 +10,7 @@ import { formatResult } from '../formats/xml-writer.js';
 import { bucketArn, DEFAULT_ENCRYPTION, type Bucket } from '../records/buckets.js';
 import type { BucketRecord } from '../records/schemas.js';
 import { NO_CONTENT, type S3Request } from '../request.js';
-import { showPolicy } from '../../../auth/rules/recreated-principals.js';
+import { noteOrphans, showPolicy } from '../../../auth/rules/recreated-principals.js';
 import { accessBucket } from './lookup.js';
 
 /** The operation that resets a setting. */
@@ -119,6 +119,7 @@ export const SETTING_ACTIONS: S3Actions = {
   GetBucketPolicy: action('GET bucket?policy', [], async (s3, request) => {
     const { name, policy, principalIds } = await accessPolicy(s3, request, 'GetBucketPolicy');
     if (policy === undefined) throw s3Error('NoSuchBucketPolicy', { BucketName: name });
+    noteOrphans(s3.identities, request, principalIds);
     const body = showPolicy(s3.identities, principalIds, policy);
     return { headers: { 'Content-Type': 'application/json' }, body };
   }),
