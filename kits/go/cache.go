@@ -18,6 +18,13 @@ func dependOn(paths ...string) {
 	}
 }
 
+// dependOnVariables does the same for environment variables.
+func dependOnVariables(names ...string) {
+	for _, name := range names {
+		os.Getenv(name)
+	}
+}
+
 // routeThroughPackage spells an absolute path like /repo/module/package/../../seed.yaml, because
 // Go's cache ignores a path that does not begin with the module's folder.
 func routeThroughPackage(path string) string {

@@ -34,10 +34,11 @@ type engine struct {
 	id      int
 	err     error
 	started struct {
-		Home    string
-		Files   []string
-		PKCS11  Token
-		Account describedAccount
+		Home      string
+		Files     []string
+		Variables []string
+		PKCS11    Token
+		Account   describedAccount
 	}
 }
 
@@ -52,8 +53,7 @@ var (
 
 // findEngine starts an engine for each list of options, once.
 func findEngine(options []string) (*engine, error) {
-	// `go test` reuses a result unless a variable that the test has read has changed
-	os.Getenv("KEYSPAN_HOME")
+	dependOnVariables("KEYSPAN_HOME")
 	enginesMutex.Lock()
 	defer enginesMutex.Unlock()
 	key := strings.Join(options, "\x00")
@@ -92,6 +92,7 @@ func (e *engine) start(options []string) error {
 	e.pid = command.Process.Pid
 	err = e.withTimeout(func() error { return e.receive(&e.started) })
 	dependOn(append(e.started.Files, command.Path)...)
+	dependOnVariables(e.started.Variables...)
 	return err
 }
 

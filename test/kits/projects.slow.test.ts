@@ -66,7 +66,8 @@ test('a project of uv', INSTALLING, async () => {
 
   await step("from a subfolder, with the wheel's own command", async () => {
     const script = 'export KEYSPAN_COMMAND=$PWD/.venv/bin/keyspan; cd tests; uv run pytest';
-    expect(await project.run(script)).toContain('1 passed');
+    project.write('keyspan.config.yaml', 'enforce: true');
+    expect(await project.run(script)).toMatch(/keyspan.config.yaml was not read.*1 passed/s);
   });
   await step('a Mac installs it without Keyspan', async () => {
     const sync = 'uv sync --locked --python-platform aarch64-apple-darwin';
@@ -115,6 +116,8 @@ test('a Go library in a subfolder of its repository', INSTALLING, async () => {
     project.write(file, text);
     expect(await runTests(), file).not.toContain('(cached)');
   }
+  const withVariable = project.run('cd app; KEYSPAN_ACCESS_KEY_ID=! go test .');
+  await expect(withVariable).rejects.toThrow('The setting accessKeyId must be');
   await temporary.isEmpty();
 });
 

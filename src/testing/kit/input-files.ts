@@ -1,4 +1,4 @@
-// A runner that caches results, such as `go test`, must know which files Keyspan reads for it.
+// A runner that caches results, such as `go test`, must know what Keyspan reads for it.
 import { resolve } from 'node:path';
 import {
   findProjectFile,
@@ -7,6 +7,9 @@ import {
 } from '../../installation/project-settings.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
 import { listPolicyFiles } from '../seed-content.js';
+
+/** The environment variables that override a setting. */
+export const INPUT_VARIABLES = ALL_SETTINGS.flatMap(({ variable }) => variable ?? []);
 
 /** Lists the files that shape an installation, including settings files that do not exist yet. */
 export async function listInputFiles(options: object): Promise<string[]> {

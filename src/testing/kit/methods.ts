@@ -23,6 +23,7 @@ import {
 } from '../../installation/service-endpoints.js';
 import { takeClosingLine } from '../../reports/closing-line.js';
 import { note } from '../../terminal/output.js';
+import { INPUT_VARIABLES } from './input-files.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
 import { listPolicyFiles } from '../seed-content.js';
 import type { Runner } from '../test-scope.js';
@@ -127,7 +128,8 @@ export class KitMethods {
   describe(): object {
     const { home, accountId: id, aws, env, pkcs11 } = this.#installation.keyspan;
     const { files } = this.#installation;
-    return { home, pkcs11, files, account: this.#describeAccount({ id, aws, env }) };
+    const account = this.#describeAccount({ id, aws, env });
+    return { home, pkcs11, files, variables: INPUT_VARIABLES, account };
   }
 
   async call(wanted: unknown, given: unknown): Promise<object | void> {

@@ -10,9 +10,11 @@ from typing import Any
 
 import pytest
 
-from keyspan import Account, Keyspan, KeyspanError, start
+from keyspan import Account, Keyspan, KeyspanError
+from keyspan._engine import Engine
 
 _PATH_OPTIONS = ("--seed", "--module")
+_SETTINGS_FILE = "keyspan.config.yaml"
 
 
 def _read_options(config: pytest.Config) -> list[str]:
@@ -40,6 +42,17 @@ def _split_options(text: str, folders: list[Path]) -> Iterator[str]:
             yield word
 
 
+def _describe_missed_settings(config: pytest.Config, engine: Engine) -> str:
+    """Keyspan searches from the current folder, which may be outside pytest's project."""
+    expected = config.rootpath / _SETTINGS_FILE
+    files = map(Path, engine.started.get("files", []))
+    # this is empty if the tests have joined a surrounding command
+    searched = [path for path in files if path.name == _SETTINGS_FILE]
+    if searched and expected.exists() and not any(map(Path.exists, searched)):
+        return f"Warning: {expected} was not read. Start pytest in that folder."
+    return ""
+
+
 class _Run:
     """Begins a test before its first fixture of any scope, and ends it after its last."""
 
@@ -54,7 +67,9 @@ class _Run:
     def start(self) -> Keyspan:
         if self._started is None:
             try:
-                self._started = start(*_read_options(self._config))
+                engine = Engine(_read_options(self._config))
+                self._started = Keyspan(engine)
+                self._closing_lines.append(_describe_missed_settings(self._config, engine))
             except KeyspanError as error:
                 self._started = error
         if isinstance(self._started, KeyspanError):
