@@ -6,7 +6,7 @@ import { basename, dirname } from 'node:path';
 /** For files without a test of the same name: where its tests are, if not in the same folder. */
 const TESTED_IN = [
   [/^scripts\/test$/, 'scripts/summary.'],
-  [/^src\/(?:core\/algorithm-packages|installation\/archive-check)\./, 'scripts/archive-damage.'],
+  [/^src\/core\/(?:algorithm-packages|archive-check)\./, 'scripts/archive-damage.'],
   [/^scripts\/archive\//, 'scripts/archive.'],
   [/^scripts\/(?:pack\b|try-package)/, 'scripts/package.'],
   [/^scripts\/benchmarks\//, 'scripts/bench.'],

@@ -9,7 +9,7 @@ import { hasValidDigest } from '../../dist/installation/native/build.js';
 import { existsForPlatform } from '../../dist/installation/native/lookup.js';
 import { currentPlatform } from '../../dist/installation/native/platform.js';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
-import { CHECKSUMS_FILE, hashFile } from '../../dist/installation/archive-check.js';
+import { CHECKSUMS_FILE, hashFile } from '../../dist/core/archive-check.js';
 import { writeComponents } from './components.mjs';
 import { checkNodeSupport } from './node-support.mjs';
 import { addPackages } from './packages.mjs';

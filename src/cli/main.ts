@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The entry point of every command. It loads as little as possible; each command loads the rest.
-import { argv } from 'node:process';
+import { runEntryPoint } from '../core/entry-point.js';
 import { readVersion } from '../core/package-file.js';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
 import { restoreCallerVariables } from '../core/system/distribution.js';
@@ -17,6 +17,4 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 // not awaited, because scripts/pack.mjs builds CommonJS
-void main(argv.slice(2)).then((code) => {
-  process.exitCode = code;
-});
+void runEntryPoint(main);

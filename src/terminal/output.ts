@@ -1,3 +1,4 @@
+import { describeArchiveDamage } from '../core/archive-check.js';
 import { readVariable } from '../core/system/environment.js';
 import { isErrorCode, isKeyspanError } from '../core/errors.js';
 import { FileError, toFileError } from '../core/text/input-file.js';
@@ -22,6 +23,8 @@ export const EXIT = {
 
 const UNREACHED = new Set(['KeyspanConnection', 'KeyspanNotRunning', 'KeyspanDeadlineExceeded']);
 const ABSENT = new Set(['ENOENT', 'EISDIR', 'EACCES', 'ENOTDIR', 'EPERM', 'EBADF']);
+/** The failures that a damaged archive causes. It is matched against `CODE: MESSAGE`. */
+const UNEXPLAINED = /^(?:InternalFailure|MODULE_NOT_FOUND|KeyspanRefused: No HSM could be brought)/;
 
 /** The exit code for an error. */
 export function getExitCode(error: unknown): number {
@@ -39,17 +42,23 @@ export function getExitCode(error: unknown): number {
 
 /** Converts any thrown value to `{"error":{"code","message"}}`. Messages never contain secrets. */
 export function describeError(error: unknown): { error: { code: string; message: string } } {
+  const { code, message } = classifyError(error);
+  const damage = UNEXPLAINED.test(`${code}: ${message}`) && describeArchiveDamage();
+  return { error: { code, message: damage ? `${damage} The failure was: ${message}` : message } };
+}
+
+function classifyError(error: unknown): { code: string; message: string } {
   const message = error instanceof Error ? error.message : String(error);
   if (error instanceof ServiceError || isKeyspanError(error)) {
-    return { error: { code: error.code, message } };
+    return { code: error.code, message };
   }
-  if (error instanceof InputError) return { error: { code: 'KeyspanUsage', message } };
+  if (error instanceof InputError) return { code: 'KeyspanUsage', message };
   const system = systemCode(error);
   if (system !== undefined && !isErrorCode(system)) {
     const code = ABSENT.has(system) ? 'KeyspanUsage' : system;
-    return { error: { code, message: describeFileError(error) ?? message } };
+    return { code, message: describeFileError(error) ?? message };
   }
-  return { error: { code: 'InternalFailure', message } };
+  return { code: 'InternalFailure', message };
 }
 
 function systemCode(error: unknown): string | undefined {

@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { loadAllAlgorithms } from '../../core/algorithm-packages.js';
 import { isArchive } from '../../core/system/distribution.js';
-import { listArchiveDamage } from '../../installation/archive-check.js';
+import { listArchiveDamage, REPAIR_ADVICE } from '../../core/archive-check.js';
 import { LIMITS } from '../../core/limits.js';
 import { isOnPath, readVariable, type Environment } from '../../core/system/environment.js';
 import { isKeyspanError } from '../../core/errors.js';
@@ -94,7 +94,7 @@ async function machine(): Promise<Finding[]> {
 function checkArchive(): Finding {
   const damage = listArchiveDamage();
   if (damage.length === 0) return fine('the archive is complete');
-  return wrong(damage.join('; '), 'Unpack the archive again, or reinstall the kit that has it.');
+  return wrong(damage.join('; '), REPAIR_ADVICE);
 }
 
 function checkAlgorithms(): Finding {

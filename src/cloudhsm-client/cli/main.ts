@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The `cloudhsm-cli` executable, for scripts that invoke CloudHSM's CLI by that name.
-import { argv } from 'node:process';
+import { runEntryPoint } from '../../core/entry-point.js';
 import { cacheCompiledCode } from '../../core/system/code-cache.js';
 import { restoreCallerVariables } from '../../core/system/distribution.js';
 
@@ -12,6 +12,4 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 // not awaited, because scripts/pack.mjs builds CommonJS
-void main(argv.slice(2)).then((code) => {
-  process.exitCode = code;
-});
+void runEntryPoint(main);

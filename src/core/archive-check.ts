@@ -1,10 +1,12 @@
 // Compares an unpacked archive with the checksums that were recorded when it was packed.
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { packageFile } from '../core/package-file.js';
+import { packageFile } from './package-file.js';
+import { isArchive } from './system/distribution.js';
 
 /** A file in the archive's top folder, in the format of `sha256sum`. */
 export const CHECKSUMS_FILE = 'SHA256SUMS';
+export const REPAIR_ADVICE = 'Unpack the archive again, or reinstall the kit that has it.';
 const PACKAGE = /^node_modules\/((?:@[^/]+\/)?[^/]+)/;
 
 export const hashFile = (path: string): string =>
@@ -17,6 +19,14 @@ export function listArchiveDamage(): string[] {
   if (lines.length === 0) return [`${CHECKSUMS_FILE} is damaged`];
   const changed = lines.filter(([, sum, path = '']) => !hasChecksum(path, sum));
   return [...new Set(changed.map(([, , path = '']) => describeDamage(path)))];
+}
+
+/** Reads every file of the archive, so call it only after an unexplained failure. */
+export function describeArchiveDamage(): string | undefined {
+  const [first, ...others] = isArchive() ? listArchiveDamage() : [];
+  if (first === undefined) return undefined;
+  const more = others.length > 0 ? ' Other parts are missing or damaged too.' : '';
+  return `In ${packageFile('')}, ${first}.${more} ${REPAIR_ADVICE}`;
 }
 
 function hasChecksum(path: string, sum: string | undefined): boolean {
