@@ -72,6 +72,7 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
   counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
   readonly #strikes: Strikes | undefined;
+  readonly #losesLogin: boolean;
   readonly #programs: ProgramFilter | undefined;
   readonly #counts = new Map<string, number>();
   readonly #completed = new Map<string, number>();
@@ -88,6 +89,7 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
     { hsms, events }: { readonly hsms: HsmTrouble; readonly events: Pick<Events, 'faultEvent'> },
   ) {
     this.#strikes = failure && new Strikes(failure, hsms);
+    this.#losesLogin = failure?.name === 'login-lost';
     this.#programs = programs && new ProgramFilter(programs);
     this.keys = new DrilledKeys(failure?.name, (action) => {
       const call = this.#findRequest(action);
@@ -217,7 +219,8 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
     }
     const caller = findCaller(call);
     const fired = { ...site, program: caller.programName };
-    this.#struck = { call, caller, fired, atMs: Date.now(), recovery: new RecoveryWatch(call) };
+    const recovery = new RecoveryWatch(call, { calls: this.#counts, losesLogin: this.#losesLogin });
+    this.#struck = { call, caller, fired, atMs: Date.now(), recovery };
   }
 
   /** @returns undefined before the failure */

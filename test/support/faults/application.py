@@ -76,9 +76,9 @@ def do_login(name):
     call("C_Login", sessions[name], USER, pin, len(pin))
 
 
-def do_generate(name):
+def do_generate(name, on_token=False):
     public = template({CKA_TOKEN: b"\0", CKA_EC_PARAMS: P256, CKA_VERIFY: b"\1"})
-    private = template({CKA_TOKEN: b"\0", CKA_SIGN: b"\1"})
+    private = template({CKA_TOKEN: bytes([on_token]), CKA_SIGN: b"\1"})
     mechanism = byref(Attribute(CKM_EC_KEY_PAIR_GEN))
     call("C_GenerateKeyPair", sessions[name], mechanism, *public, *private, byref(c_ulong()), byref(key))
 
