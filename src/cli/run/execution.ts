@@ -121,7 +121,9 @@ async function runToEnd(given: RunOptions & { readonly command: Words }): Promis
     await startCheck(installation.home, checking);
   })
     .then(async (status) => {
-      if (!outer && status.code !== 0) await printAwsRefusals(installation.home);
+      // the surrounding command reports on all calls
+      if (outer) return status;
+      if (status.code !== 0) await printAwsRefusals(installation.home);
       const left = checking.check ? [...findProcesses(RUN_MARK).values()] : [];
       return reportOnCalls(installation, { ...checking, expectsCalls }, { ended: status, left });
     })

@@ -41,3 +41,17 @@ test('an inner command refuses what the surrounding installation cannot do', asy
   expect(stderr).toContain('cannot run inside');
   expect(stderr).toContain('cannot apply --hsms, --home, --keep-aws, grantDelayMs.');
 });
+
+test('up refuses to start an installation that would take calls away from a check', async () => {
+  const home = `--home ${temporaryDirectory()}`;
+  const script = `${KEYSPAN} up -d >&2; echo $?
+    ${KEYSPAN} up -d --port 0 --hsms 1 ${home} >&2; echo $?; ${KEYSPAN} down ${home} >&2`;
+  const { stdout, stderr } = await surround('check', script);
+  expect(stdout).toBe('0\n252\n');
+  expect(stderr).toContain('would miss the calls');
+});
+
+test('only the surrounding command explains a failure', async () => {
+  const { stderr } = await surround('check', `${KEYSPAN} run -- false`);
+  expect(stderr.match(/The command failed/g)).toHaveLength(1);
+});
