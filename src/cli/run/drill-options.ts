@@ -4,7 +4,7 @@ import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill.js
 import type { Command } from '../command.js';
 import { clearReports } from '../../reports/report-file.js';
 import { integer } from '../../terminal/option-values.js';
-import type { DrillOptions } from '../../faults/drill/drill-options.js';
+import { isSevere, takesDuration, type DrillOptions } from '../../faults/drill/drill-options.js';
 
 export const parseTimeout = integer(1, 86_400);
 
@@ -28,6 +28,16 @@ export const withDrillOptions = (command: Command): Command =>
     .option('--drill-junit <file>', "also write the drill's report as JUnit XML")
     .option('--drill-timeout <seconds>', 'the time limit of each run', parseTimeout);
 
+function explainUnusedOption({ drill, drillExtras = {} }: DrillOptions): string | undefined {
+  const { duration, severe } = drillExtras;
+  if (drill === true) return duration && !severe ? '--duration needs --severe.' : undefined;
+  if (duration && !drill?.some(takesDuration))
+    return '--duration applies only to kms-hangs and kms-away, and --only names neither.';
+  if (severe && !drill?.some(isSevere))
+    return '--severe adds nothing to --only. Name the failures that last there instead.';
+  return undefined;
+}
+
 /**
  * Separates the drill's options from the others, and checks them before a cluster starts.
  * @throws KeyspanError KeyspanUsage
@@ -41,8 +51,8 @@ export function takeDrillOptions<T extends DrillOptions>(
     if (value === undefined || drill) continue;
     throw new KeyspanError('KeyspanUsage', `--drill-${name} needs --drill.`);
   }
-  if (drillExtras?.duration !== undefined && drill === true && !drillExtras.severe)
-    throw new KeyspanError('KeyspanUsage', '--duration needs --severe.');
+  const unused = explainUnusedOption(options);
+  if (unused) throw new KeyspanError('KeyspanUsage', unused);
   clearReports([drillReport, drillJunit], drillExtras?.baseline);
   return [{ drill, drillReport, drillJunit, drillTimeout, drillExtras }, rest];
 }

@@ -21,7 +21,8 @@ export function examineLibrary(path: string = findModuleLibrary()): WatchedLibra
   const refuse = (why: string): never => {
     throw new KeyspanError('KeyspanConfig', `${JSON.stringify(path)} cannot be watched: ${why}.`);
   };
-  if (!tryOr(() => statSync(path).isFile(), false)) refuse('there is no such file');
+  const found = tryOr(() => statSync(path), undefined) ?? refuse('there is no such file');
+  if (!found.isFile()) refuse('it is not a file');
   const files = locateSoftHsm(path);
   const file = files.isInstalled ? files.real : files.path;
   const bytes = tryOr(() => readFileSync(file), undefined) ?? refuse('it cannot be read');

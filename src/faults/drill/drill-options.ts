@@ -31,6 +31,14 @@ export interface DrillExtras {
   readonly baseline?: string | undefined;
 }
 
+/** Whether `--duration` sets how long a failure lasts. */
+export const takesDuration = (name: FailureName): boolean =>
+  name === 'kms-hangs' || name === 'kms-away';
+
+/** Whether a drill leaves a failure out unless it has `--severe`. */
+export const isSevere = (name: FailureName): boolean =>
+  takesDuration(name) || name === 'library-stuck';
+
 /**
  * Formats the command line that repeats one row.
  * @param argv the arguments of this process, which end with the command
@@ -48,8 +56,12 @@ export function formatRepetition(
     if (option === undefined || value !== undefined || flag === 'each-call') return false;
     return flag === undefined || !word.startsWith('-');
   };
+  const isDuration = (word: string, at: number): boolean =>
+    word.startsWith('--duration') || own[at - 1] === '--duration';
+  const isUnused = (word: string, at: number): boolean =>
+    word === '--' || word === '--severe' || (isDuration(word, at) && !takesDuration(name));
   const kept = own.filter(
-    (word, at) => word !== '--' && !REPLACED.test(word) && !isValue(word, at),
+    (word, at) => !isUnused(word, at) && !REPLACED.test(word) && !isValue(word, at),
   );
   const selection =
     argv[start] === 'run'

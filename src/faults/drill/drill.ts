@@ -1,4 +1,5 @@
 // `keyspan drill`: runs the command normally, and then once for each failure.
+import { isPkcs11Call } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/system/home.js';
 import { printable } from '../../core/text/printable-text.js';
@@ -13,7 +14,7 @@ import { explainLostDaemon } from '../../reports/lost-daemon.js';
 import { listCausesOfSilence } from '../../reports/pkcs11-report.js';
 import { writeReport } from '../../reports/report-file.js';
 import { readDrillBaseline } from './baseline.js';
-import { formatRepetition, type DrillOptions } from './drill-options.js';
+import { formatRepetition, isSevere, takesDuration, type DrillOptions } from './drill-options.js';
 import { FAILURES, planFailure } from './failures.js';
 import { formatExit, formatJunit, formatReport } from './report-text.js';
 import {
@@ -47,10 +48,13 @@ interface Drill extends DrillOptions {
   readonly signal: AbortSignal;
 }
 
-const SEVERE = FAILURE_NAMES.filter((name) => FAILURES[name].isSevere);
+const SEVERE = FAILURE_NAMES.filter(isSevere);
 
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
   - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
+
+const IDLE_LIBRARY = `The library of --module got no call, so the drill stops. Either:
+  - the command uses only AWS. Leave out --module, or name the failures with --only.`;
 
 const explainLoss = (loss: string): string => `The drill stops, because ${loss}.`;
 
@@ -92,7 +96,9 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const names = chosen ?? FAILURE_NAMES.filter((name) => !skipped.includes(name));
   const plans = names.map((name) => ({ name, runs: planFailure(name, normal, extras) }));
   const planned = plans.flatMap(({ runs }) => runs);
-  const obstacle = findObstacle(normal, planned, { wanted: extras.call, venue: stage.venue });
+  const obstacle =
+    findObstacle(normal, planned, { wanted: extras.call, venue: stage.venue }) ??
+    (chosen || extras.call ? undefined : explainIdleLibrary(normal, stage.venue));
   if (obstacle) return { ...base, stopped: obstacle, rows: [], notApplicable: [], notHit: [] };
 
   const rows: DrillRow[] = [];
@@ -141,7 +147,7 @@ async function reportOnRole({ role, code }: ObservedRun, { home }: Venue): Promi
 function chooseLimit({ name, ms = 0 }: PlannedFailure, normal: ObservedRun): number {
   const usual = LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
   // a program that doubles its pauses may sleep for as long again as the outage has lasted
-  return FAILURES[name].isSevere ? usual + 2 * ms : usual;
+  return takesDuration(name) ? usual + 2 * ms : usual;
 }
 
 const nameOwnCall = (call: string, { jceCalls }: ObservedRun): string =>
@@ -202,6 +208,12 @@ function findObstacle(
   const list = [...new Set(known)].filter(Boolean).join(', ');
   const place = wanted === undefined ? '' : `${printable(wanted)} among `;
   return `None of the failures applies to ${place}the command's calls: ${list}.`;
+}
+
+/** The rows of KMS must not let a drill pass that was meant for a library. */
+function explainIdleLibrary({ calls }: ObservedRun, venue: Venue | undefined): string | undefined {
+  if (!venue?.library || Object.keys(calls).some(isPkcs11Call)) return undefined;
+  return `${IDLE_LIBRARY}\n${listCausesOfSilence(venue)}`;
 }
 
 /** Replaces the line of progress in a terminal. An empty text removes it. */

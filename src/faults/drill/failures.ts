@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { isMutating } from '../../protocol/aws/kms.js';
 import type { FailureName, PlannedFailure, RunObservation } from '../../protocol/keyspan/drill.js';
 import { nameForJava } from '../../reports/java-names.js';
-import type { DrillExtras } from './drill-options.js';
+import { takesDuration, type DrillExtras } from './drill-options.js';
 
 type Site = Omit<PlannedFailure, 'name'>;
 
@@ -13,8 +13,6 @@ interface Failure {
   readonly advice: string;
   /** the same for the JCE provider, where `advice` is in the terms of PKCS #11 */
   readonly jceAdvice?: string;
-  /** set if only `--severe` or `--only` selects it */
-  readonly isSevere?: true;
   /** how long it lasts, if that is a fixed time */
   readonly ms?: number;
   /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
@@ -149,7 +147,6 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'kms-hangs': {
     description: 'KMS never answers a request',
-    isSevere: true,
     ms: LIMITS.drill_kms_wait_ms,
     advice:
       'Give every request a time limit, and repeat one that reaches it. ' +
@@ -158,7 +155,6 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'kms-away': {
     description: 'KMS is away for a long time',
-    isSevere: true,
     ms: LIMITS.drill_kms_outage_ms,
     advice:
       "When the SDK's retries are used up, fail only the current request. Keep running, do not " +
@@ -167,7 +163,6 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
   'library-stuck': {
     description: 'the library is stuck',
-    isSevere: true,
     advice:
       'If a new session fails too, call C_Finalize and C_Initialize. Then open a session, ' +
       'log in, find the key again, and repeat the operation.',
@@ -189,8 +184,8 @@ export function planFailure(
     if (wanted !== undefined) return sites.filter(isWanted);
     return eachCall ? sites : sites.slice(0, 1);
   };
-  const { findSites, isSevere, ms: usual } = FAILURES[name];
-  const ms = isSevere && usual && duration ? duration * 1_000 : usual;
+  const { findSites, ms: usual } = FAILURES[name];
+  const ms = duration && takesDuration(name) ? duration * 1_000 : usual;
   return findSites(normal)
     .flatMap(select)
     .map((site) => ({ name, ...site, ms }));

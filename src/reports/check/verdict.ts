@@ -76,7 +76,8 @@ export function judgeReport(
 /** Says why a check cannot pass even without findings. */
 export function findGap(verdict: Verdict): string | undefined {
   const { calls, requests, omitted, unseen, expectsCalls } = verdict;
-  if (unseen) return `${count(unseen, 'call')} could not be recorded, and may have had findings.`;
+  if (unseen)
+    return `At least ${count(unseen, 'call')} could not be recorded, and may have had findings.`;
   const silent = describeSilent(verdict.selection);
   if (silent) return silent;
   if (calls + requests === 0) return 'No call reached Keyspan, so nothing was checked.';

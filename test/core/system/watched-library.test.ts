@@ -19,6 +19,7 @@ test('a copy of SoftHSM2 is recognized under any name', () => {
 
 test.each<[string, () => string | Promise<string>]>([
   ['there is no such file', () => '/missing.so'],
+  ['it is not a file', () => '/'],
   ['it is not a shared library', () => write('text')],
   ['it is truncated', () => write(readFileSync(findModuleLibrary()).subarray(0, 50_000))],
   ['it has no function C_GetFunctionList', () => '/bin/sh'],

@@ -71,3 +71,18 @@ test('--severe fails a client without a time limit, even if it exits with 0', as
     { failure: 'kms-away', result: 'passed', recovery: { recovered: true, restarted: true } },
   ]);
 });
+
+test.each([
+  ["Keyspan's module", SERVER],
+  ['SoftHSM2', WATCHED],
+])('with %s, an operation that began before the failure is no recovery', async (_, server) => {
+  const busy = server.replace('pool-server', 'busy-server');
+  const { report } = await drill('--must-recover --only login-lost', busy);
+  expect(report.rows).toMatchObject([{ result: 'failed', recovery: { recovered: false } }]);
+});
+
+test('a drill stops if the library of --module gets no call, although KMS does', async () => {
+  const script = `${RANDOM} || true`;
+  const { code, report } = await drill(`--module ${findModuleLibrary()}`, script);
+  expect([code, report.stopped]).toEqual([1, expect.stringContaining('loads a file other than')]);
+});
