@@ -26,6 +26,7 @@ import {
 import { applicationModule, isFoundWithoutSocket } from '../../installation/native/own-module.js';
 import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../../installation/requirements.js';
+import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
 
 /** The limit for socket paths on Linux. */
 const SOCKET_PATH_MAX_BYTES = 107;
@@ -122,7 +123,7 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
     return [wrong('no daemon is running', advice)];
   }
   const clusters = [status.cluster, ...status.clusters].flatMap((one) => (one ? [one] : []));
-  const active = clusters.filter(({ state }) => state === 'ACTIVE');
+  const active = clusters.filter(({ state }) => isUsable(state));
   if (active.length === 0) {
     return [fine('the daemon is running'), wrong('no cluster is ACTIVE', 'See: keyspan status')];
   }

@@ -22,7 +22,6 @@ import {
   findPendingRollback,
   HSM1,
   isActivated,
-  isChangingType,
   shownState,
 } from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
@@ -41,6 +40,7 @@ import { refused, wrongState } from './refusals.js';
 import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clusters.js';
 import { changeHsmType } from './migration.js';
 import { finishRollback } from './rollback.js';
+import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
 /** An account's limits in one region (CloudHSM User Guide, quotas). */
 export interface Quotas {

@@ -14,7 +14,7 @@ import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
 import type { Placement } from '../control-plane/placement.js';
 import { getFamily } from '../records/cluster.js';
-import { isChangingType, shownState } from '../records/cluster-states.js';
+import { shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
@@ -23,6 +23,7 @@ import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.j
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { explainEnforcement, tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
+import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
 export interface CloudHsmConnectorOptions {
   /** the clusters in the CloudHSM API, excluding deleted ones */

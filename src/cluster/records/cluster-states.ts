@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterRecord, HsmRecord } from './cluster.js';
+import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
 /**
  * The states of clusters and HSMs in the CloudHSM API. They are computed from the last request, its
@@ -65,12 +66,6 @@ export function shownState(record: ClusterRecord, nowMs: number): ShownClusterSt
 /** The backup that a rollback has yet to restore. */
 export const findPendingRollback = ({ state, rollbackBackup }: ClusterRecord) =>
   state === 'ROLLBACK_IN_PROGRESS' ? rollbackBackup : undefined;
-
-export const isChangingType = (state: string): boolean =>
-  state === 'MODIFY_IN_PROGRESS' || state === 'ROLLBACK_IN_PROGRESS';
-
-/** Whether applications can use a cluster in this state. */
-export const isUsable = (state: string): boolean => state === 'ACTIVE' || isChangingType(state);
 
 /**
  * The rule `limited-write`.

@@ -1,5 +1,5 @@
 import type { ClusterSet } from '../../cluster/clusters.js';
-import { isUsable, shownState } from '../../cluster/records/cluster-states.js';
+import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { storeShownPassword } from '../../hsm-users/user-change.js';
@@ -13,6 +13,7 @@ import { getPkcs11SocketPath } from './group-socket.js';
 import { SeededTokens } from '../../seeds/seeded-tokens.js';
 import { changeTokenPin, importIntoToken, showToken } from './show-token.js';
 import { watchSoftHsm, type WatchedClusters } from './softhsm-watch.js';
+import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
 
 export type TokenContentAction = 'TokenDefault' | 'TokenShow' | 'TokenImport' | 'TokenChangePin';
 

@@ -16,6 +16,7 @@ import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { BackupPage, Source } from './backup-page.js';
 import { createBackup } from './backup-actions.js';
+import { isUsable } from '../../../protocol/cloudhsm/usable-states.js';
 
 const COLUMNS: readonly Column<BackupStatus>[] = [
   {
@@ -96,7 +97,7 @@ export function BackupsPage() {
 
 function CreateBackup({ onDone }: { onDone: () => void }) {
   const field = useField();
-  const active = clusters.value.filter(({ state }) => state === 'ACTIVE').map(({ id }) => id);
+  const active = clusters.value.filter(({ state }) => isUsable(state)).map(({ id }) => id);
   const cluster = active.find((id) => id === field.value) ?? active[0];
   return (
     <Panel title="New backup" aside="AWS has no call for this, and takes backups by itself">

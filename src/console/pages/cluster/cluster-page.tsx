@@ -11,7 +11,7 @@ import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
 import { Failovers } from './failovers.js';
 import { Machines } from './machines.js';
 import { RecentChanges, RecentRequests } from './recent.js';
-import { DeleteCluster } from './removal.js';
+import { DeleteCluster, explainMigration } from './removal.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 
@@ -35,7 +35,10 @@ export function ClusterPage() {
       </ActionSwitch>
       <ActionButton
         action={addHsm(cluster)}
-        blocked={cluster.state !== 'ACTIVE' && 'The cluster is not active yet.'}
+        blocked={
+          explainMigration(cluster) ||
+          (cluster.state !== 'ACTIVE' && 'The cluster is not active yet.')
+        }
       >
         Add HSM
       </ActionButton>

@@ -3,6 +3,11 @@ import { ActionButton } from '../components/action-button.js';
 import { plural } from '../state/format.js';
 import { link } from '../state/route.js';
 import { changeHsm, deleteCluster, removeLastHsm } from './cluster-actions.js';
+import { isChangingType } from '../../../protocol/cloudhsm/usable-states.js';
+
+/** @returns why no HSM can be added or removed, if the cluster is migrating */
+export const explainMigration = ({ state }: LiveCluster): string | false =>
+  isChangingType(state) && "Wait until the cluster's HSM type has changed.";
 
 export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster }) {
   const isLast = cluster.hsms.length === 1;
@@ -11,7 +16,10 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
       class="danger"
       action={isLast ? removeLastHsm(cluster, id) : changeHsm('remove', id)}
       label={`Remove ${id}`}
-      blocked={isLast && cluster.isForKms && "The cluster's last HSM holds the keys of KMS."}
+      blocked={
+        explainMigration(cluster) ||
+        (isLast && cluster.isForKms && "The cluster's last HSM holds the keys of KMS.")
+      }
       confirm={[`Remove ${id}?`, describeRemoval(cluster)]}
     >
       Remove
@@ -40,7 +48,10 @@ export function DeleteCluster({ cluster }: { cluster: LiveCluster }) {
     <ActionButton
       class="danger"
       action={deleteCluster(cluster)}
-      blocked={state === 'DELETE_IN_PROGRESS' && 'The cluster is being deleted.'}
+      blocked={
+        explainMigration(cluster) ||
+        (state === 'DELETE_IN_PROGRESS' && 'The cluster is being deleted.')
+      }
       confirm={[
         `Delete ${id}?`,
         `This deletes the cluster and ${plural(hsms.length, 'HSM')}.${kept}`,

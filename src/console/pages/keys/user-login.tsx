@@ -8,6 +8,7 @@ import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
+import { isUsable } from '../../../protocol/cloudhsm/usable-states.js';
 
 export interface Login {
   readonly user: HsmUser;
@@ -18,7 +19,7 @@ export interface Login {
 export const login = signal<Login>();
 
 export function UserLogin() {
-  const active = clusters.value.filter(({ state }) => state === 'ACTIVE').map(({ id }) => id);
+  const active = clusters.value.filter(({ state }) => isUsable(state)).map(({ id }) => id);
   const [clusterField, name, password] = [
     useField(params.value['cluster']),
     useField(),

@@ -22,13 +22,14 @@ import {
   KeyState,
   LockState,
 } from './user-state.js';
+import { isUsable } from '../../../protocol/cloudhsm/usable-states.js';
 
 export function UsersPage() {
-  const active = clusters.value.filter(({ state }) => state === 'ACTIVE');
+  const active = clusters.value.filter(({ state }) => isUsable(state));
   const wanted = params.value['cluster'];
   const cluster = wanted ? clusters.value.find(({ id }) => id === wanted) : active[0];
   if (wanted && !cluster) return <ClusterNotFound id={wanted} />;
-  if (cluster?.state !== 'ACTIVE') return <NoActiveCluster id={wanted} />;
+  if (!cluster || !isUsable(cluster.state)) return <NoActiveCluster id={wanted} />;
   // the key discards the previous cluster's report, which a query would go on showing
   return <ClusterUsers key={cluster.id} cluster={cluster} all={active} />;
 }
