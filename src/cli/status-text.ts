@@ -8,6 +8,7 @@ import { line } from '../core/text/printable-text.js';
 import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
 import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
+import { warnOfFipsMode } from '../installation/softhsm/fips-warning.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
 export function hsmTable(hsms: readonly (HsmStatus & { readonly cluster?: string })[]): string {
@@ -110,6 +111,8 @@ export function statusText(status: InstallationStatus): string {
     );
   }
   if (status.endpoints.awsNotice) lines.push('', status.endpoints.awsNotice);
+  const fipsWarning = warnOfFipsMode(status);
+  if (fipsWarning) lines.push('', fipsWarning);
   for (const warning of status.warnings ?? []) lines.push('', warning);
   return lines.join('\n');
 }
@@ -119,7 +122,9 @@ const formatClusterHeading = ({
   state,
   region,
   account,
+  fips,
   mtlsEnforced,
 }: ClusterStatus): string =>
   line`cluster   ${id} is ${state}, ${region}, account ${account}` +
+  (fips ? ', FIPS mode' : '') +
   (mtlsEnforced ? ', mutual TLS enforced' : '');

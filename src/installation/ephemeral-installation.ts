@@ -29,6 +29,8 @@ import { checkRequirements } from './requirements.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from './softhsm/token-option.js';
 import { wrapSofthsmUtil } from './softhsm/util-wrapper.js';
+import { warnOfFipsMode } from './softhsm/fips-warning.js';
+import { warnOnce } from '../terminal/warn-once.js';
 
 const UNSEEN =
   'Warning: the surrounding keyspan command does not see the calls to this separate installation.';
@@ -112,6 +114,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createTemporaryFolder();
     await createTokens(tokens, this.home);
+    warnOnce(warnOfFipsMode(status));
     this.#isRedirecting = answersForSoftHsm(status);
     this.library = findGivenLibrary(status);
     this.#hasTokens = tokens.length > 0;

@@ -16,6 +16,7 @@ import { parseTokens } from '../installation/softhsm/token-option.js';
 import { printClosingLine } from '../reports/closing-line.js';
 import { Keyspan } from './keyspan.js';
 import { hasTokens } from './seed-content.js';
+import { KeyspanError } from '../core/errors.js';
 
 /**
  * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
@@ -86,11 +87,15 @@ export async function joinKeyspan(
   status: InstallationStatus,
   options: EphemeralOptions,
 ): Promise<Keyspan> {
-  const unmet = listUnmetFlags(status, options);
+  const unmet = await listUnmetFlags(home, status, options);
   if (unmet.length > 0) {
     const what = `the tests use the installation of the surrounding keyspan command`;
     const otherwise = findOuterRole() ? '' : ', or add --separate';
-    note(`Warning: ${what}. Give ${unmet.join(', ')} to that command${otherwise}.`);
+    const message = `${what}. Give ${unmet.join(', ')} to that command${otherwise}.`;
+    // runners hide the warnings of passing tests, and these would pass what AWS refuses
+    if (options.fips && unmet.includes('--fips'))
+      throw new KeyspanError('KeyspanUsage', `FIPS mode is off, because ${message}`);
+    note(`Warning: ${message}`);
   }
   await addSeedAndTokens(home, status, options);
   return await Keyspan.at(home);

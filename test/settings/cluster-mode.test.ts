@@ -1,6 +1,7 @@
 import { KMS } from '@aws-sdk/client-kms';
 import { expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
+import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 test('--fips restricts HSM users but not KMS, and the home keeps the mode', async () => {
@@ -43,5 +44,6 @@ test('--fips is refused for a home of the other mode, and without a cluster', as
   await expect(daemon.up({ cluster: false, fips: true })).rejects.toThrow('--no-cluster');
   await daemon.up({ hsms: 1 });
   await daemon.down();
-  await expect(daemon.up({ fips: true })).rejects.toThrow('not in FIPS mode');
+  const { stderr } = await keyspan(['up', '--detach', '--fips', '--home', daemon.home.root]);
+  expect(stderr.trim().split('\n')).toEqual([expect.stringContaining('not in FIPS mode')]);
 });

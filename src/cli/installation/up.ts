@@ -196,7 +196,9 @@ async function start(
     await stopDaemon(child);
     release();
     if (mayWait && isKeyspanError(error) && error.code === 'StoreInUse') return undefined;
-    for (const line of lastLines(home, LOG_LINES)) note(line);
+    // the log would only bury the message about a wrong setting
+    if (!isKeyspanError(error, 'KeyspanConfig'))
+      for (const line of lastLines(home, LOG_LINES)) note(line);
     printError(error);
     return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
   }

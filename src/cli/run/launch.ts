@@ -11,7 +11,7 @@ import {
   TOKEN_IS_ELSEWHERE,
   warnOfAwsVariables,
 } from '../../installation/softhsm/side-effects.js';
-import { note } from '../../terminal/output.js';
+import { warnOnce } from '../../terminal/warn-once.js';
 import type { Launch } from '../../faults/drill/command-run.js';
 import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
 import { inviteInnerRuns, type OuterInstallation } from './outer-installation.js';
@@ -83,15 +83,6 @@ const passDescriptors = (): (number | 'ignore')[] =>
   Array.from({ length: Math.max(2, ...INHERITED) - 2 }, (_, i) =>
     INHERITED.includes(i + 3) ? i + 3 : 'ignore',
   );
-
-const warnings = new Set<string>();
-
-/** A drill may start several installations. */
-function warnOnce(warning: string | undefined): void {
-  if (warning === undefined || warnings.has(warning)) return;
-  warnings.add(warning);
-  note(warning);
-}
 
 let launches = 0;
 

@@ -94,7 +94,7 @@ export class OuterInstallation implements AsyncDisposable {
     const isApplied = (name: string): boolean =>
       isDeepStrictEqual(JSON.parse(JSON.stringify(projectSettings[name])), applied[name]);
     return [
-      ...listUnmetFlags(this.#status, options),
+      ...(await listUnmetFlags(this.home, this.#status, options)),
       ...(home !== undefined && findHome(home).root !== this.home.root ? ['--home'] : []),
       // the surrounding command has already replaced the job's own variables
       ...(keepAws && readVariable('AWS_ENDPOINT_URL') === endpoints.aws ? ['--keep-aws'] : []),

@@ -41,7 +41,7 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
 export function withWatchingOptions(command: Command, rare: readonly string[] = []): Command {
   const own = command.options.map((option) => option.name()).filter((name) => !rare.includes(name));
   withInstallationOptions(command);
-  shortenHelp(command, `${own.join(' ')} module ${COMMON}`);
+  shortenHelp(command, [...new Set([...own, 'module', 'fips']), COMMON].join(' '));
   // after --softhsm, so that neither is the default
   return command.option('--no-softhsm', 'leave programs that load SoftHSM2 alone');
 }

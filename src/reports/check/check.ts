@@ -70,8 +70,10 @@ export async function startCheck(
   home: Home,
   { check, checkPrograms: programs }: CheckOptions,
 ): Promise<void> {
-  if (check !== undefined)
-    await callOperator(home, 'Pkcs11CheckStart', { target: check, programs });
+  if (check === undefined) return;
+  const { cluster } = await callOperator(home, 'Status');
+  const target = cluster?.fips ? 'cloudhsm-fips' : check;
+  await callOperator(home, 'Pkcs11CheckStart', { target, programs });
 }
 
 /**
