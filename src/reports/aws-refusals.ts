@@ -3,12 +3,19 @@ import { parseArn, type Arn } from '../core/arn.js';
 import type { Home } from '../core/system/home.js';
 import { line } from '../core/text/printable-text.js';
 import { callOperator } from '../installation/operator-client.js';
+import { findSpecAndUsage } from '../protocol/aws/kms-algorithms.js';
 import { formatAuditLine } from './audit-line.js';
 import { explainEntry, isDenied, type DeniedEntry } from './denials.js';
 
 const SHOWN_MAX = 5;
 const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;
+const ALGORITHM_FIELD = /^(?:signing|mac|encryption|keyAgreement|encapsulation)Algorithm$/;
 const MISSING_KEY = /^(?:Key '(\S+)' does not exist|Alias (\S+) is not found)/;
+
+interface RefusedCall extends DeniedEntry {
+  readonly eventName?: string;
+  readonly requestParameters?: Readonly<Record<string, unknown>> | null;
+}
 
 /** Lists the last requests that were denied, or had an unknown key or an invalid policy or ARN. */
 export async function describeAwsRefusals(home: Home): Promise<string | undefined> {
@@ -16,10 +23,10 @@ export async function describeAwsRefusals(home: Home): Promise<string | undefine
   // a call that S3 makes to KMS fails twice with the same explanation
   const headings = new Map<string, string>();
   for (const record of records) {
-    const entry = JSON.parse(record) as DeniedEntry;
+    const entry = JSON.parse(record) as RefusedCall;
     const missing = findMissingKey(entry);
     if (!missing && !isDenied(entry) && !SET_UP_ERROR.test(String(entry.errorCode))) continue;
-    const lines = missing ? await explainMissingKey(home, missing) : explainEntry(entry);
+    const lines = missing ? await explainMissingKey(home, missing, entry) : explainEntry(entry);
     headings.set(lines.join('\n    '), formatAuditLine(record));
   }
   const entries = [...headings].slice(-SHOWN_MAX).map(([why, what]) => `  ${what}\n    ${why}`);
@@ -34,9 +41,21 @@ function findMissingKey({ additionalEventData, errorMessage }: DeniedEntry): Arn
   return parseArn(key ?? alias ?? '');
 }
 
+/** The fields that a seeded key needs in order to serve a request. */
+function suggestKeyType({ eventName, requestParameters }: RefusedCall): string[] {
+  const [, named] =
+    Object.entries(requestParameters ?? {}).find(([name]) => ALGORITHM_FIELD.test(name)) ?? [];
+  // GetPublicKey names no algorithm, and works with any asymmetric key
+  const key = findSpecAndUsage(eventName === 'GetPublicKey' ? 'ECDSA_SHA_256' : named);
+  return key && key.spec !== 'SYMMETRIC_DEFAULT'
+    ? [`keySpec: ${key.spec}`, `keyUsage: ${key.usage}`]
+    : [];
+}
+
 async function explainMissingKey(
   home: Home,
   { account, region, resource }: Arn,
+  call: RefusedCall,
 ): Promise<string[]> {
   const missing = line`There is no ${resource} in the account ${account} in ${region}.`;
   const { keys } = await callOperator(home, 'KeyList', { search: resource });
@@ -56,6 +75,7 @@ async function explainMissingKey(
     resource.startsWith('key/')
       ? `id: ${resource.slice('key/'.length)}`
       : `aliases: [${JSON.stringify(resource)}]`,
+    ...suggestKeyType(call),
     ...(account === own.account ? [] : [`account: '${account}'`]),
     ...(region === own.region ? [] : [`region: ${region}`]),
   ];

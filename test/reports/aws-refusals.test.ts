@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { encryptWith, LIST_KEYS, runScript, seedRole } from '../support/aws/role-project.js';
+import { curlKms } from '../support/faults/curl-kms.js';
 
 test('a failed run explains denials and unknown keys, each once', async () => {
   const keys = [
@@ -21,4 +23,18 @@ test('a failed run explains denials and unknown keys, each once', async () => {
   expect(stderr).toMatch(/alias\/theirs .*\n +It is in another account.*:444455556666:key\//);
   expect(stderr).toMatch(/alias\/far .*\n +It is in the region eu-west-1/);
   expect(stderr).toContain(`- { id: ${id}, account: '444455556666' }`);
+});
+
+test('the suggested seed has keys that can do what was asked', async () => {
+  const requests = [
+    ['Sign', { KeyId: 'alias/ec', Message: 'AA==', SigningAlgorithm: 'ECDSA_SHA_384' }],
+    ['Sign', { KeyId: 'alias/rsa', Message: 'AA==', SigningAlgorithm: 'RSASSA_PSS_SHA_256' }],
+    ['GenerateMac', { KeyId: 'alias/mac', Message: 'AA==', MacAlgorithm: 'HMAC_SHA_512' }],
+    ['Encrypt', { KeyId: 'alias/e', Plaintext: 'AA==', EncryptionAlgorithm: 'RSAES_OAEP_SHA_1' }],
+    ['GetPublicKey', { KeyId: 'alias/public' }],
+  ] as const;
+  const calls = requests.map(([action, params]) => curlKms(action, JSON.stringify(params)));
+  const { stderr } = await runScript('run', seedRole(), calls.join(' || '));
+  const keys: unknown = parse(stderr.match(/- \{ aliases.*/g)?.join('\n') ?? '');
+  expect(await runScript('run', { keys }, calls.join(' && '))).toMatchObject({ code: 0 });
 });
