@@ -25,6 +25,13 @@ function listPrefixes(name: string): string[] {
   return parts.map((part) => (prefix += part));
 }
 
+interface PatternOptions {
+  readonly now: Date;
+  /** the ids of seeded keys. Every run has the same ones, but a real account does not. */
+  readonly keyIds: readonly string[];
+  readonly hasFolders?: boolean;
+}
+
 /** The names of one kind of resource in several runs, such as the objects of a bucket. */
 export class NamePatterns {
   readonly #constant: ReadonlySet<string>;
@@ -35,7 +42,7 @@ export class NamePatterns {
 
   constructor(
     runs: readonly (readonly string[])[],
-    { now, hasFolders = false }: { now: Date; hasFolders?: boolean },
+    { now, keyIds, hasFolders = false }: PatternOptions,
   ) {
     const sets = runs.map((names) => new Set(names));
     this.#constant = new Set(runs[0]?.filter((name) => sets.every((set) => set.has(name))));
@@ -46,7 +53,7 @@ export class NamePatterns {
     for (const folder of hasFolders ? [...this.#constant].map(toFolder) : []) {
       this.#folderSizes.set(folder, (this.#folderSizes.get(folder) ?? 0) + 1);
     }
-    this.#changing = new RegExp(`${datePattern(now).source}|${CLUSTER_ID.source}`);
+    this.#changing = new RegExp([datePattern(now).source, CLUSTER_ID.source, ...keyIds].join('|'));
   }
 
   /** A constant name stays as it is. Any other becomes its constant start, followed by `*`. */

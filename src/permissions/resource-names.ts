@@ -43,6 +43,7 @@ export class ResourceNames {
   /** by the part of the ARN before the name */
   readonly #names = new Map<string, NamePatterns>();
   readonly #keys = new Map<string, UsedKey>();
+  readonly #keyIds: readonly string[];
   readonly #runs: readonly Run[];
   readonly #now: Date;
 
@@ -56,10 +57,12 @@ export class ResourceNames {
         .map(({ resource }) => splitArn(resource))
         .flatMap((arn) => (arn.service === 's3' ? arn.first : [])),
     );
-    this.#buckets = new NamePatterns(buckets, { now });
     for (const { resource, key } of runs.flat()) {
       if (key) this.#keys.set(resource, intersectKeys(this.#keys.get(resource) ?? key, key));
     }
+    const seeded = [...this.#keys.keys()].filter((arn) => this.#isConstant(arn));
+    this.#keyIds = seeded.map((arn) => splitArn(arn).own);
+    this.#buckets = new NamePatterns(buckets, { now, keyIds: this.#keyIds });
   }
 
   name({ resource, isPattern, key, requestTags = [] }: PermissionUse): ResourceName {
@@ -102,7 +105,11 @@ export class ResourceNames {
       run
         .filter(({ resource }) => this.#nameScope(resource) === scope)
         .map(({ resource }) => splitArn(resource).own);
-    const options = { now: this.#now, hasFolders: splitArn(scope).service === 's3' };
+    const options = {
+      now: this.#now,
+      keyIds: this.#keyIds,
+      hasFolders: splitArn(scope).service === 's3',
+    };
     const names = this.#names.get(scope) ?? new NamePatterns(this.#runs.map(list), options);
     this.#names.set(scope, names);
     return names;

@@ -86,3 +86,10 @@ test('the id of the default cluster is left out, although both runs have it', ()
   const run = [use(`${start}abcdefgh234:log-stream:`)];
   expect(learn(run, run).Statement[0]?.Resource).toBe(`${start}*`);
 });
+
+test("a seeded key's id is left out of an object's name", () => {
+  const id = '1234abcd-12ab-34cd-56ef-1234567890ab';
+  const key = { aliases: ['alias/app'], tags: [], isNew: false };
+  const run = [use(KEYS + id, { key }), use(`${S3}b/wrapped/${id}.bin`)];
+  expect(learn(run, run).Statement.map(({ Resource }) => Resource)).toContain(`${S3}b/wrapped/*`);
+});
