@@ -1,6 +1,7 @@
 // The environment of a program that acts as a role or a user, and not as the root.
 import { existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
 import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import type { RoleObservation } from '../protocol/keyspan/role-actions.js';
@@ -77,6 +78,9 @@ export interface StartedRole {
 
 /** Has the daemon watch a command that is about to run as a role or a user. */
 export async function startRole(home: Home, request: RoleRequest): Promise<StartedRole> {
+  if (request.principal === '') {
+    throw new KeyspanError('KeyspanUsage', '--as is empty. Give role/NAME, a user or an ARN.');
+  }
   const { id, arn } = await callOperator(home, 'RoleStart', request);
   const variables = { ...(await readRoleVariables(home, arn)), [OUTER_ROLE]: arn };
   return { variables, finish: () => callOperator(home, 'RoleFinish', { id }) };

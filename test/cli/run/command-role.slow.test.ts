@@ -40,6 +40,7 @@ console.log(env.AWS_ACCESS_KEY_ID, aws.credentials.accessKeyId);"`;
 
 test.each([
   ['run --as app', 'For the role, write role/app.'],
+  ['run --as=', 'role/NAME'],
   ['permissions --as role/none', 'There is no role none'],
   ['run --as arn:aws:iam::123456789012:root', 'not a root'],
   ['run --as role/app --keep-aws', '--keep-aws cannot be combined'],
