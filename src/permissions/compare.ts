@@ -3,7 +3,7 @@ import { printable } from '../core/text/printable-text.js';
 import type { HeldPermission } from '../protocol/keyspan/role-actions.js';
 import { shortenArn } from '../reports/role-report.js';
 import { EXIT, note, printResult } from '../terminal/output.js';
-import { REPETITION, UNRESTRICTED } from './learn.js';
+import { examineDenials, RESTRICTED } from './expected-denials.js';
 import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from './learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import { formatCounts, listOtherPolicies, listUnknowns, reviewPolicy, section } from './remarks.js';
@@ -24,23 +24,15 @@ interface Comparison {
 /** Keyspan cannot see whether the permissions for other services are used. */
 const EMULATED = /^(?:\*|(?:kms|s3|cloudhsm|iam|sts|ec2|logs|cloudtrail):)/i;
 
-const RESTRICTED = { purpose: 'with its own policies' };
-
 /** @returns the exit code */
 export async function compareWithRole(
   runs: RecordedRuns,
   options: { readonly json?: boolean | undefined },
 ): Promise<number> {
   const real = await runs.run(RESTRICTED);
-  // a denial usually stops the command, and so hides what else it needs
-  const wide = real.missed.length > 0 ? await runs.run(UNRESTRICTED) : undefined;
-  const needsDenial = real.code === 0 && wide !== undefined && wide.code !== 0;
-  // the command may simply fail whenever it runs a second time
-  const expectsDenials = needsDenial && (await runs.run(RESTRICTED)).code === 0;
-  const isLacking = wide !== undefined && !expectsDenials;
-  const [furthest, ...more] = isLacking
-    ? ([wide, await runs.run(REPETITION)] as const)
-    : ([real] as const);
+  const { expectedDenials, widened } = await examineDenials(runs, real);
+  const isLacking = widened.length > 0;
+  const [furthest = real, ...more] = widened;
 
   const all = nameUses([furthest, ...more].map((run) => run.uses));
   const uses = all.filter(({ holder }) => holder === real.arn);
@@ -57,7 +49,7 @@ export async function compareWithRole(
     isComplete: furthest.code === 0,
     lacking: policy.Statement,
     unmetConditions: unmet.flatMap(([use]) => use.unmetCondition ?? []),
-    expectedDenials: expectsDenials ? real.missed : [],
+    expectedDenials,
     held: joinHeld(real, furthest),
   };
   const remarks = [

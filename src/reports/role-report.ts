@@ -21,10 +21,16 @@ export function warnOfOtherCallers({ arn, others }: RoleObservation): string | u
 }
 
 /** Says why a command that has succeeded shows nothing about the role, if that is so. */
-export function explainIdleRole({ arn, requests, others }: RoleObservation): string | undefined {
+export function explainIdleRole(observation: RoleObservation): string | undefined {
+  const { arn, requests, identityRequests, others } = observation;
+  const hasOthers = Object.keys(others).length > 0;
+  if (hasOthers && requests > 0 && requests === identityRequests) {
+    const name = shortenArn(arn);
+    return line`Only sts:GetCallerIdentity arrived as ${name}, so no permission was tested.`;
+  }
   if (requests > 0) return undefined;
   const message = line`No request arrived as ${shortenArn(arn)}, so no permission was tested.`;
-  if (Object.keys(others).length > 0) return message;
+  if (hasOthers) return message;
   return `${message} Either:
   - the command sends nothing to $AWS_ENDPOINT_URL, or its runner took the results from a cache.
   - it uses only keyspan's own commands, which act as the root.

@@ -34,3 +34,20 @@ The command passed as role/team/app.
 `);
   expect(code).toBe(0);
 });
+
+test('a denial that the command expects does not excuse one that it ignores', async () => {
+  const script = `${ENCRYPT} || true; ! ${LIST_KEYS}`;
+  const { code, stdout } = await runScript(`${COMPARE} --json`, seedRole(), script);
+  expect({ code, ...JSON.parse(stdout) }).toMatchObject({
+    code: 1,
+    isComplete: true,
+    lacking: [{ Action: ['kms:Encrypt'] }],
+    expectedDenials: ['kms:ListKeys'],
+  });
+});
+
+test('a command may expect several denials', async () => {
+  const script = `! ${ENCRYPT} && ! ${LIST_KEYS}`;
+  const { code, stdout } = await runScript(`${COMPARE} --json`, seedRole(), script);
+  expect([code, JSON.parse(stdout).expectedDenials]).toEqual([0, ['kms:Encrypt', 'kms:ListKeys']]);
+});

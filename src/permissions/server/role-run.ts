@@ -15,6 +15,7 @@ export class RoleRun {
   readonly #arn: string;
   readonly #others = new BoundedMap<Record<string, number>>(LIMITS.role_other_callers_max);
   #requests = 0;
+  #identityRequests = 0;
 
   constructor(
     role: { arn: string; caller: Principal | undefined },
@@ -28,8 +29,10 @@ export class RoleRun {
   note(event: ApiCallEvent): void {
     this.recorder?.noteOutcome(event);
     const { arn, names } = event.caller.principal;
-    if (arn === this.#arn || names.includes(withoutPath(this.#arn))) this.#requests += 1;
-    else if (hasOwnAccessKey(event)) {
+    if (arn === this.#arn || names.includes(withoutPath(this.#arn))) {
+      this.#requests += 1;
+      if (event.action === 'GetCallerIdentity') this.#identityRequests += 1;
+    } else if (hasOwnAccessKey(event)) {
       const counts = this.#others.getOrCreate(arn, () => ({}));
       const action = `${event.service}:${event.action}`;
       counts[action] = (counts[action] ?? 0) + 1;
@@ -38,7 +41,13 @@ export class RoleRun {
 
   finish(): RoleObservation {
     const others = Object.fromEntries(this.#others);
-    return { arn: this.#arn, requests: this.#requests, others, recording: this.recorder?.finish() };
+    return {
+      arn: this.#arn,
+      requests: this.#requests,
+      identityRequests: this.#identityRequests,
+      others,
+      recording: this.recorder?.finish(),
+    };
   }
 }
 

@@ -49,6 +49,8 @@ export interface RoleObservation {
   readonly arn: string;
   /** how many requests it made */
   readonly requests: number;
+  /** how many of them were `GetCallerIdentity`, which needs no permission */
+  readonly identityRequests: number;
   /** the requests that were signed with the access key of a root or another user, by its ARN */
   readonly others: Readonly<Record<string, ActionCounts>>;
   readonly recording?: Recording | undefined;

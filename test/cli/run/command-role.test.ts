@@ -21,3 +21,14 @@ test.each(['run', 'check', 'drill'])('%s fails if only the root made requests', 
   expect(stderr).toContain(':root, and not as role/team/app:\n  kms:ListKeys (1)');
   expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('No request arrived as')]);
 });
+
+test('asking who the role is does not excuse doing all the work as the root', async () => {
+  const ask = `curl -sf --aws-sigv4 aws:amz:us-east-1:sts "$AWS_ENDPOINT_URL" \
+-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -d 'Action=GetCallerIdentity&Version=2011-06-15'`;
+  const run = (script: string) => runScript('run --as role/app', SEED, script);
+  expect(await run(ask)).toMatchObject({ code: 0 });
+  expect(await run(`${ask}; ${withKey('test')}; ${LIST_KEYS}`)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Only sts:GetCallerIdentity arrived as role/team/app'),
+  });
+});
