@@ -1,5 +1,5 @@
 import { test } from 'vitest';
-import { installS3Programs } from '../support/aws/s3-programs.js';
+import { installS3Programs, writeAwsCommand } from '../support/aws/s3-programs.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
@@ -8,9 +8,10 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 test('the migration and its rollback run as printed', { timeout: INSTALL_TIMEOUT_MS }, async () => {
   const folder = temporaryDirectory();
+  // Debian's AWS CLI cannot change the type of a cluster
+  writeAwsCommand(installS3Programs(), folder);
   const env = {
-    // these programs include a current AWS CLI; Debian's cannot change the type of a cluster
-    PATH: `${installS3Programs()}/bin:${withoutNpm().PATH}`,
+    PATH: `${folder}:${withoutNpm().PATH}`,
     KEYSPAN_HOME: `${folder}/home`,
     AWS_EC2_METADATA_DISABLED: 'true',
   };

@@ -17,12 +17,17 @@ export function readCliModel(prefix: string): ServiceModel {
   return JSON.parse(readFileSync(path, 'utf8')) as ServiceModel;
 }
 
+/** Puts their AWS CLI into a folder, as `aws`. */
+export function writeAwsCommand(prefix: string, folder: string): void {
+  // the first line of `aws` names the folder in which it was installed, and that has been renamed
+  const aws = `#!/bin/sh\nexec '${prefix}/bin/python' '${prefix}/bin/aws' "$@"\n`;
+  writeFileSync(join(folder, 'aws'), aws, { mode: 0o755 });
+}
+
 /** Runs scripts with those programs against the installation in `home`. */
 export async function openS3Shell(prefix: string, home: string) {
   const shell = await OfflineShell.open({ prefix, home });
-  // the first line of `aws` names the folder in which it was installed, and that has been renamed
-  const aws = `#!/bin/sh\nexec '${prefix}/bin/python' '${prefix}/bin/aws' "$@"\n`;
-  writeFileSync(join(shell.folder, 'aws'), aws, { mode: 0o755 });
+  writeAwsCommand(prefix, shell.folder);
   const env = { NO_PROXY: '127.0.0.1', AWS_PAGER: '', MC_UPDATE: 'off' };
   const run = (script: string): Promise<string> => shell.run(`PATH=$PWD:$PATH\n${script}`, env);
   return { folder: shell.folder, run };
