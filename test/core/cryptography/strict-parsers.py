@@ -1,31 +1,41 @@
 """Reads the keys, certificates and signatures that leave Keyspan with `cryptography`, whose DER
 parser is strict. It prints the name of each item.
 
-Usage: keyspan run --cloudhsm -- python strict-parsers.py keyspan
+Usage: keyspan run --cloudhsm --xks-port 0 -- python strict-parsers.py keyspan
 """
 
 import base64
 import json
 import os
 import re
+import socket
+import ssl
 import subprocess
 import sys
 import warnings
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import botocore.session
+import pkcs11
 from cryptography import x509
+from cryptography.hazmat import asn1
 from cryptography.hazmat.primitives import hashes, keywrap, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa, utils
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.utils import CryptographyDeprecationWarning
+from pkcs11 import MGF, Attribute, KeyType, Mechanism
+from pkcs11.attributes import AttributeMapper
+from pkcs11.mechanisms import MLDSAParameterSet, MLKEMParameterSet
 
 # it warns about encodings that a later version will refuse
 warnings.simplefilter("error", CryptographyDeprecationWarning)
 
+CKA_PUBLIC_KEY_INFO = 0x129  # python-pkcs11 lacks it
 KEYSPAN = sys.argv[1:]
 MESSAGE = b"hello"
 OAEP = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
+PSS = padding.PSS(padding.MGF1(hashes.SHA256()), 32)
 SPKI = serialization.PublicFormat.SubjectPublicKeyInfo
 
 
@@ -49,10 +59,31 @@ def check_pair(name, pkcs8, public_key):
     assert serialization.load_der_private_key(pkcs8, None).public_key() == public_key
 
 
+@asn1.sequence
+class Pkcs8:
+    version: int
+    algorithm: asn1.TLV
+    key: bytes
+
+
+@asn1.sequence
+class SeedAndExpandedKey:
+    seed: bytes
+    expanded: bytes
+
+
+def check_post_quantum_pair(name, pkcs8, public_key):
+    """`cryptography` loads only the seed form of RFC 9881, so parse the key and convert it."""
+    parsed = asn1.decode_der(Pkcs8, pkcs8)
+    seed = asn1.decode_der(SeedAndExpandedKey, parsed.key).seed
+    parsed.key = bytes([0x80, len(seed)]) + seed
+    check_pair(name, asn1.encode_der(parsed), public_key)
+
+
 def check_data_key_pairs(kms):
     key = kms.create_key()["KeyMetadata"]["KeyId"]
-    # `cryptography` lacks the first two, and the long RSA keys take seconds
-    skipped = {"SM2", "ML_KEM_512", "RSA_3072", "RSA_4096"}
+    # `cryptography` lacks the first two, and an RSA-4096 key takes seconds
+    skipped = {"SM2", "ML_KEM_512", "RSA_4096"}
     for spec in sorted(set(kms.meta.service_model.shape_for("DataKeyPairSpec").enum) - skipped):
         pair = kms.generate_data_key_pair(KeyId=key, KeyPairSpec=spec)
         public_key = serialization.load_der_public_key(pair["PublicKey"])
@@ -62,10 +93,9 @@ def check_data_key_pairs(kms):
 
 
 def check_signatures(kms):
-    pss = padding.PSS(padding.MGF1(hashes.SHA256()), 32)
     for spec, algorithm, *scheme in [
         ("RSA_2048", "RSASSA_PKCS1_V1_5_SHA_256", padding.PKCS1v15(), hashes.SHA256()),
-        ("RSA_2048", "RSASSA_PSS_SHA_256", pss, hashes.SHA256()),
+        ("RSA_2048", "RSASSA_PSS_SHA_256", PSS, hashes.SHA256()),
         ("ECC_NIST_P256", "ECDSA_SHA_256", ec.ECDSA(hashes.SHA256())),
         ("ECC_NIST_P384", "ECDSA_SHA_384", ec.ECDSA(hashes.SHA384())),
         ("ECC_NIST_P521", "ECDSA_SHA_512", ec.ECDSA(hashes.SHA512())),
@@ -96,7 +126,17 @@ def wrap(mechanism, payload, wrapping):
     return base64.b64decode(cli(f"key wrap {mechanism} {filters}")["wrapped_key_data"])
 
 
-def check_wrapped_keys():
+def generate_pair(label, kind):
+    labels = f"--public-label {label}.pub --private-label {label}"
+    cli(f"key generate-asymmetric-pair {kind} {labels} --private-attributes sign=true")
+    cli(f"key generate-file --encoding pem --path {label}.pub --filter attr.label={label}.pub")
+
+
+def read_public_key(label):
+    return serialization.load_pem_public_key(Path(f"{label}.pub").read_bytes())
+
+
+def check_wrapped_keys(session):
     own = rsa.generate_private_key(65537, 2048)
     Path("own.pem").write_bytes(own.public_key().public_bytes(serialization.Encoding.PEM, SPKI))
     can_wrap = "--attributes wrap=true"
@@ -112,14 +152,58 @@ def check_wrapped_keys():
     kinds = {curve: f"ec --curve {curve}" for curve in curves}
     kinds["rsa"] = "rsa --public-exponent 65537 --modulus-size-bits 2048"
     for label, kind in kinds.items():
-        labels = f"--public-label {label}.pub --private-label {label}"
-        cli(f"key generate-asymmetric-pair {kind} {labels}")
-        cli(f"key generate-file --encoding pem --path {label}.pub --filter attr.label={label}.pub")
-        public_key = serialization.load_pem_public_key(Path(f"{label}.pub").read_bytes())
-        check_pair(f"wrapped {label}", export(label), public_key)
+        generate_pair(label, kind)
+        check_pair(f"wrapped {label}", export(label), read_public_key(label))
+
+    generate_pair("ml-dsa", "ml-dsa --mldsa-algorithm ML-DSA-44")
+    check_post_quantum_pair("wrapped ml-dsa", export("ml-dsa"), read_public_key("ml-dsa"))
+    for size in [*MLDSAParameterSet, MLKEMParameterSet.ML_KEM_768, MLKEMParameterSet.ML_KEM_1024]:
+        public, private = session.generate_keypair(
+            KeyType.ML_DSA if isinstance(size, MLDSAParameterSet) else KeyType.ML_KEM,
+            public_template={Attribute.PARAMETER_SET: size},
+            private_template={Attribute.EXTRACTABLE: True},
+        )
+        data = session.get_key(label="aes").wrap_key(private, mechanism=Mechanism.AES_KEY_WRAP_KWP)
+        pkcs8 = keywrap.aes_key_unwrap_with_padding(aes, data)
+        public_key = serialization.load_der_public_key(public[CKA_PUBLIC_KEY_INFO])
+        check_post_quantum_pair(f"wrapped {size.name}", pkcs8, public_key)
 
     data = wrap("cloudhsm-aes-gcm --tag-length-bits 128", "secp256r1", "aes")
     assert AESGCM(aes).decrypt(data[:12], data[12:], None) == export("secp256r1")
+
+
+def verify_hsm_signature(label, signature, scheme):
+    public_key = read_public_key(label)
+    if isinstance(public_key, ec.EllipticCurvePublicKey):
+        # an HSM returns r and s side by side, each padded to the size of the curve
+        size = (public_key.key_size + 7) // 8
+        assert len(signature) == 2 * size
+        r, s = int.from_bytes(signature[:size]), int.from_bytes(signature[size:])
+        signature = utils.encode_dss_signature(r, s)
+    public_key.verify(signature, MESSAGE, *scheme)
+
+
+def check_hsm_signatures(session):
+    """Signs through cloudhsm-cli and PKCS #11, with the keys of `check_wrapped_keys`."""
+    Path("message").write_bytes(MESSAGE)
+    sha256, sha512 = hashes.SHA256(), hashes.SHA512()
+    hashed = "--hash-function sha256"
+    salted = f"{hashed} --mgf mgf1-sha256 --salt-length 32"
+    parameters = {Mechanism.SHA256_RSA_PKCS_PSS: (Mechanism.SHA256, MGF.SHA256, 32)}
+    for label, command, mechanism, *scheme in [
+        ("rsa", f"rsa-pkcs {hashed}", Mechanism.SHA256_RSA_PKCS, padding.PKCS1v15(), sha256),
+        ("rsa", f"rsa-pkcs-pss {salted}", Mechanism.SHA256_RSA_PKCS_PSS, PSS, sha256),
+        ("secp256r1", f"ecdsa {hashed}", Mechanism.ECDSA_SHA256, ec.ECDSA(sha256)),
+        ("secp521r1", "ecdsa --hash-function sha512", Mechanism.ECDSA_SHA512, ec.ECDSA(sha512)),
+        ("ed25519", "ed25519", Mechanism.EDDSA),
+        ("ml-dsa", "ml-dsa --hash-function shake256 --data-type raw", Mechanism.ML_DSA),
+    ]:
+        print(f"signature {label} {mechanism.name}")
+        signed = cli(f"crypto sign {command} --key-filter attr.label={label} --data-path message")
+        verify_hsm_signature(label, base64.b64decode(signed["signature"]), scheme)
+        key = session.get_key(label=label)
+        signed = key.sign(MESSAGE, mechanism=mechanism, mechanism_param=parameters.get(mechanism))
+        verify_hsm_signature(label, signed, scheme)
 
 
 def check_pem(name, text):
@@ -150,9 +234,30 @@ def check_certificates():
             check_pem(path.name, path.read_bytes())
 
 
+def check_server_certificates():
+    endpoints = json.loads(run(KEYSPAN, "status --json"))["endpoints"]
+    context = ssl.create_default_context(cafile=os.environ["KEYSPAN_CA"])
+    context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
+    context.load_cert_chain(os.environ["KEYSPAN_CERTIFICATE"], os.environ["KEYSPAN_PRIVATE_KEY"])
+    for name, url in [
+        ("AWS endpoint", urlsplit(endpoints["aws"])),
+        ("ENI", urlsplit(endpoints["websocket"][0])),
+        ("XKS proxy", urlsplit(endpoints["xks"])),
+    ]:
+        connection = socket.create_connection((url.hostname, url.port))
+        with context.wrap_socket(connection, server_hostname=url.hostname) as tls:
+            check_pem(name, ssl.DER_cert_to_PEM_cert(tls.getpeercert(binary_form=True)).encode())
+
+
 client = connect("kms")
 check_data_key_pairs(client)
 check_signatures(client)
 check_import_parameters(client)
-check_wrapped_keys()
+token = pkcs11.lib(os.environ["KEYSPAN_PKCS11_MODULE"]).get_token()
+mapper = AttributeMapper()
+mapper.register_handler(CKA_PUBLIC_KEY_INFO, bytes, bytes)
+with token.open(user_pin=os.environ["KEYSPAN_P11_PIN"], attribute_mapper=mapper) as logged_in:
+    check_wrapped_keys(logged_in)
+    check_hsm_signatures(logged_in)
+check_server_certificates()
 check_certificates()

@@ -11,7 +11,8 @@ test(
   "Python's cryptography reads the keys, certificates and signatures that leave Keyspan",
   async () => {
     const { stdout, stderr } = await inShell(
-      'keyspan run --cloudhsm --hsms 2 -- "$PYTHON" "$SCRIPT" "$node" "$program" && echo passed',
+      'keyspan run --cloudhsm --hsms 2 --xks-port 0 -- ' +
+        '"$PYTHON" "$SCRIPT" "$node" "$program" && echo passed',
       {
         env: { PYTHON: currentPython(), SCRIPT, AWS_EC2_METADATA_DISABLED: 'true' },
         cwd: temporaryDirectory(),
@@ -22,6 +23,10 @@ test(
       expect.arrayContaining([
         'data key pair ECC_NIST_P256',
         'data key pair ML_DSA_87',
+        'data key pair RSA_3072',
+        'CERTIFICATE AWS endpoint',
+        'CERTIFICATE ENI',
+        'CERTIFICATE XKS proxy',
         'CERTIFICATE REQUEST ClusterCsr',
         'CERTIFICATE HsmCertificate',
         'CERTIFICATE ClusterCertificate',
