@@ -95,6 +95,8 @@ export async function joinKeyspan(
     // runners hide the warnings of passing tests, and these would pass what AWS refuses
     if (options.fips && unmet.includes('--fips'))
       throw new KeyspanError('KeyspanUsage', `FIPS mode is off, because ${message}`);
+    if (options.enforce && unmet.includes('--enforce'))
+      throw new KeyspanError('KeyspanUsage', `AWS's rules are not enforced, because ${message}`);
     note(`Warning: ${message}`);
   }
   await addSeedAndTokens(home, status, options);

@@ -38,8 +38,10 @@ test('check --fips accepts an inner run with --fips', async () => {
   expect(stderr).toContain('fips-short-secret');
 });
 
-test('a kit with --fips does not join an installation without it', async () => {
+test('a kit with --fips or --enforce does not join an installation without it', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 1 });
-  const joining = joinKeyspan(daemon.home, await daemon.status(), { fips: true });
-  await expect(joining).rejects.toThrow('Give --fips to that command');
+  for (const flag of ['fips', 'enforce']) {
+    const joining = joinKeyspan(daemon.home, await daemon.status(), { [flag]: true });
+    await expect(joining).rejects.toThrow(`Give --${flag} to that command`);
+  }
 });
