@@ -1,3 +1,4 @@
+import { ID_TAG } from '../formats/custom-tags.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { LIMITS } from '../../../core/limits.js';
@@ -38,7 +39,9 @@ const INVALID_CHARACTER = /[^\p{L}\p{Z}\p{N}_.:/=+@-]/u;
  */
 export function checkTagCharacters(tags: readonly Tag[]): void {
   for (const { key, value } of tags) {
-    const [character] = INVALID_CHARACTER.exec(key + value) ?? [];
+    // this tag is only for emulators, which ignore white space around the id
+    const text = key === ID_TAG ? value.trim() : key + value;
+    const [character] = INVALID_CHARACTER.exec(text) ?? [];
     if (character === undefined) continue;
     const reason =
       `the tag ${JSON.stringify(key)} contains ${JSON.stringify(character)}, ` +
