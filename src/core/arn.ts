@@ -75,3 +75,7 @@ export const keyArn = (region: string, account: string, id: string): string =>
 /** `arn:aws:kms:REGION:ACCOUNT:alias/NAME`; `name` begins with `alias/` */
 export const aliasArn = (region: string, account: string, name: string): string =>
   formatArn('kms', region, account, name);
+
+/** The part of an ARN after the account: `key/1234…`, `user/alice`. */
+export const shortenArn = (arn: string): string =>
+  arn.startsWith('arn:') ? arn.split(':').slice(5).join(':') : arn;

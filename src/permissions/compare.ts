@@ -1,7 +1,7 @@
 // `keyspan permissions --as`: compares what a command needs with what a role has.
+import { shortenArn } from '../core/arn.js';
 import { printable } from '../core/text/printable-text.js';
 import type { HeldPermission } from '../protocol/keyspan/role-actions.js';
-import { shortenArn } from '../reports/role-report.js';
 import { EXIT, note, printResult } from '../terminal/output.js';
 import { examineDenials, RESTRICTED } from './expected-denials.js';
 import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from './learned-policy.js';

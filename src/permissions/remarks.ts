@@ -1,10 +1,9 @@
 // What `keyspan permissions` says besides the policy, above all what a run cannot show. Pure.
-import { parseArn } from '../core/arn.js';
+import { parseArn, shortenArn } from '../core/arn.js';
 import { LIMITS } from '../core/limits.js';
 import { line, printable } from '../core/text/printable-text.js';
 import { EC2_PERMISSIONS } from '../protocol/aws/rules.js';
 import type { ActionCounts } from '../protocol/keyspan/role-actions.js';
-import { shortenArn } from '../reports/role-report.js';
 import {
   buildPolicy,
   groupBy,

@@ -1,9 +1,7 @@
 // Says whether a command really ran as the role or user of `--as`.
+import { shortenArn } from '../core/arn.js';
 import { line } from '../core/text/printable-text.js';
 import type { RoleObservation } from '../protocol/keyspan/role-actions.js';
-
-/** `role/backend` for `arn:aws:iam::123456789012:role/backend` */
-export const shortenArn = (arn: string): string => arn.split(':').slice(5).join(':');
 
 const OWN_CREDENTIALS =
   "They came from a client with its own access key, such as test/test or a kit's root client.\n" +

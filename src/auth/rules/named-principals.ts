@@ -1,5 +1,5 @@
 // The rules about the principals that a new policy or grant names.
-import { isAccount, isForeignArn, lastPart, parseArn, rootArn } from '../../core/arn.js';
+import { isAccount, isForeignArn, lastPart, rootArn, shortenArn } from '../../core/arn.js';
 import type { AwsBreach } from '../../protocol/aws/rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
@@ -43,6 +43,7 @@ export function checkPrincipals(
 
 const SERVICE = 'Service ';
 
+/** Subjects leave out the account, so that baselines match when each test has its own. */
 function judge(
   identities: Identities,
   caller: Principal,
@@ -72,9 +73,6 @@ function judge(
   const advice = namesake ? `Use its exact path and name: ${namesake}` : adviseDeclaring(principal);
   return { rule: RULE_BY_PLACE[place], subject, advice };
 }
-
-/** Leaves out the account, which a kit chooses anew for each test, so that baselines match. */
-export const shortenArn = (arn: string): string => parseArn(arn)?.resource ?? arn;
 
 function adviseDeclaring({ type, account, arn, names }: Principal): string {
   const resource = shortenArn(names.at(-1) ?? arn);

@@ -1,4 +1,5 @@
 // The rule that a recreated user or role does not inherit its predecessor's access.
+import { shortenArn } from '../../core/arn.js';
 import { evaluate, type AccessRequest, type Policies } from '../policies/evaluate.js';
 import { principalArn, type Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
@@ -13,7 +14,6 @@ import {
 } from '../policies/principal-ids.js';
 import type { Principal } from '../principal.js';
 import { isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
-import { shortenArn } from './named-principals.js';
 
 const rule = 'recreated-principal';
 

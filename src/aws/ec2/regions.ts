@@ -1,6 +1,7 @@
+import { DEFAULT_REGIONS } from '../../protocol/aws/regions.js';
 import { invalidValue } from '../codecs/ec2-query.js';
 import { BOOLEAN, list } from '../../protocol/aws/shapes.js';
-import { DEFAULT_REGIONS, listZones } from '../../cluster/vpc/regions.js';
+import { listZones } from '../../cluster/vpc/regions.js';
 import { action, TEXT, type Ec2Actions } from './action.js';
 import { FILTERS, filterTable, readFilters } from './filters.js';
 import { findDefaultVpc } from './vpcs.js';

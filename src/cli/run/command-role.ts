@@ -1,10 +1,11 @@
 // `--as` for a command that runs once.
+import { shortenArn } from '../../core/arn.js';
 import type { Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { findOuterRole, startRole, type StartedRole } from '../../installation/role-variables.js';
 import { explainLostDaemon } from '../../reports/lost-daemon.js';
-import { explainIdleRole, shortenArn, warnOfOtherCallers } from '../../reports/role-report.js';
+import { explainIdleRole, warnOfOtherCallers } from '../../reports/role-report.js';
 import { EXIT, note } from '../../terminal/output.js';
 
 /** @returns undefined without `--as`, or if the surrounding command has already chosen a role */

@@ -1,11 +1,3 @@
-/** The regions that every account has. */
-export const DEFAULT_REGIONS: readonly string[] = `
-  ap-northeast-1 ap-northeast-2 ap-northeast-3 ap-south-1 ap-southeast-1 ap-southeast-2
-  ca-central-1 eu-central-1 eu-north-1 eu-west-1 eu-west-2 eu-west-3 sa-east-1 us-east-1 us-east-2
-  us-west-1 us-west-2`
-  .trim()
-  .split(/\s+/);
-
 /**
  * The regions with zones beyond a, b and c. Where AWS skips a letter it is included, because the
  * skipped letter differs between accounts.

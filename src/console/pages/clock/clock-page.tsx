@@ -1,3 +1,4 @@
+import { shortenArn } from '../../../core/arn.js';
 import { CONSOLE_LIMITS } from '../../../core/limits/console.js';
 import type { DueItem } from '../../../protocol/keyspan/console-api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
@@ -7,7 +8,7 @@ import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.j
 import { List } from '../components/list.js';
 import type { Column } from '../components/table.js';
 import { defineAction } from '../state/actions.js';
-import { formatDateTime, formatDuration, shortenArn } from '../state/format.js';
+import { formatDateTime, formatDuration } from '../state/format.js';
 import { frame, simulatedMs } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 

@@ -1,3 +1,4 @@
+import { shortenArn } from '../../../core/arn.js';
 import { formatConstraints } from '../../../protocol/aws/grant-constraints.js';
 import type { GrantSummary, KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { startLoad } from '../cluster/cluster-actions.js';
@@ -9,7 +10,7 @@ import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
 import type { Column } from '../components/table.js';
 import { callerAt, kmsAction } from '../state/callers.js';
-import { formatDateTime, indentPolicy, shortenArn } from '../state/format.js';
+import { formatDateTime, indentPolicy } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { sh } from '../state/shell-words.js';

@@ -40,10 +40,6 @@ export function formatDuration(ms: number): string {
         .trim();
 }
 
-/** The part of an ARN after the account: `key/1234…`, `user/alice`. */
-export const shortenArn = (arn: string): string =>
-  arn.startsWith('arn:') ? arn.split(':').slice(5).join(':') : arn;
-
 export const toBase64 = (text: string): string =>
   btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCodePoint(byte)).join(''));
 
