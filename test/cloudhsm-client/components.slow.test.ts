@@ -80,12 +80,14 @@ test("a key's reference is for the other components, also beside the library in 
   const digits = JSON.parse(String(printed)).data.key['key-reference'].slice(2);
   const reference = Buffer.from(digits, 'hex');
   const plain = open(LIBRARY);
-  const [key = Buffer.alloc(8)] = find(plain, pkcs11.CKA_LABEL, 'referenced');
-  const read = ({ library, session }: Application): unknown =>
-    library.C_GetAttributeValue(session, key, [{ type: CKA_KEY_REFERENCE }])[0]?.value;
+  // each component has its own handles
+  const findKey = (one: Application) => find(one, pkcs11.CKA_LABEL, 'referenced')[0];
+  const read = (one: Application): unknown =>
+    one.library.C_GetAttributeValue(one.session, findKey(one), [{ type: CKA_KEY_REFERENCE }])[0]
+      ?.value;
   for (const component of ['dyn', 'openssl-provider']) {
     const other = open(`libexec/libkeyspan_${component}.so`);
-    expect(find(other, CKA_KEY_REFERENCE, reference)).toEqual([key]);
+    expect(find(other, CKA_KEY_REFERENCE, reference)).toEqual([findKey(other)]);
     expect(find(other, CKA_KEY_REFERENCE, Buffer.alloc(8))).toEqual([]);
     expect(read(other)).toEqual(reference);
   }

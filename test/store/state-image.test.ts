@@ -38,6 +38,7 @@ const STAYING_PREFIXES = [
   'tag/',
   'backup/',
   'cluster/',
+  'deleted-cluster/',
   'hsm/',
   'removed-hsm/',
   'former-hsm/',

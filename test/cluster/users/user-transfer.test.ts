@@ -51,7 +51,11 @@ beforeAll(async () => {
     sessions: new LoginSessions(),
     findCluster: (id) =>
       (id === undefined ? fixture.own : clusters.get(id)) ?? expect.unreachable(),
-    events: { loginEvent: nothing, operatorEvent: (event) => void events.push(event) },
+    events: {
+      loginEvent: nothing,
+      breachEvent: nothing,
+      operatorEvent: (event) => void events.push(event),
+    },
   };
   handlers = { ...userActions(context), ...quorumActions(context) } as unknown as Handlers;
   relative = await fixture.cloneOwnCluster();
@@ -98,7 +102,7 @@ test('a different user with the same name is not replaced', async () => {
   await expect(replicate({ ...alice, username: 'nobody' } as never)).rejects.toEqual(
     refused('HsmUserNotFound'),
   );
-  await handlers.UserDelete({ session: target, ...alice });
+  await handlers.UserDelete({ session: target, ...alice }, { requestId: 'deletion' });
   expect(await replicate()).toMatchObject({ user: { 'cluster-coverage': 'full' } });
 });
 

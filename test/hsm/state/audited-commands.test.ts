@@ -9,7 +9,7 @@ const SILENT = `
   fault-list identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
   key-encapsulate key-find key-renew login-list
   mfa-challenge mtls-policy
-  object-find p11-cipher
+  object-classes object-find p11-cipher
   partition-attach partition-call partition-close partition-detach
   partition-direct partition-download partition-init partition-mechanisms partition-objects
   partition-open partition-seal partition-update partition-upload

@@ -42,7 +42,9 @@ describe('toKmsError', () => {
       const error = toKmsError(new KeyspanError(code, 'private'), context);
       expect(error).toHaveProperty('code');
       expect((error as KeyspanError).code).not.toMatch(/^(Vault|Hsm|Store|Keyspan)/);
-      if (/^(Vault|Hsm|Store|Keyspan)/.test(code)) expect(error.message).not.toMatch(/private/);
+      // the message about a missing part is written for the user
+      const isInternal = /^(Vault|Hsm|Store|Keyspan)/.test(code) && code !== 'HsmPartMissing';
+      if (isInternal) expect(error.message).not.toMatch(/private/);
       else expect(error.message).toBe('private');
     }
     expect(toKmsError(new TypeError('private'), context)).toMatchObject({
