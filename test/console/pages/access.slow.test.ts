@@ -41,10 +41,9 @@ test('a denial is found in the audit log, understood and fixed', async () => {
   const saved = await editor.inputValue();
   await editor.fill(saved.replace('"invoices"', '"invoices" "'));
   await tab.sees('MalformedPolicyDocumentException');
-  await editor.fill(saved.replace('"invoices"', '["invoices", "orders"]'));
-  await tab.sees('Allowed with your edit', decision);
   await tab.button('Discard').click();
-  await tab.button('Allow it in the key policy instead').click();
+  await tab.sees('make the request meet the condition', decision);
+  await editor.fill(saved.replace('"invoices"', '["invoices", "orders"]'));
   await tab.sees('Allowed with your edit', decision);
   await expect(encrypt()).rejects.toThrow('AccessDeniedException');
   const save = await tab.commandOf('Save the policy');
@@ -55,6 +54,21 @@ test('a denial is found in the audit log, understood and fixed', async () => {
   writeFileSync(join(scene.folder, 'old.json'), saved);
   expect(await scene.run(`${explain} --key-policy old.json || true`)).toContain('DENIED');
   expect(await scene.run(`${explain}`)).toContain('ALLOWED');
+});
+
+test("a suggested statement keeps the condition of the role's policy", async () => {
+  const Condition = { StringEquals: { 'aws:RequestedRegion': 'us-east-1' } };
+  const Statement = [{ Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*', Condition }];
+  const role = { name: 'regional', policies: { own: { Version: '2012-10-17', Statement } } };
+  const seed = { accounts: { '123456789012': { roles: [role] } } };
+  writeFileSync(join(scene.folder, 'regional.json'), JSON.stringify(seed));
+  await run('keyspan up --detach --seed regional.json');
+  await tab.go('access?key=orders&action=kms:Encrypt&principal=role/regional');
+  await tab.button('Allow it in the key policy instead').click();
+  await tab.sees('Allowed with your edit', tab.panel('Decision'));
+  const edited = await tab.panel('Key policy').getByRole('textbox').first().inputValue();
+  expect(JSON.parse(edited).Statement.at(-1)).toMatchObject({ Action: 'kms:Encrypt', Condition });
+  await tab.button('Discard').click();
 });
 
 test('Access takes an alias without alias/', async () => {
@@ -74,6 +88,7 @@ test('the audit log marks a request that AWS would refuse', async () => {
     .click();
   await tab.sees(/because a key policy names the missing role\/absent/);
   await tab.expectAccessible();
+  await tab.button('Resume').click();
 });
 
 test('the audit log samples heavy traffic, and says so', async () => {

@@ -44,6 +44,9 @@ export function Decision({ saved, drafted, onAdd }: DecisionProps) {
           <Policies explanation={kms} />
         </>
       )}
+      {denial?.failsOnCondition && (
+        <p>To allow it, make the request meet the condition, or change the condition.</p>
+      )}
       {denial?.fixes.map((fix) => (
         <Fix key={fix.where} fix={fix} principal={principal} onAdd={onAdd} />
       ))}
@@ -112,7 +115,7 @@ function Fix({
   principal,
   onAdd,
 }: { fix: PolicyFix; principal: string } & Pick<DecisionProps, 'onAdd'>) {
-  const { Effect, Principal = { AWS: principal }, Action } = fix.statement;
+  const { Effect, Principal = { AWS: principal }, Action, Condition } = fix.statement;
   const text = JSON.stringify(fix.statement, null, 2);
   // within one account, a key policy can allow whatever an IAM policy can
   const isForKms = [Action].flat().every((name) => name.startsWith('kms:'));
@@ -126,7 +129,10 @@ function Fix({
       <CodeBlock label={`Statement for ${fix.where}`} text={text} />
       <div class="row">
         {canAdd && (
-          <button type="button" onClick={() => onAdd({ Effect, Principal, Action, Resource: '*' })}>
+          <button
+            type="button"
+            onClick={() => onAdd({ Effect, Principal, Action, Resource: '*', Condition })}
+          >
             {fix.statement.Principal
               ? 'Add it in the editor'
               : 'Allow it in the key policy instead'}
