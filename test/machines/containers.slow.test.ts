@@ -29,7 +29,9 @@ async function start(script: string) {
     ['--bind', folder, '/opt/keyspan', '--dev', '/dev'],
     ...['data', 'shared'].map((name) => ['--bind', join(folder, name), `/${name}`]),
   ].flat();
-  const words = [...mounts, '--unshare-all', '--die-with-parent', 'sh', '-c', script];
+  // the test's own PATH does not exist in the container
+  const path = ['--setenv', 'PATH', '/usr/bin:/bin'];
+  const words = [...mounts, ...path, '--unshare-all', '--die-with-parent', 'sh', '-c', script];
   const { stdout, stderr } = spawnSync('bwrap', words, { encoding: 'utf8', timeout: 60_000 });
   return { ...(await readConfig([...stdout.trim().split('\n'), '--home', folder])), stderr };
 }
