@@ -46,7 +46,7 @@ function listBundledPackages(root) {
 const describePackage = ({ name, version, license }) => ({
   name: `${name} ${version}`,
   license,
-  source: `https://www.npmjs.com/package/${name}/v/${version}`,
+  source: `npm pack ${name}@${version}`,
 });
 
 const INTRODUCTION = `Keyspan is under the Apache License 2.0.

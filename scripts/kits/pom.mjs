@@ -1,4 +1,4 @@
-// A POM with all that Maven Central demands (https://central.sonatype.org/publish/requirements).
+// A POM with all that Maven Central demands.
 import { readFileSync } from 'node:fs';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { groupByLicence, REPOSITORY } from './project.mjs';
