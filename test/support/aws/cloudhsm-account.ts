@@ -4,6 +4,7 @@ import { callOperator } from '../../../src/installation/operator-client.js';
 import type { DaemonOptions } from '../../../src/settings/flags.js';
 import { DaemonFixture, eventually } from '../daemon/daemon-fixture.js';
 import { OpensslAuthorities } from '../cryptography/openssl-authorities.js';
+import { SINGLE_ATTEMPT } from './single-attempt.js';
 
 export const REGION = 'us-west-2';
 export const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
@@ -44,7 +45,7 @@ export class CloudHsmAccount implements AsyncDisposable {
 
   in(region: string): sdk.CloudHSMV2Client {
     const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-    return new sdk.CloudHSMV2Client({ endpoint: this.url, region, credentials, maxAttempts: 1 });
+    return new sdk.CloudHSMV2Client({ endpoint: this.url, region, credentials, ...SINGLE_ATTEMPT });
   }
 
   async create(input: Partial<sdk.CreateClusterCommandInput> = {}): Promise<sdk.Cluster> {

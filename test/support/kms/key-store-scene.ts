@@ -5,6 +5,7 @@ import type { DaemonOptions } from '../../../src/settings/flags.js';
 import type { OperatorAction, OperatorResults } from '../../../src/protocol/keyspan/operator.js';
 import { CloudHsmAccount, REGION, type AccountOptions } from '../aws/cloudhsm-account.js';
 import { eventually } from '../daemon/daemon-fixture.js';
+import { SINGLE_ATTEMPT } from '../aws/single-attempt.js';
 
 export const ADMIN_PASSWORD = 'changeme-please';
 export const KMS_PASSWORD = 'kmsPswd1';
@@ -66,7 +67,7 @@ export class KeyStoreScene implements AsyncDisposable {
     this.client.destroy();
     const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
     const endpoint = this.account.url;
-    this.client = new kms.KMSClient({ endpoint, region: REGION, credentials, maxAttempts: 1 });
+    this.client = new kms.KMSClient({ endpoint, region: REGION, credentials, ...SINGLE_ATTEMPT });
   }
 
   operate<A extends OperatorAction>(action: A, params: object = {}): Promise<OperatorResults[A]> {
