@@ -48,6 +48,7 @@ import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
 import { Mtls } from './trust/mtls.js';
 import { LeaderObjects } from './users/leader-objects.js';
 import { UserKeys } from './users/user-keys.js';
+import { WriteGate } from './write-gate.js';
 
 export interface RunningClusterOptions extends ServedClusterOptions {
   readonly home: Home;
@@ -73,6 +74,7 @@ export interface RunningClusterOptions extends ServedClusterOptions {
 
 /** A cluster that this daemon runs and changes, because it is the only one or the leader. */
 export class RunningCluster extends ServedCluster<HostedSupervisor> {
+  readonly gate = new WriteGate();
   readonly vault: ClusterVault;
   readonly clusterRecords: ClusterRecords;
   readonly replicator: Replicator;
@@ -116,6 +118,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
       clusterRecords: this.clusterRecords,
       discarder: this.#discarder,
       age: this.#age,
+      gate: this.gate,
       progress: this.#progress,
       step,
       epoch: () => this.record.epoch,
@@ -179,8 +182,9 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
     this.#progress.notify();
   }
 
-  /** @throws KeyspanError HsmWritesLimited during a migration or a rollback */
+  /** @throws KeyspanError HsmWritesLimited during a migration or a rollback; the gate's refusal */
   requireWritable(): void {
+    this.gate.requireOpen();
     requireWritable(this.record, this.#options.simulated());
   }
 

@@ -205,7 +205,9 @@ export class InstallationSnapshots implements AsyncDisposable {
     const keys = new Map<ClusterId, KeyRestore>(
       saved.map((one) => [one.id, new KeyRestore(one.cluster, one.keys)]),
     );
+    const leaves: (() => void)[] = [];
     try {
+      for (const { cluster } of saved) leaves.push(cluster.gate.enter());
       const { store, kms } = this.#options;
       const records = { store, earlier, keys, read: () => this.#read() };
       // copying keys takes time, and user changes are blocked during the commit
@@ -226,6 +228,7 @@ export class InstallationSnapshots implements AsyncDisposable {
       for (const [id, restore] of keys) await restore.revertRecords(liveKeysIn(present, id));
     } finally {
       for (const restore of keys.values()) restore[Symbol.dispose]();
+      for (const leave of leaves) leave();
     }
   }
 

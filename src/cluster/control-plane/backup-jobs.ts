@@ -18,6 +18,7 @@ import {
 import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
+import { waitForAnyHsm } from '../sessions/wait-for-hsm.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
 import { takeBackup } from './take-backup.js';
 
@@ -72,7 +73,7 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   /**
-   * Takes a backup at the operator's request.
+   * Takes a backup now, for the operator or before a change of the HSM type.
    * @throws KeyspanError KeyspanRefused unless the backup would contain all live keys
    */
   async create(cluster: RunningCluster): Promise<BackupRecord> {
@@ -88,14 +89,19 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   /**
-   * Takes a backup that contains all live keys. If that fails, falls back to the latest backup,
-   * provided that it contains them all.
+   * Takes a backup before the last HSM is deleted. So that a broken HSM can be deleted too, it
+   * falls back to the latest backup, provided that this has every live key as it is now.
    * @throws KeyspanError KeyspanRefused if no backup has all keys
    */
   async takeComplete(cluster: RunningCluster): Promise<BackupId> {
     const { backups, log } = this.#options;
+    const take = async (): Promise<{ record: BackupRecord; lost: number }> => {
+      await waitForAnyHsm(() => cluster.members, deadlineIn(LIMITS.create_wait_ms));
+      return await this.#take(cluster);
+    };
     try {
-      const { record, lost } = await this.#take(cluster);
+      // an HSM that crashes once is not broken
+      const { record, lost } = await take().catch(take);
       if (lost === 0) return record.id;
       // remove the incomplete backup; the caller retries, so these would accumulate
       await backups.remove(record.id);
@@ -110,7 +116,10 @@ export class BackupJobs implements AsyncDisposable {
   async #holdsAll({ id }: BackupRecord, { ledger }: RunningCluster): Promise<boolean> {
     const { keys } = await this.#options.backups.read(id);
     await ledger.refresh();
-    return [...ledger.all()].every(([key, { state }]) => state !== 'live' || keys.has(key));
+    return [...ledger.all()].every(
+      ([key, { state, revision }]) =>
+        state !== 'live' || keys.get(key)?.entry.revision === revision,
+    );
   }
 
   /** @returns the delay until the next pass, in milliseconds */

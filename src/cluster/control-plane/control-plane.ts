@@ -52,7 +52,7 @@ export interface ControlPlaneOptions {
   readonly clusters: Clusters;
   readonly placement: () => Promise<Placement>;
   readonly backups: Backups;
-  readonly jobs: Pick<BackupJobs, 'request' | 'takeComplete'>;
+  readonly jobs: Pick<BackupJobs, 'request' | 'create' | 'takeComplete'>;
   readonly store: Store;
   readonly secrets: Secrets;
   /** simulated time, in milliseconds since 1970 */

@@ -1,11 +1,11 @@
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
-import { isKeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { BackupId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 import type { BackupJobs } from './backup-jobs.js';
-import { isActivated } from '../records/cluster-states.js';
+import { findPendingRollback, isActivated } from '../records/cluster-states.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { unfounded } from '../records/new-cluster.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -64,7 +64,13 @@ async function removeNow(
   const { restoreFrom } = record;
   // an HSM that never joined has no keys that the backup lacks
   const isEmpty = !cluster.member(id).record.joined;
-  const save = (): Promise<BackupId> => options.jobs.takeComplete(cluster);
+  const save = async (): Promise<BackupId> => {
+    // a rollback cannot finish without an HSM, and no HSM can be added until it has
+    if (findPendingRollback(cluster.record)) {
+      throw new KeyspanError('KeyspanRefused', 'The cluster is being rolled back.');
+    }
+    return await options.jobs.takeComplete(cluster);
+  };
   await membership.retire(id, isEmpty && restoreFrom ? async () => restoreFrom : save);
 }
 

@@ -1,5 +1,5 @@
 // Starts the migration from hsm1.medium to hsm2m.medium, and its rollback.
-import { isKeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { BackupId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -17,7 +17,7 @@ import { UNSUPPORTED } from './hsm-types.js';
 import { refused, wrongState } from './refusals.js';
 
 interface MigrationOptions {
-  readonly jobs: Pick<BackupJobs, 'takeComplete'>;
+  readonly jobs: Pick<BackupJobs, 'create'>;
   /** throws if a backup is unusable */
   readonly checkBackup: (id: BackupId) => Promise<unknown>;
   /** simulated time, in milliseconds since 1970 */
@@ -45,20 +45,31 @@ export async function changeHsmType(
   if (members.length >= LIMITS.hsms_per_cluster_max) {
     throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
   }
-  // nothing can change during a migration, so cancelling it has nothing to restore
-  const prepare = isRollback ? prepareRollback : backUp;
-  const rollbackBackup = isCancelled ? undefined : await prepare(cluster, options);
-  const times = schedule(cluster, hsmType, options);
-  await cluster.changeRecord((now) => ({
-    ...now,
-    ...times,
-    hsmType,
-    rollbackBackup,
-    state: isRollback ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
-    formerHsmType: isRollback ? null : now.hsmType,
-    rollbackUntilMs: isRollback ? now.rollbackUntilMs : Math.floor(nowMs + ROLLBACK_MS),
-  }));
+  const begin = async (): Promise<void> => {
+    // nothing can change during a migration, so cancelling it has nothing to restore
+    const prepare = isRollback ? prepareRollback : backUp;
+    const rollbackBackup = isCancelled ? undefined : await prepare(cluster, options);
+    const times = schedule(cluster, hsmType, options);
+    await cluster.changeRecord((now) => ({
+      ...now,
+      ...times,
+      hsmType,
+      rollbackBackup,
+      state: isRollback ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
+      formerHsmType: isRollback ? null : now.hsmType,
+      rollbackUntilMs: isRollback ? now.rollbackUntilMs : Math.floor(nowMs + ROLLBACK_MS),
+    }));
+  };
+  // the gate limits writes from before the backup until the new state does
+  await cluster.gate
+    .whileClosed(() => new KeyspanError('HsmWritesLimited'), begin)
+    .catch((error: unknown) => {
+      throw isKeyspanError(error, 'KeyspanRefused') ? notChanged(cluster, error) : error;
+    });
 }
+
+const notChanged = ({ id }: RunningCluster, cause: Error): KeyspanError =>
+  refused(`The HsmType of cluster '${id}' was not changed: ${cause.message}`, cause);
 
 /** Gives a turn to each HSM that does not have the type yet. */
 function schedule(
@@ -83,9 +94,9 @@ async function backUp(
   if (cluster.members.length === 0) return cluster.record.restoreFrom ?? undefined;
   requireHsm(cluster);
   try {
-    return await jobs.takeComplete(cluster);
+    return (await jobs.create(cluster)).id;
   } catch (error) {
-    throw isKeyspanError(error, 'KeyspanRefused') ? refused(error.message, error) : error;
+    throw isKeyspanError(error) ? notChanged(cluster, error) : error;
   }
 }
 

@@ -133,10 +133,11 @@ export class CloudHsmConnector
     const { id, replicator, watermarkAt } = cluster;
     const checkCreate = (): void => {
       const state = shownState(cluster.record, this.#options.simulated());
-      if (isChangingType(state)) {
+      if (isChangingType(state) || cluster.gate.isClosed) {
+        const when = isChangingType(state) ? `in the state ${state}` : 'until its backup is taken';
         throw new KeyspanError(
           'CloudHsmClusterInvalidConfigurationException',
-          `Cluster ${id} takes no new keys in the state ${state}.`,
+          `Cluster ${id} takes no new keys ${when}.`,
         );
       }
       if (this.#zones(cluster) < ZONES_MIN) throw tooFewHsms(id, ZONES_MIN);

@@ -6,6 +6,7 @@ import type { ClusterRecord } from '../records/cluster.js';
 import type { Step } from '../fault-injector.js';
 import type { Member } from '../records/member.js';
 import type { Secrets } from '../records/secrets.js';
+import type { WriteGate } from '../write-gate.js';
 import type { CopyDiscarder } from './copy-discarder.js';
 import type { KeyLedger } from './key-ledger.js';
 import type { MissingCopies } from './missing-copies.js';
@@ -32,6 +33,7 @@ export interface ClusterState extends ServedState {
   readonly clusterRecords: ClusterRecords;
   readonly discarder: CopyDiscarder;
   readonly age: StoreAge;
+  readonly gate: WriteGate;
   readonly epoch: () => number;
   /** requests a repair of an HSM that is missing a copy or has an old record */
   readonly repair: (member: Member, reason: string) => void;

@@ -135,7 +135,7 @@ export class Replicator {
         generate,
         call,
       );
-    return this.#queue.run(async () => {
+    return this.#admit(async () => {
       await this.waitForEnough(call, wanted);
       try {
         return await attempt();
@@ -150,11 +150,25 @@ export class Replicator {
 
   /** Copies a key from a cluster in the same family to all HSMs, keeping its id. */
   importKey(id: HsmKeyId, made: MaskedKey, purpose: string, call: Call): Promise<PreparedKeys> {
-    return this.#queue.run(async () => {
+    return this.#admit(async () => {
       await this.waitForEnough(call);
       const what = { purpose, wanted: 'rule' } as const;
       return await this.#attempt(what, [id], () => Promise.resolve([made]), call);
     });
+  }
+
+  /** Keeps a create inside the write gate until its caller has committed or abandoned the keys. */
+  async #admit(prepare: () => Promise<PreparedKeys>): Promise<PreparedKeys> {
+    const leave = this.#options.gate.enter();
+    try {
+      const prepared = await this.#queue.run(prepare);
+      const ends = prepared.keys.flatMap(({ id }) => this.#pending.get(id)?.ended ?? []);
+      void Promise.all(ends).then(leave);
+      return prepared;
+    } catch (error) {
+      leave();
+      throw error;
+    }
   }
 
   /** Restores deleted keys to all HSMs, keeping their ids. HSMs that are offline get them later. */

@@ -140,11 +140,15 @@ export class Membership {
     return this.#turns.run(async () => {
       const member = this.#find(id);
       if (this.#options.members().length > 1) return await this.#leaveGracefully(member);
-      await this.#withoutCreates(member, async () => {
+      const saveAndLeave = async (): Promise<void> => {
         const restoreFrom = await save();
         await this.#options.step?.('leave.proved');
         await this.#change({ leave: member, also: (record) => ({ ...record, restoreFrom }) });
-      });
+      };
+      await this.#options.gate.whileClosed(
+        () => new KeyspanError('VaultUnavailable', "the cluster's last HSM is being deleted"),
+        () => this.#withoutCreates(member, saveAndLeave),
+      );
     });
   }
 

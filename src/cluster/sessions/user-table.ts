@@ -153,8 +153,9 @@ export class UserTable extends UserReader<UserTableOptions> {
     run: () => Promise<readonly ChangeOutcome<Op>[]>,
     affected: AffectedUser,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
-    return this.#turns.run(async () => {
-      this.options.requireWritable();
+    const { gate, requireWritable } = this.options;
+    const change = async (): Promise<PromiseSettledResult<HsmResults[Op]>[]> => {
+      requireWritable();
       this.#requireCurrentPolicies();
       const outcomes = await run();
       await this.options.step?.('users.changed');
@@ -176,7 +177,8 @@ export class UserTable extends UserReader<UserTableOptions> {
       const isMade = isDone || (having.length > 0 && failed.length === 0);
       if (isMade) await this.#storeAndDistribute({ ...affected, having, failed });
       return answered.map(({ outcome }) => outcome);
-    });
+    };
+    return this.#turns.run(() => gate.pass(change));
   }
 
   #requireCurrentPolicies(): void {

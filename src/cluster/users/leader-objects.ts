@@ -97,8 +97,6 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     const { store, ledger } = this.options;
     let revision = 0;
     try {
-      // a migration may have begun while the keys were being generated
-      this.options.requireWritable();
       revision = await store.commit(joinParts(...keys.map(({ part }) => part), ...done()));
     } catch (error) {
       for (const key of keys) key.abandon();
@@ -130,23 +128,25 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
 
   async changeOnTokens(request: ObjectChange, run: Prepare, call: Call): Promise<void> {
     this.options.requireWritable();
+    const { gate, records } = this.options;
     const { keyId, change, approval } = request;
-    await this.options.records
-      .change({ run: (_, fields) => run(fields, call) }, keyId, change, call, approval)
+    const session = { run: (_: unknown, fields: Parameters<Prepare>[0]) => run(fields, call) };
+    await gate
+      .pass(() => records.change(session, keyId, change, call, approval))
       .catch(asKeyNotFound);
   }
 
   async deleteOnTokens(id: HsmKeyId, run: MayDestroy, call: Call): Promise<void> {
-    const { ledger, records, discarder, store } = this.options;
+    this.options.requireWritable();
+    const { ledger, records, discarder, store, gate } = this.options;
     let revision = 0;
     const commit = async (): Promise<void> => {
-      this.options.requireWritable();
       await run({ keyId: id }, call);
       await ledger.refresh();
       revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
     };
     // the commit conflicts if a restore has changed the key's entry
-    await records.inTurn(id, () => retryOnConflict(commit)).catch(asKeyNotFound);
+    await gate.pass(() => records.inTurn(id, () => retryOnConflict(commit))).catch(asKeyNotFound);
     const discarded = ledger.reached(revision).then(() => discarder.discard(id));
     await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
   }

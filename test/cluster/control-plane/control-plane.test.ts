@@ -12,6 +12,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const REGION = 'us-west-2';
 const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
+const noHsm = () => Promise.reject(new Error('no HSM'));
 
 describe('the HSM type', () => {
   const DAY_MS = 86_400_000;
@@ -34,7 +35,7 @@ describe('the HSM type', () => {
       store,
       secrets,
       backups,
-      jobs: { request: () => undefined, takeComplete: () => Promise.reject(new Error('no HSM')) },
+      jobs: { request: () => undefined, create: noHsm, takeComplete: noHsm },
       placement: networks.placement,
       simulated: () => clock.nowMs,
       timeScale,

@@ -13,6 +13,7 @@ import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const SCOPE = { account: '1'.repeat(12), region: 'us-west-2' };
+const noHsm = () => Promise.reject(new Error('no HSM'));
 
 /** Starts the parts of a daemon that create and delete clusters, from what is in the store. */
 async function start({
@@ -39,7 +40,7 @@ async function start({
     ...common,
     clusters,
     backups,
-    jobs: { request: ignore, takeComplete: () => Promise.reject(new Error('no HSM')) },
+    jobs: { request: ignore, create: noHsm, takeComplete: noHsm },
     placement: async () => new Placement({ networks, plain, block: BLOCK }),
     simulated: () => 1,
     timeScale: 0,
