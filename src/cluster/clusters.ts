@@ -16,7 +16,7 @@ import type { ServedCluster } from './served-cluster.js';
 
 export interface ClustersOptions extends Pick<
   RunningClusterOptions,
-  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host' | 'simulated'
+  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host' | 'steady'
 > {
   readonly block: Block;
   /** clusters other than the default cluster that hold KMS keys */

@@ -52,8 +52,8 @@ import { WriteGate } from './write-gate.js';
 
 export interface RunningClusterOptions extends ServedClusterOptions {
   readonly home: Home;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
+  /** see `SimulatedTime` */
+  readonly steady: () => number;
   /** called when an HSM was repaired or has unexpected copies */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
   /** the time between repair rounds */
@@ -185,7 +185,7 @@ export class RunningCluster extends ServedCluster<HostedSupervisor> {
   /** @throws KeyspanError HsmWritesLimited during a migration or a rollback; the gate's refusal */
   requireWritable(): void {
     this.gate.requireOpen();
-    requireWritable(this.record, this.#options.simulated());
+    requireWritable(this.record, this.#options.steady());
   }
 
   /** Whether this daemon runs the cluster's jobs. */

@@ -1,3 +1,4 @@
+import type { SimulatedTime } from '../core/clock.js';
 import type { Events } from '../audit/events.js';
 import type { LogHost, LogHosts } from '../aws/logs/log-host.js';
 import type { EniLocation } from '../cluster/records/eni-addresses.js';
@@ -37,7 +38,7 @@ export const describeEndpoint = (
 export type DaemonState = 'STARTING' | 'READY' | 'STOPPING';
 
 /** The parts that every service is built from. */
-export interface DaemonContext {
+export interface DaemonContext extends SimulatedTime {
   readonly config: DaemonConfig;
   readonly version: string;
   readonly log: Logger;
@@ -47,8 +48,6 @@ export interface DaemonContext {
   readonly deriveSecret: (purpose: string) => Uint8Array;
   readonly secrets: Secrets;
   readonly clock: OperatorClock;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
   readonly events: Events;
   readonly tests: RunningTests;
   readonly requestCheck: RequestCheck;

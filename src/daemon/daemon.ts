@@ -1,3 +1,4 @@
+import { pickSimulatedTime } from '../core/clock.js';
 import { Events } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
@@ -66,7 +67,7 @@ export async function startDaemon(
       deriveSecret: (purpose) => key.derive(purpose),
       secrets: new Secrets(store, sealer),
       clock,
-      simulated: () => clock.simulated(),
+      ...pickSimulatedTime(clock),
       events,
       tests,
       requestCheck,

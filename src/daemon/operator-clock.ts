@@ -2,23 +2,21 @@ import { MovableClock } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClockStatus } from '../protocol/keyspan/operator.js';
-import { int, object, oneOf } from '../protocol/schema.js';
 import { changeValue } from '../store/change.js';
+import {
+  decodeClock,
+  encodeMovedClock,
+  UNMOVED_CLOCK,
+  type ClockRecord,
+} from '../snapshots/clock-record.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import { WatchCache } from '../store/watch-cache.js';
-import type { Entry, Store } from '../store/store.js';
-import { decodeValue, encodeValue } from '../store/value.js';
-
-const VERSION = 1;
-const max = LIMITS.simulated_offset_max_ms;
-const clockRecord = object({ v: oneOf(VERSION), offsetMs: int({ min: -max, max }) });
-const decode = ({ value }: Pick<Entry, 'value'>): number =>
-  decodeValue(value, clockRecord).offsetMs;
+import type { Store } from '../store/store.js';
 
 /** The daemon's clock. The offset of the simulated time is kept in the store. */
 export class OperatorClock extends MovableClock implements AsyncDisposable {
   readonly #store: Store;
-  #entry!: WatchCache<number>;
+  #entry!: WatchCache<ClockRecord>;
 
   private constructor(store: Store) {
     super();
@@ -29,13 +27,14 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
   static async open(store: Store): Promise<OperatorClock> {
     const clock = new OperatorClock(store);
     const onChange = (): void => clock.#follow();
-    clock.#entry = await WatchCache.open(store, KEYSPACE.clock, decode, { onChange });
+    clock.#entry = await WatchCache.open(store, KEYSPACE.clock, decodeClock, { onChange });
     clock.#follow();
     return clock;
   }
 
   #follow(): void {
-    this.move(this.#entry.get(KEYSPACE.clock)?.value ?? 0);
+    const { offsetMs, rewoundMs } = this.#entry.get(KEYSPACE.clock)?.value ?? UNMOVED_CLOCK;
+    this.move(offsetMs, rewoundMs);
   }
 
   status(): ClockStatus {
@@ -64,13 +63,13 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
 
   async #change(to: (offsetMs: number) => number, force: boolean): Promise<ClockStatus> {
     const revision = await changeValue(this.#store, KEYSPACE.clock, (entry) => {
-      const before = entry ? decode(entry) : 0;
-      const offsetMs = to(before);
-      if (offsetMs < before && !force)
+      const before = decodeClock(entry);
+      const offsetMs = to(before.offsetMs);
+      if (offsetMs < before.offsetMs && !force)
         throw refused('Moving the simulated clock back needs --force.');
-      if (Math.abs(offsetMs) > max)
+      if (Math.abs(offsetMs) > LIMITS.simulated_offset_max_ms)
         throw refused('Simulated time can differ from real time by at most 50 years.');
-      return encodeValue(VERSION, { offsetMs });
+      return encodeMovedClock(before, offsetMs);
     });
     await this.#entry.waitFor(revision);
     return this.status();

@@ -94,7 +94,7 @@ export async function startServices(
     (await import('../console/views/views.js')).createViews({
       ...parts,
       cloudHsm: createCloudHsmService(parts),
-      listKeyStores: () => summarizeKeyStores(served.kms, hsms, context.simulated()),
+      listKeyStores: () => summarizeKeyStores(served.kms, hsms, context.steady()),
     });
   if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, loadViews };

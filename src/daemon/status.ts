@@ -24,7 +24,7 @@ export async function collectStatus(
 ): Promise<InstallationStatus> {
   const { config, version } = context;
   const { own } = hsms.clusters;
-  const [state, nowMs] = [context.state(), context.simulated()];
+  const [state, nowMs] = [context.state(), context.steady()];
   // the first two are empty while the daemon starts
   const endpoints = { websocket: [], aws: '', pkcs11: getPkcs11SocketPath(config) };
   for (const { urls } of context.endpoints) Object.assign(endpoints, urls);

@@ -1,6 +1,6 @@
 import { isAbsolute } from 'node:path';
 import type { Events } from '../audit/events.js';
-import { shownBackupState, type BackupRecord } from '../cluster/backups/backup-record.js';
+import { shownBackupState, takenAt, type BackupRecord } from '../cluster/backups/backup-record.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
@@ -13,8 +13,8 @@ export interface BackupActionsOptions {
   readonly jobs: Pick<BackupJobs, 'create'>;
   readonly control: Pick<ControlPlane, 'find'>;
   readonly events: Events;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
+  /** see `SimulatedTime` */
+  readonly steady: () => number;
   /** the default account and region of an imported backup */
   readonly account: string;
   readonly region: string;
@@ -24,13 +24,13 @@ export interface BackupActionsOptions {
 export function backupHandlers(
   options: BackupActionsOptions,
 ): Pick<OperatorHandlers, keyof BackupResults> {
-  const { backups, jobs, control, events, simulated } = options;
+  const { backups, jobs, control, events, steady } = options;
   const toBackupStatus = (record: BackupRecord): BackupStatus => ({
     id: record.id,
     cluster: record.cluster,
     account: record.account,
     region: record.region,
-    state: shownBackupState(record, simulated()),
+    state: shownBackupState(record, steady()),
     created: new Date(record.createdMs).toISOString(),
   });
   return {
@@ -40,7 +40,7 @@ export function backupHandlers(
       return toBackupStatus(record);
     },
     BackupList: async () => {
-      const records = backups.present().toSorted((a, b) => a.createdMs - b.createdMs);
+      const records = backups.present().toSorted((a, b) => takenAt(a) - takenAt(b));
       return { backups: records.map(toBackupStatus) };
     },
     BackupExport: async ({ id, path, passphrase }) => {

@@ -1,4 +1,5 @@
 import type { KeyRestore } from '../cluster/control-plane/key-restore.js';
+import { keepRewound } from './clock-record.js';
 import { liveKeysIn } from './saved-cluster.js';
 import type { CommitPart } from '../core/commit.js';
 import { pause } from '../core/deadline.js';
@@ -61,7 +62,7 @@ export async function findChanges({ read, earlier, keys }: RecordsToRestore): Pr
     await restore.prepare(deleted);
     for (const id of [...added, ...deleted]) changed.push({ restore, id });
   }
-  const entries = differences(earlier, present).filter(isRestored);
+  const entries = differences(earlier, present).filter(isRestored).map(keepRewound);
   return { entries, networks: await findNetworkChanges(earlier, present), keys: changed };
 }
 

@@ -40,6 +40,8 @@ test('the clock moves back only with force, and only within its limits', async (
   await clock.reset({ force: true });
   expect(clock.offsetMs).toBe(0);
   await clock.reset({ force: false });
+  await using restarted = await OperatorClock.open(store);
+  expect([clock.rewound(), restarted.rewound()]).toEqual([30 * DAY_MS, 30 * DAY_MS]);
 });
 
 test('a corrupt record is refused', async () => {

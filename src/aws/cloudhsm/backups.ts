@@ -2,6 +2,7 @@ import {
   backupArn,
   describeBackup,
   newestFirst,
+  takenAt,
   shownBackupState,
   type BackupSortKey,
   type BackupRecord,
@@ -71,7 +72,7 @@ export const BACKUP_ACTIONS: CloudHsmActions = {
     response: { Backups: list(field.BACKUP), NextToken: field.NEXT_TOKEN },
     access: on.everything,
     run: async (parts, params, caller) => {
-      const nowMs = parts.simulated();
+      const nowMs = parts.steady();
       const isWanted = readFilters(params.Filters, FILTERS);
       const sign = params.SortAscending === true ? -1 : 1;
       const order = (a: BackupSortKey, b: BackupSortKey): number => sign * newestFirst(a, b);
@@ -85,7 +86,7 @@ export const BACKUP_ACTIONS: CloudHsmActions = {
       const { items, next } = firstPage(
         selected,
         MaxResults,
-        (last) => `${last.createdMs} ${last.id}`,
+        (last) => `${takenAt(last)} ${last.id}`,
       );
       const Backups = await Promise.all(
         items.map((record) => describeBackupWithTags(parts, record, caller)),
@@ -271,7 +272,8 @@ async function describeBackupWithTags(
   { principal }: AwsCaller,
 ): Promise<field.CloudHsmBackup> {
   const tags = await parts.tags.of(record.id);
-  return describeBackup(record, tags, parts.simulated(), principal.partition);
+  const { partition } = principal;
+  return describeBackup(record, tags, parts.steady(), { partition, rewoundMs: parts.rewound() });
 }
 
 const backupNotFound = (name: string): KeyspanError =>

@@ -48,7 +48,7 @@ export const CLUSTER_ACTIONS: CloudHsmActions = {
     access: on.everything,
     run: async (parts, params, caller) => {
       const { Filters, MaxResults = PER_PAGE, NextToken } = params;
-      const nowMs = parts.simulated();
+      const nowMs = parts.steady();
       const isWanted = readFilters(Filters, FILTERS);
       const after = parsePageToken(NextToken, (id) => id) ?? '';
       const selected = (await listWithDeleted(parts, caller))
@@ -64,9 +64,9 @@ export const CLUSTER_ACTIONS: CloudHsmActions = {
 };
 
 export async function describeClusterWithTags(
-  { tags }: CloudHsmParts,
+  { tags, rewound }: CloudHsmParts,
   view: ClusterView,
   nowMs: number,
 ): Promise<field.CloudHsmCluster> {
-  return describeCluster(view, await tags.of(view.record.id), nowMs);
+  return describeCluster(view, await tags.of(view.record.id), nowMs, rewound());
 }

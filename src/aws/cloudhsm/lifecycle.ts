@@ -131,7 +131,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
       }
       if (HsmType !== undefined) await parts.control.changeType(cluster, HsmType);
       if (days !== undefined) await parts.control.setRetention(cluster, days);
-      const nowMs = HsmType === undefined ? parts.simulated() : JUST_REQUESTED;
+      const nowMs = HsmType === undefined ? parts.steady() : JUST_REQUESTED;
       return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), nowMs) };
     },
   }),

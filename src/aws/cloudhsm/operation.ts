@@ -7,10 +7,11 @@ import type { ActionAccess } from '../../auth/policies/service-authorization.js'
 import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
 import { readToken } from '../codecs/pagination.js';
 import type { AccessParts } from '../../auth/policies/account-access.js';
+import type { SimulatedTime } from '../../core/clock.js';
 import type { AwsCaller } from '../endpoint/service.js';
 
 /** The dependencies of CloudHSM's operations. */
-export interface CloudHsmParts extends AccessParts {
+export interface CloudHsmParts extends AccessParts, SimulatedTime {
   /** the clusters of all accounts */
   readonly clusters: () => readonly ClusterView[];
   readonly tags: ResourceTags;

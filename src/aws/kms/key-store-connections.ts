@@ -156,10 +156,10 @@ export class Connections implements AsyncDisposable {
     return this.#queue.run('', change);
   }
 
-  /** The simulated time at which a step that begins now will complete. */
+  /** The steady time at which a step that begins now will complete. */
   dueMs(step: keyof typeof STEP_TIMES_MS): number {
     const { clock, timeScale } = this.#options;
-    return clock.simulated() + STEP_TIMES_MS[step] * timeScale;
+    return clock.steady() + STEP_TIMES_MS[step] * timeScale;
   }
 
   seal(secret: Uint8Array, { path }: Pick<StoredKeyStore, 'path'>): Uint8Array {
@@ -282,7 +282,7 @@ export class Connections implements AsyncDisposable {
     for (;;) {
       const store = current();
       if (!store || signal.aborted) return false;
-      const leftMs = (store.dueMs ?? 0) - this.#options.clock.simulated();
+      const leftMs = (store.dueMs ?? 0) - this.#options.clock.steady();
       if (leftMs <= 0 && this.#options.isStarted?.() !== false) return true;
       await pause(leftMs > 0 ? Math.min(leftMs, POLL_MS) : START_POLL_MS, signal);
     }

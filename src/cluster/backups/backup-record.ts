@@ -8,6 +8,7 @@ import {
   nullable,
   object,
   oneOf,
+  optional,
   text,
   type Infer,
 } from '../../protocol/schema.js';
@@ -17,7 +18,7 @@ import type { ResourceTag } from '../records/resource-tags.js';
 /** A backup's record in the store. The backup's contents are in a separate file. */
 const VERSION = 1;
 const name = named<string>();
-/** simulated time, in milliseconds since 1970 */
+/** simulated time, in milliseconds since 1970; steady time in `readyMs` and `deleteMs` */
 const moment = int({ min: 0 });
 
 const schema = object({
@@ -28,6 +29,8 @@ const schema = object({
   /** the original cluster, even if this backup is a copy */
   cluster: named<ClusterId>(),
   createdMs: moment,
+  /** how far the clock had been moved back by then; absent before Keyspan 0.7.0 */
+  rewoundMs: optional(int({ min: 0 })),
   /** when it starts to show as READY; null while its file is incomplete */
   readyMs: nullable(moment),
   /** the source of a copy */
@@ -67,7 +70,7 @@ export const DELETION_GRACE_MS = 7 * DAY_MS;
 /** The maximum time between backups of a cluster. */
 export const BACKUP_INTERVAL_MS = DAY_MS;
 
-/** Computes the state of a backup at a given simulated time. */
+/** Computes the state of a backup at a given steady time. */
 export function shownBackupState(
   { readyMs, deleteMs }: Pick<BackupRecord, 'readyMs' | 'deleteMs'>,
   nowMs: number,
@@ -84,11 +87,15 @@ export const isComplete = ({ readyMs, deleteMs }: BackupRecord): boolean =>
   readyMs !== null && deleteMs === null;
 
 /** The fields that determine the order of backups. */
-export type BackupSortKey = Pick<BackupRecord, 'id' | 'createdMs'>;
+export type BackupSortKey = Pick<BackupRecord, 'id' | 'createdMs' | 'rewoundMs'>;
+
+/** When a backup was taken, in steady time. Its date may be later than that of a newer backup. */
+export const takenAt = ({ createdMs, rewoundMs = 0 }: BackupSortKey): number =>
+  createdMs + rewoundMs;
 
 /** Newest first. */
 export const newestFirst = (a: BackupSortKey, b: BackupSortKey): number =>
-  b.createdMs - a.createdMs || (a.id < b.id ? 1 : -1);
+  takenAt(b) - takenAt(a) || (a.id < b.id ? 1 : -1);
 
 /** Finds the newest complete backup of a cluster, ignoring copies. */
 export const findLatestBackup = (
@@ -103,6 +110,7 @@ export const findLatestBackup = (
  * Selects the backups to remove: deleted ones whose grace period is over, and those older than
  * their cluster's retention policy allows. The retention policy never removes a cluster's latest
  * backup, copies, or backups that never expire.
+ * @param nowMs simulated time, because the retention policy goes by a backup's date
  * @param getRetentionDays returns a cluster's retention policy, or undefined if the cluster no
  * longer exists
  */
@@ -110,12 +118,13 @@ export function expired(
   records: readonly BackupRecord[],
   nowMs: number,
   getRetentionDays: (cluster: ClusterId) => number | undefined,
+  rewoundMs = 0,
 ): BackupRecord[] {
   const clusters = new Set(records.map(({ cluster }) => cluster));
   const last = new Set([...clusters].map((cluster) => findLatestBackup(cluster, records)?.id));
   return records.filter((record) => {
     const { id, cluster, source, neverExpires, deleteMs, createdMs, retentionDays } = record;
-    if (deleteMs !== null) return nowMs >= deleteMs;
+    if (deleteMs !== null) return nowMs + rewoundMs >= deleteMs;
     if (source !== null || neverExpires || last.has(id) || !isComplete(record)) return false;
     return nowMs >= createdMs + (getRetentionDays(cluster) ?? retentionDays) * DAY_MS;
   });
@@ -145,14 +154,15 @@ export const backupArn = (
 ): string => `arn:${partition}:cloudhsm:${region}:${account}:backup/${id}`;
 
 /**
- * Builds the CloudHSM V2 API's Backup object for a given simulated time.
- * @param partition as in `backupArn`
+ * Builds the CloudHSM V2 API's Backup object for a given steady time.
+ * @param options.partition as in `backupArn`
+ * @param options.rewoundMs converts steady time to a date
  */
 export function describeBackup(
   record: BackupRecord,
   tags: readonly ResourceTag[],
   nowMs: number,
-  partition?: string,
+  { partition, rewoundMs = 0 }: { partition?: string; rewoundMs?: number } = {},
 ): CloudHsmBackup {
   const { source, copiedMs, deleteMs } = record;
   return {
@@ -168,7 +178,7 @@ export function describeBackup(
       SourceBackup: source.backup,
       SourceCluster: source.cluster,
     }),
-    ...(deleteMs !== null && { DeleteTimestamp: deleteMs / 1_000 }),
+    ...(deleteMs !== null && { DeleteTimestamp: (deleteMs - rewoundMs) / 1_000 }),
     TagList: tags.map(({ key: Key, value: Value }) => ({ Key, Value })),
     HsmType: record.hsmType,
     Mode: record.mode,

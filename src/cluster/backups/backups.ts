@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -33,13 +34,11 @@ import { BackupKey } from './backup-key.js';
 import { OpenedBackup } from './restoring.js';
 import type { Secrets } from '../records/secrets.js';
 
-export interface BackupsOptions {
+export interface BackupsOptions extends SimulatedTime {
   readonly home: Home;
   readonly store: Store;
   readonly secrets: Secrets;
   readonly sealer: Sealer;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
 }
 
 const EXPORTED = 'exported backup';
@@ -74,7 +73,7 @@ export class Backups implements AsyncDisposable {
 
   /** Lists the backups that are not in the DELETED state. */
   present(): BackupRecord[] {
-    const nowMs = this.#options.simulated();
+    const nowMs = this.#options.steady();
     return this.all().filter((record) => shownBackupState(record, nowMs) !== 'DELETED');
   }
 
@@ -207,7 +206,7 @@ export class Backups implements AsyncDisposable {
     const wrapped = await this.backupKey.wrap(head.wrapped);
     wipe(head.wrapped.wrap, head.wrapped.seal, head.wrapped.auth);
     const content = { head: { ...head, wrapped }, keys };
-    const nowMs = Math.floor(this.#options.simulated());
+    const { simulated, steady, rewound } = this.#options;
     const { cluster, createdMs, retentionDays, hsmType, mode } = head;
     const record = {
       ...NEW_BACKUP,
@@ -217,9 +216,10 @@ export class Backups implements AsyncDisposable {
       retentionDays,
       hsmType,
       mode,
-      copiedMs: nowMs,
+      rewoundMs: rewound(),
+      copiedMs: Math.floor(simulated()),
     };
-    return await this.add(record, (id) => this.#write(id, content), nowMs);
+    return await this.add(record, (id) => this.#write(id, content), steady());
   }
 
   async #commit(part: CommitPart): Promise<void> {

@@ -13,6 +13,7 @@ import {
   expired,
   findLatestBackup,
   excess,
+  takenAt,
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { dueAt, findPendingRollback, isActivated } from '../records/cluster-states.js';
@@ -161,12 +162,12 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   #isDue(cluster: RunningCluster): boolean {
-    const { backups, simulated } = this.#options;
+    const { backups, steady } = this.#options;
     const { id } = cluster;
     if (!this.#canBackUp(cluster) || !isSettled(cluster, this.#changedAt.get(id))) return false;
     if (this.#requested.has(id)) return true;
     const latest = findLatestBackup(id, backups.present());
-    return !latest || simulated() >= latest.createdMs + BACKUP_INTERVAL_MS;
+    return !latest || steady() >= takenAt(latest) + BACKUP_INTERVAL_MS;
   }
 
   #take(cluster: RunningCluster): Promise<{ record: BackupRecord; lost: number }> {
@@ -174,7 +175,7 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   async #takeNow(cluster: RunningCluster): Promise<{ record: BackupRecord; lost: number }> {
-    const { backups, store, secrets, simulated, timeScale, log } = this.#options;
+    const { backups, store, secrets, simulated, steady, rewound, timeScale, log } = this.#options;
     await this.#freeCapacity(cluster.id);
     const nowMs = Math.floor(simulated());
     const { account, region, retentionDays, hsmType, mode } = cluster.record;
@@ -187,6 +188,7 @@ export class BackupJobs implements AsyncDisposable {
       mode,
       cluster: cluster.id,
       createdMs: nowMs,
+      rewoundMs: rewound(),
     };
     let lost = 0;
     const record = await backups.add(
@@ -201,7 +203,7 @@ export class BackupJobs implements AsyncDisposable {
         lost = (await takeBackup(what)).length;
         await cluster.faults?.step('backup.written');
       },
-      dueAt('backup', nowMs, timeScale),
+      dueAt('backup', steady(), timeScale),
     );
     log.info({ cluster: cluster.id, backup: record.id }, 'a backup was taken');
     return { record, lost };
@@ -217,9 +219,9 @@ export class BackupJobs implements AsyncDisposable {
 
   /** The backups that clusters are being restored from, or may roll back to. */
   #needed(): ReadonlySet<BackupId | null> {
-    const { clusters, simulated } = this.#options;
+    const { clusters, steady } = this.#options;
     const needed = clusters().flatMap(({ record }) => {
-      const mayRollBack = simulated() < (record.rollbackUntilMs ?? 0);
+      const mayRollBack = steady() < (record.rollbackUntilMs ?? 0);
       const rollback = mayRollBack ? record.rollbackBackup : findPendingRollback(record);
       return [record.restoreFrom, rollback ?? null];
     });
@@ -227,11 +229,11 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   async #purge(): Promise<void> {
-    const { backups, clusters, simulated, log } = this.#options;
+    const { backups, clusters, simulated, rewound, log } = this.#options;
     const getRetentionDays = (cluster: ClusterId): number | undefined =>
       clusters().find(({ id }) => id === cluster)?.record.retentionDays;
     const needed = this.#needed();
-    for (const { id } of expired(backups.all(), simulated(), getRetentionDays)) {
+    for (const { id } of expired(backups.all(), simulated(), getRetentionDays, rewound())) {
       if (needed.has(id)) continue;
       try {
         await backups.remove(id);

@@ -1,3 +1,4 @@
+import type { SimulatedTime } from '../../core/clock.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { isBackupId, type BackupId, type HsmKeyId } from '../../core/ids.js';
 import {
@@ -11,12 +12,10 @@ import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { refused } from './refusals.js';
 
-export interface BackupRequestsOptions {
+export interface BackupRequestsOptions extends SimulatedTime {
   readonly backups: Backups;
   /** the existing clusters */
   readonly clusters: () => readonly RunningCluster[];
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
   /** scales the durations that AWS's steps take */
   readonly timeScale: number;
 }
@@ -48,11 +47,11 @@ export class BackupRequests {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async copy(record: BackupRecord, region: string): Promise<BackupRecord> {
-    const { backups, simulated, timeScale } = this.#options;
+    const { backups, steady, timeScale } = this.#options;
     this.#requireState(record, 'READY');
     if (region === record.region) throw refused(`Backup '${record.id}' is in ${region} already.`);
     try {
-      return await backups.copy(record, region, dueAt('backup', simulated(), timeScale));
+      return await backups.copy(record, region, dueAt('backup', steady(), timeScale));
     } catch (error) {
       if (!isKeyspanError(error, 'KeyspanBackupRefused')) throw error;
       throw refused(`Backup '${record.id}' cannot be copied: ${error.message}.`, error);
@@ -65,14 +64,14 @@ export class BackupRequests {
    * restored from it
    */
   async delete(record: BackupRecord): Promise<BackupRecord> {
-    const { backups, simulated } = this.#options;
+    const { backups, steady } = this.#options;
     this.#requireState(record, 'READY');
     const needing = this.#clusterNeeding(record);
     if (needing) {
       const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
       throw refused(`Backup '${record.id}' cannot be deleted: ${because}.`);
     }
-    const deleteMs = Math.floor(simulated() + DELETION_GRACE_MS);
+    const deleteMs = Math.floor(steady() + DELETION_GRACE_MS);
     return await backups.change(record.id, (now) => ({ ...now, deleteMs }));
   }
 
@@ -112,7 +111,7 @@ export class BackupRequests {
     const record = this.find(id);
     if (!record) throw new KeyspanError('KeyspanUsage', `there is no backup ${id}`);
     if (!isComplete(record)) {
-      const state = shownBackupState(record, this.#options.simulated());
+      const state = shownBackupState(record, this.#options.steady());
       throw new KeyspanError('KeyspanUsage', `the backup ${id} is in state ${state}, not READY`);
     }
     await this.#options.backups.exportTo(record.id, path, passphrase);
@@ -129,7 +128,7 @@ export class BackupRequests {
   }
 
   #requireState(record: BackupRecord, wanted: 'READY' | 'PENDING_DELETION'): void {
-    const state = shownBackupState(record, this.#options.simulated());
+    const state = shownBackupState(record, this.#options.steady());
     if (state !== wanted) throw refused(`Backup '${record.id}' is in state ${state}.`);
   }
 }

@@ -1,3 +1,4 @@
+import type { SimulatedTime } from '../../core/clock.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import {
@@ -48,15 +49,13 @@ export interface Quotas {
   readonly hsms: number;
 }
 
-export interface ControlPlaneOptions {
+export interface ControlPlaneOptions extends Pick<SimulatedTime, 'simulated' | 'steady'> {
   readonly clusters: Clusters;
   readonly placement: () => Promise<Placement>;
   readonly backups: Backups;
   readonly jobs: Pick<BackupJobs, 'request' | 'create' | 'takeComplete'>;
   readonly store: Store;
   readonly secrets: Secrets;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
   /** scales the durations of AWS's steps: 0 is instant, 1 is as long as on AWS */
   readonly timeScale: number;
   readonly quotas: Quotas;
@@ -122,8 +121,8 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async initialize(cluster: RunningCluster, signed: Claim): Promise<void> {
-    const { simulated, timeScale } = this.#options;
-    const nowMs = simulated();
+    const { steady, timeScale } = this.#options;
+    const nowMs = steady();
     const { record } = cluster;
     const state = shownState(record, nowMs);
     if (state !== 'UNINITIALIZED') throw wrongState(record, state);
@@ -133,7 +132,7 @@ export class ControlPlane implements AsyncDisposable {
       state: 'INITIALIZE_IN_PROGRESS',
       dueMs,
     });
-    await claim(cluster, signed, initialized, nowMs);
+    await claim(cluster, signed, initialized, this.#options.simulated());
     this.#options.claimed(cluster.id);
   }
 
@@ -142,9 +141,9 @@ export class ControlPlane implements AsyncDisposable {
    * delay.
    */
   async activated(id: ClusterId): Promise<void> {
-    const { simulated, timeScale } = this.#options;
+    const { steady, timeScale } = this.#options;
     const cluster = this.find(id);
-    const dueMs = dueAt('activate', simulated(), timeScale);
+    const dueMs = dueAt('activate', steady(), timeScale);
     await cluster.changeRecord((now) =>
       isActivated(now) ? now : { ...now, state: 'ACTIVE', dueMs },
     );
@@ -173,7 +172,7 @@ export class ControlPlane implements AsyncDisposable {
 
   /** Lists the clusters that have not been deleted. */
   present(): RunningCluster[] {
-    const nowMs = this.#options.simulated();
+    const nowMs = this.#options.steady();
     return this.#options.clusters.all.filter((cluster) => {
       if (shownState(cluster.record, nowMs) !== 'DELETED') return true;
       this.#begin(cluster.id, () => this.#erase(cluster));
@@ -190,7 +189,7 @@ export class ControlPlane implements AsyncDisposable {
   /** Lists the deleted clusters that the API still shows. */
   async deleted(): Promise<ClusterRecord[]> {
     await this.finishDeletions();
-    return await listDeletedClusters(this.#options.store, this.#options.simulated());
+    return await listDeletedClusters(this.#options.store, this.#options.steady());
   }
 
   /** The cluster's record goes last, so that the next daemon finishes an interrupted deletion. */
@@ -207,7 +206,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    const { clusters, store, secrets, quotas, simulated, timeScale } = this.#options;
+    const { clusters, store, secrets, quotas, simulated, steady, timeScale } = this.#options;
     checkHsmType(wanted, this.#options.allowsHsm1);
     const { source } = wanted;
     const opened = source && (await this.#openSourceBackup(wanted, source));
@@ -217,7 +216,6 @@ export class ControlPlane implements AsyncDisposable {
       );
     }
     const id = newClusterId();
-    const nowMs = simulated();
     const { account, region, hsmType, mode = 'FIPS', networkType, retentionDays } = wanted;
     const of = {
       id,
@@ -227,10 +225,10 @@ export class ControlPlane implements AsyncDisposable {
       mode,
       networkType,
       retentionDays,
-      nowMs,
+      nowMs: simulated(),
       origin: 'caller',
       state: 'CREATE_IN_PROGRESS',
-      dueMs: dueAt('createCluster', nowMs, timeScale),
+      dueMs: dueAt('createCluster', steady(), timeScale),
     } as const;
     await retryOnConflict(async () => {
       using placed = await (await this.#options.placement()).placeCluster(id, wanted);
@@ -249,7 +247,7 @@ export class ControlPlane implements AsyncDisposable {
     source: BackupRecord,
   ): Promise<{ readonly id: BackupId; readonly backup: OpenedBackup }> {
     const { id } = source;
-    const state = shownBackupState(source, this.#options.simulated());
+    const state = shownBackupState(source, this.#options.steady());
     if (state !== 'READY') throw refused(`Backup '${id}' is in state ${state}.`);
     if (mode !== undefined && mode !== source.mode) {
       throw refused(`Backup '${id}' can be restored in mode ${source.mode} only.`);
@@ -298,7 +296,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #placeHsm(cluster: RunningCluster, az: string, ip?: string): Promise<NewHsm> {
-    const { clusters, placement, simulated, timeScale } = this.#options;
+    const { clusters, placement, steady, timeScale } = this.#options;
     this.#checkCapacity(cluster);
     const { record } = cluster;
     const subnetId = record.subnets[az];
@@ -313,7 +311,7 @@ export class ControlPlane implements AsyncDisposable {
     const { place, ...placed } = await (
       await placement()
     ).placeHsm(record, { subnetId, ip, taken });
-    const readyMs = dueAt('createHsm', simulated(), timeScale);
+    const readyMs = dueAt('createHsm', steady(), timeScale);
     return { ...placed, record: { ...newHsm({ az, subnetId, ...place }), readyMs } };
   }
 
@@ -326,9 +324,9 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   #checkCapacity(cluster: RunningCluster): void {
-    const { clusters, quotas, simulated } = this.#options;
+    const { clusters, quotas, steady } = this.#options;
     const { record, members } = cluster;
-    const state = shownState(record, simulated());
+    const state = shownState(record, steady());
     if (isChangingType(state)) throw wrongState(record, state);
     if (state !== 'ACTIVE' && members.length > 0) {
       const message = 'already contains an HSM but has not yet been fully activated';
@@ -356,14 +354,14 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
-    const { simulated, timeScale } = this.#options;
+    const { steady, timeScale } = this.#options;
     const { id, record } = member;
-    const state = shownState(cluster.record, simulated());
+    const state = shownState(cluster.record, steady());
     if (isChangingType(state)) throw wrongState(cluster.record, state);
     if (record.leaveMs !== null) throw refused(`HSM '${id}' is being deleted already.`);
     const staying = cluster.members.filter((one) => one.record.leaveMs === null);
     if (staying.length === 1) this.#checkLast(cluster);
-    const leaveMs = dueAt('deleteHsm', simulated(), timeScale);
+    const leaveMs = dueAt('deleteHsm', steady(), timeScale);
     member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({
       ...hsm,
       removalRefusal: undefined,
@@ -388,7 +386,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #delete(cluster: RunningCluster): Promise<void> {
-    const { simulated, timeScale } = this.#options;
+    const { steady, timeScale } = this.#options;
     const { record, members } = cluster;
     const use = findUse(cluster);
     if (use) throw refused(`Cluster '${record.id}' ${use} and cannot be deleted.`);
@@ -396,7 +394,7 @@ export class ControlPlane implements AsyncDisposable {
       throw refused(`Cluster '${record.id}' still contains HSMs. Delete them first.`);
     }
     if (record.state === 'DELETE_IN_PROGRESS') throw wrongState(record, record.state);
-    const dueMs = dueAt('deleteCluster', simulated(), timeScale);
+    const dueMs = dueAt('deleteCluster', steady(), timeScale);
     await cluster.changeRecord((now) => ({ ...now, state: 'DELETE_IN_PROGRESS', dueMs }));
   }
 

@@ -16,8 +16,8 @@ const POLL_MS = 500;
 interface RemovalOptions {
   readonly jobs: Pick<BackupJobs, 'takeComplete'>;
   readonly store: Store;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
+  /** see `SimulatedTime` */
+  readonly steady: () => number;
   readonly log: Logger;
   /** aborted when the daemon stops; the next daemon resumes the removal */
   readonly signal: AbortSignal;
@@ -29,9 +29,9 @@ export async function removeHsmWhenDue(
   id: HsmId,
   options: RemovalOptions,
 ): Promise<void> {
-  const { simulated, signal, log } = options;
+  const { steady, signal, log } = options;
   const leaveMs = cluster.member(id).record.leaveMs ?? 0;
-  for (let nowMs = simulated(); nowMs < leaveMs && !signal.aborted; nowMs = simulated()) {
+  for (let nowMs = steady(); nowMs < leaveMs && !signal.aborted; nowMs = steady()) {
     await pause(Math.min(leaveMs - nowMs, POLL_MS), signal);
   }
   const deadline = deadlineIn(LIMITS.hsm_step_timeout_ms);

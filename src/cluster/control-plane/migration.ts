@@ -20,8 +20,8 @@ interface MigrationOptions {
   readonly jobs: Pick<BackupJobs, 'create'>;
   /** throws if a backup is unusable */
   readonly checkBackup: (id: BackupId) => Promise<unknown>;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
+  /** see `SimulatedTime` */
+  readonly steady: () => number;
   readonly timeScale: number;
 }
 
@@ -35,7 +35,7 @@ export async function changeHsmType(
   options: MigrationOptions,
 ): Promise<void> {
   const { record, members } = cluster;
-  const nowMs = options.simulated();
+  const nowMs = options.steady();
   const state = shownState(record, nowMs);
   const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
   const isCancelled = isRollback && state === 'MODIFY_IN_PROGRESS';
@@ -75,9 +75,9 @@ const notChanged = ({ id }: RunningCluster, cause: Error): KeyspanError =>
 function schedule(
   { record, members }: RunningCluster,
   hsmType: string,
-  { simulated, timeScale }: MigrationOptions,
+  { steady, timeScale }: MigrationOptions,
 ): Pick<ClusterRecord, 'dueMs' | 'typeDueMs'> {
-  const nowMs = simulated();
+  const nowMs = steady();
   const afterTurns = (turns: number): number => dueAt('modifyType', nowMs, timeScale, turns);
   const waiting = members.filter(({ id }) => shownHsmType(record, id, nowMs) !== hsmType);
   return {

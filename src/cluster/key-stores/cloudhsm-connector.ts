@@ -31,8 +31,8 @@ export interface CloudHsmConnectorOptions {
   /** finds the cluster that a backup was taken of */
   readonly findBackupSource: (backup: string) => string | undefined;
   readonly placement: () => Promise<Placement>;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
+  /** see `SimulatedTime` */
+  readonly steady: () => number;
 }
 
 type Store = KeyStore<CloudHsmLocation>;
@@ -99,7 +99,7 @@ export class CloudHsmConnector
     // the connection attempt reports this later, as a ConnectionErrorCode
     if (!cluster && step === 'connect') return;
     if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
-    const state = shownState(cluster.record, this.#options.simulated());
+    const state = shownState(cluster.record, this.#options.steady());
     if (state !== 'ACTIVE') throw refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
     if (cluster.mtls.isEnforced) {
       const message = explainEnforcement(cluster.id);
@@ -132,7 +132,7 @@ export class CloudHsmConnector
   protected override createVault(options: VaultReaderOptions, cluster: RunningCluster): Vault {
     const { id, replicator, watermarkAt } = cluster;
     const checkCreate = (): void => {
-      const state = shownState(cluster.record, this.#options.simulated());
+      const state = shownState(cluster.record, this.#options.steady());
       if (isChangingType(state) || cluster.gate.isClosed) {
         const when = isChangingType(state) ? `in the state ${state}` : 'until its backup is taken';
         throw new KeyspanError(
@@ -148,7 +148,7 @@ export class CloudHsmConnector
   /** Counts the zones that have an active HSM according to DescribeClusters. */
   #zones(cluster: RunningCluster): number {
     const { record, members } = toClusterView(cluster);
-    const nowMs = this.#options.simulated();
+    const nowMs = this.#options.steady();
     const hsms = members.map((member) => describeHsm(record, member, nowMs));
     const active = hsms.filter(({ State }) => State === 'ACTIVE');
     return new Set(active.map(({ AvailabilityZone }) => AvailabilityZone)).size;

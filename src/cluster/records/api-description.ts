@@ -35,11 +35,15 @@ export interface MemberView {
  */
 export const JUST_REQUESTED = -Infinity;
 
-/** Builds the CloudHSM V2 API's Cluster object for a given simulated time. */
+/**
+ * Builds the CloudHSM V2 API's Cluster object for a given steady time.
+ * @param rewoundMs converts steady time to a date
+ */
 export function describeCluster(
   { record, members }: ClusterView,
   tags: readonly ResourceTag[],
   nowMs: number,
+  rewoundMs = 0,
 ): CloudHsmCluster {
   const state = shownState(record, nowMs);
   const message = getStateMessage(state);
@@ -54,7 +58,7 @@ export function describeCluster(
     HsmType: record.hsmType,
     ...(record.rollbackUntilMs !== null &&
       !isRolledBack && {
-        HsmTypeRollbackExpiration: record.rollbackUntilMs / 1_000,
+        HsmTypeRollbackExpiration: (record.rollbackUntilMs - rewoundMs) / 1_000,
       }),
     Mode: record.mode,
     NetworkType: record.networkType,
@@ -68,7 +72,7 @@ export function describeCluster(
   };
 }
 
-/** Builds the CloudHSM V2 API's Hsm object for a given simulated time. */
+/** Builds the CloudHSM V2 API's Hsm object for a given steady time. */
 export function describeHsm(
   cluster: ClusterRecord,
   member: MemberView,

@@ -4,7 +4,7 @@ import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
 /**
  * The states of clusters and HSMs in the CloudHSM API. They are computed from the last request, its
- * completion time and the simulated time, so no timer is needed.
+ * completion time and the steady time (`SimulatedTime`), so no timer is needed.
  */
 export type ShownClusterState = ClusterRecord['state'] | 'DELETED';
 
@@ -52,7 +52,7 @@ const MESSAGES: Partial<Record<ShownClusterState, string>> = {
 export const dueAt = (step: LifeStep, nowMs: number, scale: number, times = 1): number =>
   Math.floor(nowMs + STEP_TIMES_MS[step] * scale * times);
 
-/** Computes the state of a cluster at a given simulated time. */
+/** Computes the state of a cluster at a given steady time. */
 export function shownState(record: ClusterRecord, nowMs: number): ShownClusterState {
   const { state, dueMs } = record;
   const isOver = (dueMs === null || nowMs >= dueMs) && !findPendingRollback(record);

@@ -26,7 +26,7 @@ const ceremony = object({
   awsHardwareCertificate: pem,
   manufacturerHardwareCertificate: pem,
 });
-/** simulated time, in milliseconds since 1970 */
+/** steady time (`SimulatedTime`), in milliseconds since 1970 */
 const moment = nullable(int({ min: 0 }));
 
 const clusterSchema = object({

@@ -25,7 +25,7 @@ export async function keepDeletedCluster(store: Store, record: ClusterRecord): P
   for (const part of parts) await store.commit(part);
 }
 
-/** @param nowMs simulated time, which may have been set back to before a deletion */
+/** @param nowMs steady time. Before Keyspan 0.7.0 it could be set back to before a deletion */
 export async function listDeletedClusters(store: Store, nowMs: number): Promise<ClusterRecord[]> {
   return (await readRecords(store))
     .filter((record) => Math.abs(nowMs - deletedAt(record)) < LIMITS.deleted_cluster_listed_ms)

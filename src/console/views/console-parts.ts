@@ -1,3 +1,4 @@
+import type { SimulatedTime } from '../../core/clock.js';
 import type { Events } from '../../audit/events.js';
 import type { AwsService } from '../../aws/endpoint/service.js';
 import type { S3 } from '../../aws/s3/s3.js';
@@ -45,7 +46,7 @@ export interface ConsoleParts {
 }
 
 /** The services behind `ServiceViews`. */
-export interface ViewParts extends Pick<ConsoleParts, 'kms' | 'simulated'> {
+export interface ViewParts extends Pick<ConsoleParts, 'kms'>, SimulatedTime {
   readonly hsms: Omit<ServedClusters, 'control'> & {
     readonly control: ControlPlane;
     readonly backups: BackupRequests;

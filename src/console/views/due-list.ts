@@ -1,4 +1,8 @@
-import { BACKUP_INTERVAL_MS, findLatestBackup } from '../../cluster/backups/backup-record.js';
+import {
+  BACKUP_INTERVAL_MS,
+  findLatestBackup,
+  takenAt,
+} from '../../cluster/backups/backup-record.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
@@ -9,17 +13,18 @@ import type { DueItem } from '../../protocol/keyspan/console-api.js';
 import type { ViewParts } from './console-parts.js';
 
 /** Lists what the simulated clock will bring about next, earliest first. */
-export function listDue({ kms, hsms, simulated }: ViewParts): DueItem[] {
+export function listDue({ kms, hsms, steady, rewound }: ViewParts): DueItem[] {
   const clusters = hsms.control.present();
   const backups = hsms.backups.present();
   const nextBackups = clusters.flatMap(({ id, members }): DueItem[] => {
     const latest = findLatestBackup(id, backups);
     if (!latest || members.length === 0) return [];
-    return [{ atMs: latest.createdMs + BACKUP_INTERVAL_MS, kind: 'backup', resource: id }];
+    return [{ atMs: takenAt(latest) + BACKUP_INTERVAL_MS, kind: 'backup', resource: id }];
   });
-  const steps = clusters.flatMap(listSteps).filter(({ atMs }) => atMs > simulated());
+  const steps = clusters.flatMap(listSteps).filter(({ atMs }) => atMs > steady());
   const keys = kms.jobs.listDueKeys(LIMITS.console_due_max).flatMap((due) => describeDue(kms, due));
-  const all = [...keys, ...nextBackups, ...steps];
+  const dated = [...nextBackups, ...steps].map((one) => ({ ...one, atMs: one.atMs - rewound() }));
+  const all = [...keys, ...dated];
   return all.sort((a, b) => a.atMs - b.atMs).slice(0, LIMITS.console_due_max);
 }
 

@@ -43,7 +43,7 @@ export function createKmsService(kms: Kms): AwsService {
 }
 
 export function createCloudHsmService(options: AwsOptions): AwsService {
-  const { store, callers, simulated, events, log } = options;
+  const { store, callers, simulated, steady, rewound, events, log } = options;
   const { control, backups } = options.hsms;
   const open = async (): Promise<AwsOperations> => {
     const [{ cloudHsmService }, { ResourceTags }] = await Promise.all([
@@ -54,7 +54,7 @@ export function createCloudHsmService(options: AwsOptions): AwsService {
       control.present().map((cluster) => toClusterView(cluster));
     const tags = new ResourceTags(store);
     const identities = callers.directory;
-    const parts = { clusters, control, backups, simulated, tags, identities };
+    const parts = { clusters, control, backups, simulated, steady, rewound, tags, identities };
     return cloudHsmService({ ...parts, events, log });
   };
   return { target: 'BaldrApiService', signingName: 'cloudhsm', load: once(open) };

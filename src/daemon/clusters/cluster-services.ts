@@ -1,3 +1,4 @@
+import type { SimulatedTime } from '../../core/clock.js';
 import { BackupJobs } from '../../cluster/control-plane/backup-jobs.js';
 import { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import { Backups } from '../../cluster/backups/backups.js';
@@ -20,16 +21,12 @@ import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 
-export interface ClusterServicesOptions extends Pick<
-  ClustersOptions,
-  'changed' | 'repaired' | 'host'
-> {
+export interface ClusterServicesOptions
+  extends SimulatedTime, Pick<ClustersOptions, 'changed' | 'repaired' | 'host'> {
   readonly config: DaemonConfig;
   readonly store: Store;
   readonly secrets: Secrets;
   readonly sealer: Sealer;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
   /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
   readonly hsmAdded: () => void;
@@ -54,7 +51,8 @@ export interface ClusterServices {
 export async function openClusterServices(
   options: ClusterServicesOptions,
 ): Promise<ClusterServices> {
-  const { config, store, secrets, sealer, simulated, log, cleanup } = options;
+  const { config, store, secrets, sealer, simulated, steady, rewound, log, cleanup } = options;
+  const time = { simulated, steady, rewound };
   const { home, timeScale } = config;
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
@@ -62,7 +60,7 @@ export async function openClusterServices(
   const subnets = new Subnets(store, block, home.root, reservations);
   await subnets.renewReservations();
   const networks = cleanup.use(new LazyNetworks({ store, plain: subnets, block }));
-  const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, simulated }));
+  const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, ...time }));
   const wanted: { jobs?: BackupJobs } = {};
   await requireRelated(store, config.regions);
   const clusters = cleanup.use(
@@ -71,7 +69,7 @@ export async function openClusterServices(
       store,
       secrets,
       log,
-      simulated,
+      steady,
       syncMs: config.keySyncSeconds * 1_000,
       faults: !store.isShared,
       block,
@@ -87,7 +85,7 @@ export async function openClusterServices(
   await ensureOwn(clusters, block, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = cleanup.use(
-    new BackupJobs({ backups, store, secrets, simulated, timeScale, log, clusters: all }),
+    new BackupJobs({ backups, store, secrets, ...time, timeScale, log, clusters: all }),
   );
   wanted.jobs = jobs;
   const { clustersPerRegion, hsmsPerRegion, allowHsm1 } = config;
@@ -99,6 +97,7 @@ export async function openClusterServices(
       store,
       secrets,
       simulated,
+      steady,
       timeScale,
       log,
       placement: networks.placement,
@@ -110,7 +109,7 @@ export async function openClusterServices(
     }),
   );
   const present = (): readonly RunningCluster[] => control.present();
-  const requests = new BackupRequests({ backups, simulated, timeScale, clusters: present });
+  const requests = new BackupRequests({ backups, ...time, timeScale, clusters: present });
   return { block, clusters, control, networks, backups: requests, jobs };
 }
 

@@ -84,7 +84,7 @@ export async function openKmsServices(
     clusters: () => hsms.control.present(),
     findBackupSource: (id) => hsms.backups.find(id)?.cluster,
     placement: hsms.networks.placement,
-    simulated: context.simulated,
+    steady: context.steady,
   });
   const findService: FindService = async (owner, name) => {
     // EC2's code is loaded only when it is needed

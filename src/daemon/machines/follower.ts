@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { pickSimulatedTime } from '../../core/clock.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
 import { CloudHsmOpener } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { shownState } from '../../cluster/records/cluster-states.js';
@@ -127,7 +128,7 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
     store,
     secrets: new Secrets(store, daemon.sealer),
     clock,
-    simulated: () => clock.simulated(),
+    ...pickSimulatedTime(clock),
     locateEni: (member) => locateEni(member, machine, daemon.config.bind),
     streamRelay: createStreamRelay(machine),
   };
@@ -138,7 +139,7 @@ async function followClusters(
   context: DaemonContext,
   machine: Machine,
 ): Promise<ServedClusters & { start(): Promise<void> }> {
-  const { config, store, secrets, log, cleanup, simulated } = context;
+  const { config, store, secrets, log, cleanup, steady } = context;
   const block = await readAddressBlock(store);
   if (!block) throw new KeyspanError('StoreCorrupt', 'The store has no installation.');
   const changes: ServedClusters['changes'] = new EventEmitter();
@@ -153,7 +154,7 @@ async function followClusters(
   });
   cleanup.use(clusters);
   const present = (): ServedCluster[] =>
-    clusters.all.filter(({ record }) => shownState(record, simulated()) !== 'DELETED');
+    clusters.all.filter(({ record }) => shownState(record, steady()) !== 'DELETED');
   const { account, region } = clusters.own?.record ?? config;
   const start = async (): Promise<void> => {
     machine.catchUps.push(() => clusters.idle());

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { pickSimulatedTime } from '../../core/clock.js';
 import { Secrets } from '../../cluster/records/secrets.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -89,7 +90,7 @@ async function createContext(
     store,
     secrets: new Secrets(store, daemon.sealer),
     clock,
-    simulated: () => clock.simulated(),
+    ...pickSimulatedTime(clock),
     ending,
     endpoints: [],
     isUnlisted: true,

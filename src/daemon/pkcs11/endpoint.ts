@@ -89,13 +89,13 @@ export async function openPkcs11(
 
 /** @returns a function that lists the active clusters, each always with the same slot id */
 function numberSlots(
-  { simulated }: DaemonContext,
+  { steady }: DaemonContext,
   clusters: ClusterSet,
 ): () => Pick<Slot, 'id' | 'cluster'>[] {
   const ids = new Map<string, number>();
   return () =>
     clusters.all
-      .filter(({ record }) => isUsable(shownState(record, simulated())))
+      .filter(({ record }) => isUsable(shownState(record, steady())))
       // applications that take the first slot get the same cluster on every machine
       .sort((a, b) => Number(b === clusters.own) - Number(a === clusters.own))
       .map((cluster) => {

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import type { BackupRequests } from '../../../src/cluster/control-plane/backup-requests.js';
@@ -36,7 +37,7 @@ async function scene(Statement: object[]) {
   const service = cloudHsmService({
     control: { present: () => [], deleted: async () => [] } as unknown as ControlPlane,
     backups: { present: () => [backup], find: () => backup } as unknown as BackupRequests,
-    simulated: () => 0,
+    ...neverRewound(() => 0),
     identities: { of: () => ({ policies: [parsePolicy(text, 'identity')], tags: new Map() }) },
     clusters: () => [{ record: cluster, members: [] }],
     tags,

@@ -2,6 +2,7 @@ import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { BackupRequests } from '../../../src/cluster/control-plane/backup-requests.js';
@@ -265,13 +266,18 @@ describe('the backup of another account', () => {
       },
     };
     const service = cloudHsmService({
-      backups: new BackupRequests({ backups, simulated, timeScale: 0, clusters: () => [] }),
+      backups: new BackupRequests({
+        backups,
+        ...neverRewound(simulated),
+        timeScale: 0,
+        clusters: () => [],
+      }),
       control: control as unknown as ControlPlane,
       clusters: () => [],
       tags: new ResourceTags(store),
       events: new Events(log, systemClock()),
       log: silentLog(),
-      simulated,
+      ...neverRewound(simulated),
     });
     const create = async (account: string, SourceBackupId: string): Promise<string | undefined> => {
       wanted.length = 0;

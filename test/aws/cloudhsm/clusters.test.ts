@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import type { BackupRequests } from '../../../src/cluster/control-plane/backup-requests.js';
@@ -38,7 +39,7 @@ const ROOT = buildCaller(`arn:aws:iam::${ACCOUNT}:root`);
 const STUBS = {
   control: { deleted: async () => [] } as unknown as ControlPlane,
   backups: { present: () => [] } as unknown as BackupRequests,
-  simulated: () => 0,
+  ...neverRewound(() => 0),
 };
 
 async function createService(

@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import { newestFirst, type BackupRecord } from '../../../src/cluster/backups/backup-record.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
@@ -76,7 +77,7 @@ async function readBackup(
   const { Backups } = await import('../../../src/cluster/backups/backups.js');
   const { home } = fixture.config;
   const { store, secrets, sealer } = fixture;
-  const backups = await Backups.open({ home, store, secrets, sealer, simulated: () => 0 });
+  const backups = await Backups.open({ home, store, secrets, sealer, ...neverRewound(() => 0) });
   try {
     const { keys } = await backups.read(record?.id ?? expect.unreachable());
     return { keys: new Map(keys) };

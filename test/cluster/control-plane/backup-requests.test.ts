@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import { BackupRequests } from '../../../src/cluster/control-plane/backup-requests.js';
 import {
   DELETION_GRACE_MS,
@@ -19,7 +20,12 @@ async function newScene(timeScale = 0): Promise<Scene> {
   const clusters: RunningCluster[] = [];
   const simulated = (): number => shelf.clock.nowMs;
   const { backups } = shelf;
-  const requests = new BackupRequests({ backups, simulated, timeScale, clusters: () => clusters });
+  const requests = new BackupRequests({
+    backups,
+    ...neverRewound(simulated),
+    timeScale,
+    clusters: () => clusters,
+  });
   return { ...shelf, requests, clusters };
 }
 

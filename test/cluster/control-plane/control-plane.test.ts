@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import { STEP_TIMES_MS, shownState } from '../../../src/cluster/records/cluster-states.js';
 import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
@@ -37,7 +38,7 @@ describe('the HSM type', () => {
       backups,
       jobs: { request: () => undefined, create: noHsm, takeComplete: noHsm },
       placement: networks.placement,
-      simulated: () => clock.nowMs,
+      ...neverRewound(() => clock.nowMs),
       timeScale,
       quotas: { clusters: 2, hsms: 2 },
       allowsHsm1: true,

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { neverRewound } from '../../support/simulated-time.js';
 import { Clusters } from '../../../src/cluster/clusters.js';
 import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
 import { Placement } from '../../../src/cluster/control-plane/placement.js';
@@ -31,7 +32,7 @@ async function start({
     changed: ignore,
     repaired: ignore,
     membersChanged: ignore,
-    simulated: Date.now,
+    steady: Date.now,
     openBackup: (id) => backups.read(id),
   });
   const networks = await Networks.open(store);
@@ -42,7 +43,7 @@ async function start({
     backups,
     jobs: { request: ignore, create: noHsm, takeComplete: noHsm },
     placement: async () => new Placement({ networks, plain, block: BLOCK }),
-    simulated: () => 1,
+    ...neverRewound(() => 1),
     timeScale: 0,
     quotas: { clusters: 2, hsms: 2 },
     allowsHsm1: false,

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { readFileSync } from 'node:fs';
+import { neverRewound } from '../simulated-time.js';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
@@ -77,7 +78,11 @@ export class PrincipalsFixture implements AsyncDisposable {
     this.#audit = parts.audit;
     this.#folder = parts.folder;
     const simulated = (): number => this.time.simulated;
-    const clock = { simulated, real: () => this.time.real, monotonic: () => performance.now() };
+    const clock = {
+      ...neverRewound(simulated),
+      real: () => this.time.real,
+      monotonic: () => performance.now(),
+    };
     const options = { events: new Events(parts.audit, clock), log: silentLog() };
     const { rootMayAssume } = parts;
     this.#iam = iamService({ directory, simulated }, options);

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
+import { neverRewound } from '../simulated-time.js';
 import { Backups } from '../../../src/cluster/backups/backups.js';
 import { makeAuthority } from '../../../src/cluster/trust/certificates.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
@@ -39,7 +40,7 @@ export async function newBackupsFixture(): Promise<BackupsFixture> {
       store,
       secrets,
       sealer,
-      simulated: () => clock.nowMs,
+      ...neverRewound(() => clock.nowMs),
     });
     onTestFinished(() => backups[Symbol.asyncDispose]());
     return backups;

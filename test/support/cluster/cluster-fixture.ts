@@ -71,7 +71,7 @@ export class ClusterFixture implements AsyncDisposable {
         changed: () => undefined,
         repaired: () => undefined,
         membersChanged: () => undefined,
-        simulated: Date.now,
+        steady: Date.now,
         openBackup: () => Promise.reject(new Error('there are no backups')),
         faults: false,
         syncMs: repairsPeriodically ? undefined : 3_600_000,

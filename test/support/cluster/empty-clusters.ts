@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { onTestFinished } from 'vitest';
+import { neverRewound } from '../simulated-time.js';
 import { encodeCluster, type ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import { Clusters } from '../../../src/cluster/clusters.js';
 import { Backups } from '../../../src/cluster/backups/backups.js';
@@ -26,7 +27,7 @@ export async function emptyClusters(records: readonly ClusterRecord[]): Promise<
   const sealer = new Sealer(new InstallationKey(randomBytes(32)));
   const secrets = new Secrets(store, sealer);
   const home = findHome(temporaryDirectory());
-  const backups = await Backups.open({ home, store, secrets, sealer, simulated: () => 0 });
+  const backups = await Backups.open({ home, store, secrets, sealer, ...neverRewound(() => 0) });
   onTestFinished(() => backups[Symbol.asyncDispose]());
   for (const record of records) {
     const put = {
@@ -46,7 +47,7 @@ export async function emptyClusters(records: readonly ClusterRecord[]): Promise<
     changed: () => undefined,
     repaired: () => undefined,
     membersChanged: () => undefined,
-    simulated: Date.now,
+    steady: Date.now,
     openBackup: (id) => backups.read(id),
   });
   onTestFinished(() => clusters[Symbol.asyncDispose]());

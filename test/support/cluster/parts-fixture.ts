@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { neverRewound } from '../simulated-time.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import type { Call } from '../../../src/core/call.js';
@@ -68,7 +69,7 @@ export class PartsFixture implements AsyncDisposable {
       secrets,
       sealer,
       log: silentLog(),
-      simulated: () => this.clock.nowMs,
+      ...neverRewound(() => this.clock.nowMs),
       claimed: nothing,
       hsmAdded: nothing,
       changed: nothing,

@@ -122,8 +122,8 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   readonly #audit: AuditLog;
   readonly #directory: string;
   readonly #settings: KmsSettings & KmsOptions;
-  /** simulated time, and how far monotonic time is ahead, in milliseconds */
-  readonly time: { simulated: number; ahead: number };
+  /** simulated time, its moves back, and how far monotonic time is ahead, in milliseconds */
+  readonly time: { simulated: number; rewound: number; ahead: number };
 
   private constructor(parts: {
     store: Store;
@@ -131,7 +131,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     kms: Kms;
     audit: AuditLog;
     directory: string;
-    time: { simulated: number; ahead: number };
+    time: { simulated: number; rewound: number; ahead: number };
     settings: KmsSettings & KmsOptions;
   }) {
     this.store = parts.store;
@@ -152,6 +152,11 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     return await KmsFixture.with(between(await MemoryStore.open()), vaults, settings);
   }
 
+  moveClockBack(ms: number): void {
+    this.time.simulated -= ms;
+    this.time.rewound += ms;
+  }
+
   /** KMS on the HSMs of a real cluster. Disposing of the fixture leaves the cluster running. */
   static onHsms(
     { store, cluster, home }: ClusterFixture,
@@ -167,9 +172,11 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     settings: KmsSettings & KmsOptions,
     directory = temporaryDirectory(),
   ): Promise<KmsFixture<Vaults>> {
-    const time = { simulated: 1_800_000_000_123, ahead: 0 };
+    const time = { simulated: 1_800_000_000_123, rewound: 0, ahead: 0 };
     const clock: Clock = {
       simulated: () => time.simulated,
+      steady: () => time.simulated + time.rewound,
+      rewound: () => time.rewound,
       real: Date.now,
       monotonic: () => performance.now() + time.ahead,
     };
@@ -196,6 +203,8 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   async another(others: Pick<KmsDependencies, 'jobs' | 'forward'> = {}): Promise<Kms> {
     const clock: Clock = {
       simulated: () => this.time.simulated,
+      steady: () => this.time.simulated + this.time.rewound,
+      rewound: () => this.time.rewound,
       real: Date.now,
       monotonic: () => performance.now() + this.time.ahead,
     };

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { neverRewound } from '../simulated-time.js';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
@@ -56,7 +57,7 @@ export class XksFixture implements AsyncDisposable {
     const sealer = new Sealer(new InstallationKey(randomBytes(32)));
     this.tenants = this.#keep(await XksTenants.open(store, sealer));
     const clock: Clock = {
-      simulated: Date.now,
+      ...neverRewound(Date.now),
       real: Date.now,
       monotonic: () => performance.now(),
     };

@@ -75,18 +75,18 @@ export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
  */
 function isInEffect(
   { clock, grantDelayMs }: KmsContext,
-  { path, createdAt, endedAt }: StoredGrant,
+  { path, createdAt, rewoundMs = 0, endedAt }: StoredGrant,
   tokens: ReadonlySet<string> | undefined,
 ): boolean {
   if (grantDelayMs === 0) return endedAt === undefined;
-  const now = clock.simulated();
+  const now = clock.steady();
   if (endedAt !== undefined && now >= endedAt * 1_000 + grantDelayMs) return false;
-  return tokens?.has(path) === true || now >= createdAt * 1_000 + grantDelayMs;
+  return tokens?.has(path) === true || now >= createdAt * 1_000 + rewoundMs + grantDelayMs;
 }
 
 /** Whether the revocation or retirement of a grant has taken effect. */
 export const hasEnded = ({ clock, grantDelayMs }: KmsContext, { endedAt }: StoredGrant): boolean =>
-  endedAt !== undefined && clock.simulated() >= endedAt * 1_000 + grantDelayMs;
+  endedAt !== undefined && clock.steady() >= endedAt * 1_000 + grantDelayMs;
 
 /**
  * Returns the store paths of the grants whose tokens are in the request. The grants may no longer

@@ -82,6 +82,7 @@ async function createGrant(
   if (known) return await repeatGrant(kms, call, known, names);
   const principalIds = bindPrincipals(kms.identities, names);
   const createdAt = simulatedSeconds(kms.clock);
+  const rewoundMs = kms.clock.rewound();
   const grant = {
     ...terms,
     id,
@@ -89,6 +90,7 @@ async function createGrant(
     issuer: caller.principal.root,
     principalIds,
     createdAt,
+    ...(kms.grantDelayMs > 0 && rewoundMs > 0 && { rewoundMs }),
   };
   const part = joinParts(addGrant(key, grant), ...endedGrantRemovals(kms, key), keyUnchanged(key));
   await kms.records.quotas.add(counted, (turn) =>
@@ -237,7 +239,7 @@ async function endOrRemoveGrant(
   grant: StoredGrant,
 ): Promise<KmsResponse> {
   const part =
-    kms.grantDelayMs === 0 ? removeGrant(grant) : endGrant(grant, simulatedSeconds(kms.clock));
+    kms.grantDelayMs === 0 ? removeGrant(grant) : endGrant(grant, kms.clock.steady() / 1_000);
   await kms.records.change(call, joinParts(part, ...endedGrantRemovals(kms, key, grant)));
   return {};
 }

@@ -127,7 +127,7 @@ function isRepeated(
   store: StoredKeyStore,
   { place, secret }: GivenLocation,
 ): boolean {
-  if (connectionState(store, kms.clock.simulated()) !== 'DISCONNECTED') return false;
+  if (connectionState(store, kms.clock.steady()) !== 'DISCONNECTED') return false;
   const known = kms.connections.decryptSecrets(store);
   try {
     const [current] = known;
@@ -185,7 +185,7 @@ async function describeCustomKeyStores(
   const found = all.filter((store) => name === undefined || store.name === name);
   if (name !== undefined && found.length === 0) throw unknownKeyStore(name);
   const { items, fields } = pageByName(found, { Limit, Marker }, (store) => store.id);
-  const nowMs = kms.clock.simulated();
+  const nowMs = kms.clock.steady();
   return { CustomKeyStores: items.map((store) => describe(store, nowMs)), ...fields };
 }
 

@@ -32,7 +32,7 @@ export function requireConnection(
   store: StoredKeyStore,
   ...allowed: readonly ConnectionState[]
 ): void {
-  const state = connectionState(store, clock.simulated());
+  const state = connectionState(store, clock.steady());
   if (allowed.includes(state)) return;
   const must = `It must be ${allowed.join(' or ')}.`;
   const next = findNextCall(state, allowed);

@@ -6,6 +6,7 @@ import { isGrantId, isStoredKeyId, type GrantId, type KmsKeyId } from '../../../
 import { LIMITS } from '../../../core/limits.js';
 import {
   id,
+  int,
   list,
   number,
   object,
@@ -25,6 +26,8 @@ import { principalIdsSchema, type PrincipalIds } from '../../../auth/policies/pr
 const GRANT_VERSION = 1;
 /** The record version for grants that are bound to the unique ids of principals. */
 const BOUND_VERSION = 2;
+/** The record version for grants with `rewoundMs`. */
+const REWOUND_VERSION = 3;
 const NAME_VERSION = 1;
 
 const principal = text({ max: 256 });
@@ -42,7 +45,7 @@ const constraints = object({
 const time = number;
 
 const grantFields = {
-  v: oneOf(GRANT_VERSION, BOUND_VERSION),
+  v: oneOf(GRANT_VERSION, BOUND_VERSION, REWOUND_VERSION),
   id: id<GrantId>(isGrantId),
   key: id<KmsKeyId>(isStoredKeyId),
   name: optional(text({ max: 256 })),
@@ -61,7 +64,9 @@ const grantFields = {
   /** the root of the issuing account */
   issuer: principal,
   createdAt: time,
-  /** when it was retired or revoked; only stored when eventual consistency is simulated */
+  /** how far the clock had been moved back by then; only stored with a `grantDelayMs` */
+  rewoundMs: optional(int({ min: 0 })),
+  /** the steady time when it was retired or revoked; only stored with a `grantDelayMs` */
   endedAt: optional(time),
 };
 const grantRecord = object(grantFields);
@@ -71,7 +76,7 @@ export type GrantRecord = Omit<Infer<typeof grantRecord>, 'v'>;
 /** What a grant allows, without its issuer and times. */
 export type GrantTerms = Omit<
   GrantRecord,
-  'id' | 'key' | 'issuer' | 'principalIds' | 'createdAt' | 'endedAt'
+  'id' | 'key' | 'issuer' | 'principalIds' | 'createdAt' | 'rewoundMs' | 'endedAt'
 >;
 
 export interface StoredGrant extends GrantRecord {
@@ -87,7 +92,8 @@ export interface StoredGrant extends GrantRecord {
 /** Omits fields that are not part of the stored record. */
 export function encodeGrant(grant: GrantRecord): Uint8Array {
   const record = pickFields(grant, GRANT_FIELDS);
-  const version = grant.principalIds ? BOUND_VERSION : GRANT_VERSION;
+  const earlier = grant.principalIds ? BOUND_VERSION : GRANT_VERSION;
+  const version = grant.rewoundMs === undefined ? earlier : REWOUND_VERSION;
   grantRecord({ v: version, ...record });
   return encodeValue(version, record);
 }

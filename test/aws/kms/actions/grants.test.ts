@@ -399,6 +399,25 @@ describe('with eventual consistency', () => {
     expect(await at.refused('Encrypt', use([GrantToken]), ALICE)).toMatch(/^AccessDenied/);
   });
 
+  test('moving the clock back does not start a delay again', async () => {
+    await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
+    const { KeyId } = await at.createKey();
+    const use = { KeyId, Plaintext: Plaintext() };
+    const skipDelayAndReturn = (): void => {
+      at.time.simulated += grantDelayMs;
+      at.moveClockBack(grantDelayMs);
+    };
+    skipDelayAndReturn();
+    const { GrantId } = await at.call('CreateGrant', { KeyId, ...base });
+    expect(await at.refused('Encrypt', use, ALICE)).toMatch(/^AccessDenied/);
+    skipDelayAndReturn();
+    await at.call('Encrypt', use, ALICE);
+    await at.call('RevokeGrant', { KeyId, GrantId });
+    await at.call('Encrypt', use, ALICE);
+    skipDelayAndReturn();
+    expect(await at.refused('Encrypt', use, ALICE)).toMatch(/^AccessDenied/);
+  });
+
   test('a name can be reused immediately, and revoked grants are deleted with the next change', async () => {
     await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
     const { KeyId } = await at.createKey();

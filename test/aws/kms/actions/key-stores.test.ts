@@ -204,6 +204,8 @@ describe('connecting', () => {
     );
     at.time.simulated += 3_600_000;
     expect(await scene.state(id)).toBe('DISCONNECTED');
+    at.moveClockBack(3_600_000);
+    expect(await scene.state(id)).toBe('DISCONNECTED');
   });
 
   test('keeps the newest secret, and also passes the previous one after an interruption', async () => {
