@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
-import type { RoleObservation } from '../protocol/keyspan/role-actions.js';
+import type { RoleObservation, RoleResults } from '../protocol/keyspan/role-actions.js';
 import { leaveToOwner } from './home/home-owner.js';
 import { OUTER_HOME } from './joining.js';
 import { callOperator } from './operator-client.js';
@@ -36,8 +36,8 @@ export async function readRoleVariables(
   account?: string,
 ): Promise<RoleVariables> {
   const key = await callOperator(home, 'RoleKey', { principal, account });
-  const folder = join(home.runtime, key.accessKeyId);
-  if (!existsSync(folder)) await writeCertificate(home, { principal: key.caller, folder });
+  const folder = join(home.secrets, key.accessKeyId);
+  if (!existsSync(folder)) await writeCertificate(home, key, folder);
   return {
     AWS_ACCESS_KEY_ID: key.accessKeyId,
     AWS_SECRET_ACCESS_KEY: key.secretAccessKey,
@@ -49,15 +49,17 @@ export async function readRoleVariables(
 /** Both files appear at once, because parallel workers may ask for the same role. */
 async function writeCertificate(
   home: Home,
-  { principal, folder }: { principal: string; folder: string },
+  { caller, accessKeyId }: RoleResults['RoleKey'],
+  folder: string,
 ): Promise<void> {
-  const { certificate, privateKey } = await callOperator(home, 'IssueCertificate', { principal });
+  const request = { principal: caller, accessKeyId };
+  const { certificate, privateKey } = await callOperator(home, 'IssueRoleCertificate', request);
   const draft = mkdtempSync(`${folder}-`);
   try {
     writeFileSync(join(draft, 'client.crt'), certificate);
     writeFileSync(join(draft, 'client.key'), privateKey, { mode: 0o600 });
     renameSync(draft, folder);
-    for (const name of ['client.crt', 'client.key', '.']) leaveToOwner(join(folder, name));
+    for (const name of ['.', 'client.crt', 'client.key']) leaveToOwner(join(folder, name));
   } catch (error) {
     rmSync(draft, { recursive: true, force: true });
     if (!existsSync(folder)) throw error;

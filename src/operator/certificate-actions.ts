@@ -12,24 +12,29 @@ import { parsePrincipal } from '../auth/principal.js';
 import { basicConstraints, readSubject } from '../core/x509.js';
 import type { OperatorHandlers } from './server.js';
 
+/** Its access key never expires, so it lasts as long as the root's certificate. */
+const ROLE_CERTIFICATE_DAYS = 3652;
+
 /** Issues client certificates, for any valid principal. */
 export function certificateHandlers(
   home: Home,
   secrets: Secrets,
   events: Events,
-): Pick<OperatorHandlers, 'IssueCertificate'> {
+): Pick<OperatorHandlers, 'IssueCertificate' | 'IssueRoleCertificate'> {
+  const certify = async (params: { principal: string; days: number; accessKeyId?: string }) => {
+    const { arn } = parsePrincipal(params.principal);
+    const authority = await secrets.authority('clients');
+    const issued = certifyClient({ ...params, authority, principal: arn });
+    events.operatorEvent({ action: 'cert issue', target: arn });
+    return {
+      certificate: issued.certificate,
+      privateKey: privateKeyPem(issued.privateKey),
+      serverCa: readFileSync(home.customerCa, 'utf8'),
+    };
+  };
   return {
-    IssueCertificate: async (params) => {
-      const { arn } = parsePrincipal(params.principal);
-      const authority = await secrets.authority('clients');
-      const issued = certifyClient({ authority, principal: arn, days: params.days });
-      events.operatorEvent({ action: 'cert issue', target: arn });
-      return {
-        certificate: issued.certificate,
-        privateKey: privateKeyPem(issued.privateKey),
-        serverCa: readFileSync(home.customerCa, 'utf8'),
-      };
-    },
+    IssueCertificate: certify,
+    IssueRoleCertificate: (params) => certify({ ...params, days: ROLE_CERTIFICATE_DAYS }),
   };
 }
 

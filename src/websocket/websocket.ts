@@ -25,7 +25,7 @@ import {
 } from '../protocol/keyspan/cloudhsm-client.js';
 import { ApplicationStreams, pickRelayedHeaders, type FindStream } from './application-streams.js';
 import { getChain } from './client-certificate.js';
-import { readClientPrincipal } from './client-principal.js';
+import { readBoundCaller, readClientPrincipal } from './client-principal.js';
 import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
 import { isSigned, signedCaller } from './signed-upgrade.js';
 
@@ -104,8 +104,8 @@ export class WebSocketEndpoint {
   }
 
   /**
-   * Authenticates the caller by client certificate, or else by signature. `error` says why a
-   * signature was rejected.
+   * Authenticates the caller by client certificate, or else by signature. `error` says why the
+   * credentials were rejected.
    */
   #authenticate(
     request: IncomingMessage,
@@ -113,11 +113,10 @@ export class WebSocketEndpoint {
     region: string,
   ): { principal: Principal; check?: () => void } | { error: unknown } | undefined {
     const principal = socket instanceof TLSSocket ? readClientPrincipal(socket) : undefined;
-    if (principal) return { principal };
     const { callers, events } = this.#options;
-    if (!callers || !isSigned(request)) return undefined;
     try {
-      return signedCaller(request, region, callers);
+      if (principal) return readBoundCaller(socket as TLSSocket, callers?.keys) ?? { principal };
+      return callers && isSigned(request) ? signedCaller(request, region, callers) : undefined;
     } catch (error) {
       const code = isKeyspanError(error) ? error.code : 'InternalFailure';
       events.refusalEvent({ door: 'websocket', peer: socket.remoteAddress, code });

@@ -190,16 +190,20 @@ export function certifyServer(options: {
   return { certificate, privateKey };
 }
 
-/** Issues a client certificate with the principal's ARN as a URI alternative name. */
+/**
+ * Issues a client certificate with the principal's ARN as a URI alternative name.
+ * @param options.accessKeyId the access key that it stands for, which becomes the subject's OU
+ */
 export function certifyClient(options: {
   authority: KeyAndCertificate;
   principal: string;
   days: number;
+  accessKeyId?: string;
 }): KeyAndCertificate {
-  const { authority, principal, days } = options;
+  const { authority, principal, days, accessKeyId } = options;
   const { spki, privateKey } = newPair();
   const certificate = issue({
-    subject: emulated('client'),
+    subject: { ...emulated('client'), ...(accessKeyId !== undefined && { OU: accessKeyId }) },
     spki,
     issuer: authority,
     days,

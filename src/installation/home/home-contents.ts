@@ -19,6 +19,9 @@ const matching =
 const stem = (name: string): string => name.slice(0, name.indexOf('.'));
 const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
+const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json)$/;
+/** The folders with the client certificates of `--as`, and their drafts. */
+const ROLE_FOLDER = /^AKIAKEYSPAN\d{12}\w+(-[A-Za-z0-9]{6})?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
 /** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
 const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
@@ -28,7 +31,7 @@ const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
-  ['secrets', matching(/^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json)$/)],
+  ['secrets', (name) => SECRET.test(name) || ROLE_FOLDER.test(name)],
   ['public', (name) => [CERTIFICATE, ADDRESSES, CLIENT].some((names) => names.test(name))],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders

@@ -34,6 +34,8 @@ export const CREDENTIAL_ACTIONS = {
     /** validity in days */
     days: orElse(int({ min: 1, max: 3_650 }), 365),
   }),
+  /** for the result of `RoleKey`: a certificate that is valid only as long as that access key is */
+  IssueRoleCertificate: object({ principal: text({ max: 2_048 }), accessKeyId: text({ max: 64 }) }),
   IssueCredentials: object({
     /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
     principal: text({ max: 2_048 }),
@@ -46,5 +48,6 @@ export interface CredentialResults {
   Credentials: CredentialsDocument;
   AdminPasswordCreate: { readonly password: string };
   IssueCertificate: CertificateDocument;
+  IssueRoleCertificate: CertificateDocument;
   IssueCredentials: IssuedCredentials;
 }
