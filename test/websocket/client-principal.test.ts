@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import type { TLSSocket } from 'node:tls';
+// in Node 20, `toLegacyObject` breaks node:tls for the whole process unless that is loaded first
+import { TLSSocket } from 'node:tls';
 import { describe, expect, test } from 'vitest';
 import { readClientPrincipal, uriNames } from '../../src/websocket/client-principal.js';
 
@@ -31,10 +32,10 @@ function certificate(names: string): X509Certificate {
 }
 
 const peer = (names: string, authorized = true): TLSSocket =>
-  ({
-    authorized,
-    getPeerCertificate: () => certificate(names).toLegacyObject(),
-  }) as unknown as TLSSocket;
+  Object.create(TLSSocket.prototype, {
+    authorized: { value: authorized },
+    getPeerCertificate: { value: () => certificate(names).toLegacyObject() },
+  });
 
 describe('the principal of a TLS client', () => {
   test('is the only ARN in the certificate', () => {
