@@ -5,8 +5,8 @@
 #     eval "$(keyspan env)"
 #     bash docs/ceremony.sh          # `keyspan ceremony rehearse` does the same
 #
-# At a terminal, openssl prompts for a pass phrase for the CA's key, and for the CA's name. Files are
-# written to the current folder. Comments that start with "Keyspan:" mark the steps that differ from AWS.
+# At a terminal, openssl prompts for a pass phrase for the CA's key. Files are written to the current
+# folder. Comments that start with "Keyspan:" mark the steps that differ from AWS.
 set -euo pipefail
 
 # Use the programs from the package that contains this script, wherever it is installed.
@@ -24,6 +24,8 @@ done
 export AWS_PAGER=
 # Keyspan: versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
 aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}" "$@"; }
+# Keyspan: this adds `create-cluster --mode` to versions that lack it
+export AWS_DATA_PATH=${AWS_DATA_PATH:+$AWS_DATA_PATH:}$package/native-config/aws-cli
 
 # Keyspan: without a terminal, options answer what openssl would ask
 if [ ! -t 0 ]; then
@@ -32,8 +34,7 @@ if [ ! -t 0 ]; then
     local phrase=pass:changeme-please
     case "$1 $2" in
       'genrsa -aes256') command openssl genrsa -passout "$phrase" "${@:2}" ;;
-      'req -new') command openssl "$@" -passin "$phrase" -subj '/CN=Keyspan rehearsal CA' ;;
-      'x509 -req') command openssl "$@" -passin "$phrase" ;;
+      'req -new' | 'x509 -req') command openssl "$@" -passin "$phrase" ;;
       *) command openssl "$@" ;;
     esac
   }
@@ -51,7 +52,7 @@ await() { until [ "$(describe "$1" "${3:-}")" = "$2" ]; do sleep 0.2; done; }
 [ -z "${SHOW:-}" ] || set -v
 
 say 'Create a cluster and its first HSM'
-ID=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium \
+ID=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode FIPS \
   --subnet-ids subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb subnet-0cccccccccccccccc \
   --query Cluster.ClusterId --output text)
 await 'Clusters[].State' UNINITIALIZED
@@ -85,11 +86,15 @@ diff "${ID}_HsmCertificate.pub" "${ID}_ClusterCsr.pub"
 
 say 'Create a CA and sign the CSR'
 openssl genrsa -aes256 -out customerCA.key 2048
-openssl req -new -x509 -days 3652 -key customerCA.key -out customerCA.crt
+# Keyspan: strict TLS clients need these extensions, which the guide's command does not ask for
+openssl req -new -x509 -days 3652 -key customerCA.key -subj '/CN=Keyspan rehearsal CA' \
+  -config /dev/null -addext basicConstraints=critical,CA:TRUE \
+  -addext keyUsage=critical,keyCertSign,cRLSign -out customerCA.crt
 openssl x509 -req -days 3652 -in "${ID}_ClusterCsr.csr" \
   -CA customerCA.crt -CAkey customerCA.key -CAcreateserial \
   -out "${ID}_CustomerHsmCertificate.crt"
-openssl verify -purpose sslserver -CAfile customerCA.crt "${ID}_CustomerHsmCertificate.crt"
+openssl verify -x509_strict -purpose sslserver -CAfile customerCA.crt \
+  "${ID}_CustomerHsmCertificate.crt"
 
 say 'Initialize the cluster'
 aws cloudhsmv2 initialize-cluster --cluster-id "$ID" \
@@ -125,7 +130,7 @@ say 'Create a second cluster from a backup: it has the same certificate, users a
 aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY
 BACKUP=$(aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY \
   --query 'Backups[0].BackupId' --output text)
-SECOND=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --source-backup-id "$BACKUP" \
+SECOND=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode FIPS --source-backup-id "$BACKUP" \
   --subnet-ids subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb \
   --query Cluster.ClusterId --output text)
 await 'Clusters[].State' ACTIVE "$SECOND"

@@ -25,6 +25,8 @@ done
 export AWS_PAGER=
 # Versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
 aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}" "$@"; }
+# This adds `create-cluster --mode` to versions that lack it
+export AWS_DATA_PATH=${AWS_DATA_PATH:+$AWS_DATA_PATH:}$package/native-config/aws-cli
 say() { printf '\n# %s\n' "$*"; }
 fail() { printf '%s\n' "$*" >&2 && exit 1; }
 
@@ -106,8 +108,9 @@ IV=$(wrap | jq -r .data.iv)
 say 'Create a related cluster from a backup: it has the same masking keys'
 BACKUP=$(aws cloudhsmv2 describe-backups --filters "clusterIds=$ID,states=READY" \
   --query 'Backups[0].BackupId' --output text)
-RELATED=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --source-backup-id "$BACKUP" \
-  --subnet-ids subnet-0ddddddddddddddd subnet-0eeeeeeeeeeeeeee \
+MODE=$(keyspan backup list --json | jq -r --arg id "$BACKUP" '.[] | select(.id == $id).mode')
+RELATED=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$MODE" \
+  --source-backup-id "$BACKUP" --subnet-ids subnet-0ddddddddddddddd subnet-0eeeeeeeeeeeeeee \
   --query Cluster.ClusterId --output text)
 until [ "$(describe "$RELATED" 'Clusters[].State')" = ACTIVE ]; do sleep 0.2; done
 add_hsms "$RELATED" 2

@@ -17,6 +17,7 @@ const TESTED_IN = [
   [/^src\/cluster\/steps\//, 'cli/clusters/cluster.'],
   [/^examples\/(?:go|java|pytest)\/|^test\/examples\//, 'examples/'],
   [/^jce\//, 'jce/'],
+  [/^native-config\/aws-cli\//, 'aws/ec2/resources.'],
   [/^native-config\/openssl\//, 'clients/openssl/'],
   [/^native-config\/redirect\//, 'cli/softhsm/redirect.'],
   [/^native-config\/bin\//, 'installation/softhsm/util-wrapper.'],

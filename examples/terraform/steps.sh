@@ -30,7 +30,8 @@ initialize() (
   mkdir -p certificates
   cd certificates
   cluster Certificates.ClusterCsr > cluster.csr
-  openssl req -x509 -newkey rsa:2048 -nodes -subj '/CN=Example CA' -days 3652 -keyout customerCA.key -out customerCA.crt 2> /dev/null
+  openssl req -x509 -newkey rsa:2048 -nodes -subj '/CN=Example CA' -days 3652 -keyout customerCA.key \
+    -config /dev/null -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign,cRLSign -out customerCA.crt 2> /dev/null
   openssl x509 -req -in cluster.csr -CA customerCA.crt -CAkey customerCA.key -CAcreateserial -days 3652 -out cluster.crt
   aws cloudhsmv2 initialize-cluster --cluster-id "$id" --signed-cert file://cluster.crt --trust-anchor file://customerCA.crt
 )

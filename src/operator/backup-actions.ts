@@ -31,6 +31,7 @@ export function backupHandlers(
     account: record.account,
     region: record.region,
     state: shownBackupState(record, steady()),
+    mode: record.mode,
     created: new Date(record.createdMs).toISOString(),
   });
   return {

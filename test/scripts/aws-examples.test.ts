@@ -2,6 +2,7 @@
 // the real AWS. The other tests of the manual cannot notice, because their `aws` adds the endpoint.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { CA_OPTIONS } from '../../src/cluster/steps/next-step.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { readFiles } from '../support/runner/tidy.js';
 
@@ -11,8 +12,9 @@ const files = [
 ];
 
 const CALL = /(?<![\w-]|keyspan )aws (?:cloudhsmv2|cloudtrail|ec2|iam|kms|logs|s3|s3api|sts) /;
-/** It fails without the variable, because the AWS CLI takes an empty URL for none. */
-const WRAPPER = 'aws() { command aws --endpoint-url "${AWS_ENDPOINT_URL:?}"';
+/** It must fail without the variable, because the AWS CLI takes an empty URL for none. */
+const WRAPPER =
+  /aws\(\) \{ (?:keyspan aws |command aws --endpoint-url "\$\{AWS_ENDPOINT_URL:\?\}")/;
 /** These start the program itself, and not the shell's function. */
 const BYPASS = new RegExp(`(?:\\b(?:xargs|env|sudo|timeout|sh -c)\\b[^|;\\n]*| -- )${CALL.source}`);
 
@@ -20,7 +22,7 @@ test('every page that calls aws first makes it name the endpoint', () => {
   const calling = files.filter(({ text }) => CALL.test(text));
   expect(calling.length).toBeGreaterThan(5);
   const unsafe = calling.filter(
-    ({ text }) => !text.slice(0, text.search(CALL)).includes(WRAPPER) || BYPASS.test(text),
+    ({ text }) => !WRAPPER.test(text.slice(0, text.search(CALL))) || BYPASS.test(text),
   );
   expect(unsafe.map(({ path }) => path)).toEqual([]);
 });
@@ -29,4 +31,22 @@ test('every client of boto3 is given the endpoint', () => {
   const calls = files.flatMap(({ text }) => text.match(/boto3\.(?:client|resource)\([^)]*/g) ?? []);
   expect(calls).not.toEqual([]);
   expect(calls.filter((call) => !call.includes('endpoint_url='))).toEqual([]);
+});
+
+/** The commands of the manual and the examples that match, with their continuation lines joined. */
+const findCommands = (pattern: RegExp): string[] =>
+  files
+    .flatMap(({ text }) => text.replaceAll(/\\\n */g, '').split('\n'))
+    .filter((command) => pattern.test(command));
+
+test('every cluster of hsm2m.medium is created with a mode', () => {
+  const commands = findCommands(/create-cluster .*hsm2m/);
+  expect(commands).not.toEqual([]);
+  expect(commands.filter((command) => !command.includes(' --mode '))).toEqual([]);
+});
+
+test('every CA is created as keyspan status advises', () => {
+  const commands = findCommands(/openssl req .*-x509 .*-out \S*ca\.crt/i);
+  expect(commands).not.toEqual([]);
+  expect(commands.filter((command) => !command.includes(CA_OPTIONS))).toEqual([]);
 });

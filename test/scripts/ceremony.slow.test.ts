@@ -19,10 +19,6 @@ const STEPS: [string, string][] = [
   ['Enter PEM pass phrase:', PASS_PHRASE],
   ['Verifying - Enter PEM pass phrase:', PASS_PHRASE],
   ['Enter pass phrase for customerCA.key:', PASS_PHRASE],
-  // country, state, locality, organization, unit
-  ...Array.from({ length: 5 }, (): [string, string] => [']:', '\n']),
-  ['Common Name', 'The operator\n'],
-  ['Email Address', '\n'],
   ['Enter pass phrase for customerCA.key:', PASS_PHRASE],
 ];
 

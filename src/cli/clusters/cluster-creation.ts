@@ -41,7 +41,7 @@ export async function buildCluster(
   const { account, region } = backup ?? status;
   const steps = new AwsSteps(options, status, { account, region: options.region ?? region });
   const { id, zones } = await requestCluster(steps, {
-    backup: backup?.id,
+    backup,
     mode: options.mode && MODES[options.mode],
     subnets: options.subnet,
   });

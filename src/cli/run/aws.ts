@@ -1,3 +1,5 @@
+import { delimiter } from 'node:path';
+import { packageFile } from '../../core/package-file.js';
 import type { CallerOptions } from '../../installation/caller.js';
 import { awsEnvironment, runChild } from '../../installation/child.js';
 import type { Command } from '../command.js';
@@ -24,6 +26,7 @@ export function define(program: Command): void {
 /**
  * Runs the AWS CLI against this installation, passing through the standard streams and exit code.
  * The endpoint is also passed as an option, because versions before 2.13 ignore AWS_ENDPOINT_URL.
+ * AWS_DATA_PATH adds `create-cluster --mode` to versions that lack it, such as Debian 12's.
  */
 async function aws(options: CallerOptions & { readonly args: readonly string[] }): Promise<number> {
   const { endpoint, env } = await awsEnvironment(options);
@@ -31,5 +34,7 @@ async function aws(options: CallerOptions & { readonly args: readonly string[] }
   const args = [...(isGiven ? [] : ['--endpoint-url', endpoint]), ...options.args];
   for (const warning of warnOfFileNames(options.args)) note(warning);
   const missing = 'The AWS CLI could not be run: is `aws` installed and on the PATH?';
-  return await runChild('aws', args, { env, missing });
+  const models = [env['AWS_DATA_PATH'], packageFile('native-config/aws-cli')].filter(Boolean);
+  const variables = { ...env, AWS_DATA_PATH: models.join(delimiter) };
+  return await runChild('aws', args, { env: variables, missing });
 }

@@ -1,6 +1,7 @@
 // Sequences of CloudHSM calls that the command line shares with the console's pages.
 import type { CloudHsmCluster, CloudHsmHsm } from '../../protocol/aws/cloudhsm.js';
 import { findRevival } from './next-step.js';
+import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import type { HsmStatus } from '../../protocol/keyspan/operator.js';
 
 /** How to reach the CloudHSM API, as the root of a cluster's account and in its region. */
@@ -19,7 +20,8 @@ export interface ClusterSteps {
 }
 
 export interface NewCluster {
-  readonly backup?: string | undefined;
+  readonly backup?: BackupStatus | undefined;
+  /** by default the backup's, or else FIPS */
   readonly mode?: 'FIPS' | 'NON_FIPS' | undefined;
   readonly subnets?: readonly string[] | undefined;
 }
@@ -33,8 +35,8 @@ export async function requestCluster(
 ): Promise<{ id: string; zones: string[] }> {
   const { Cluster } = await steps.cloudHsm<{ Cluster: CloudHsmCluster }>('CreateCluster', {
     HsmType: 'hsm2m.medium',
-    Mode: mode,
-    SourceBackupId: backup,
+    Mode: mode ?? (backup ? backup.mode : 'FIPS'),
+    SourceBackupId: backup?.id,
     SubnetIds: subnets,
   });
   return { id: Cluster.ClusterId ?? '', zones: Object.keys(Cluster.SubnetMapping ?? {}).sort() };

@@ -63,6 +63,14 @@ function createHsm(cluster: ClusterProgress): NextStep {
   return { step: 'create-hsm', text: 'Create its first HSM.', commands };
 }
 
+/**
+ * The options with which `openssl req -x509` creates a CA that strict TLS clients accept. The
+ * system's openssl.cnf is ignored, because it may lack an extension, or add it a second time.
+ */
+export const CA_OPTIONS =
+  '-config /dev/null -addext basicConstraints=critical,CA:TRUE ' +
+  '-addext keyUsage=critical,keyCertSign,cRLSign';
+
 /** The files are named after the cluster, so that the commands overwrite no other CA's key. */
 function initialize(cluster: ClusterProgress): NextStep {
   const { id } = cluster;
@@ -71,7 +79,7 @@ function initialize(cluster: ClusterProgress): NextStep {
   const commands = [
     `${formatCall(cluster, `describe-clusters --filters clusterIds=${id} ${query}`)} > ${id}.csr`,
     `openssl req -x509 -newkey rsa:2048 -nodes -keyout ${id}-ca.key -subj /CN=operator ` +
-      `-days 3652 -out ${id}-ca.crt`,
+      `-days 3652 ${CA_OPTIONS} -out ${id}-ca.crt`,
     `openssl x509 -req -in ${id}.csr -CA ${id}-ca.crt -CAkey ${id}-ca.key -CAcreateserial ` +
       `-days 3652 -out ${id}.crt`,
     formatCall(cluster, `initialize-cluster --cluster-id ${id} ${certificates}`),

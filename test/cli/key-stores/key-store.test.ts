@@ -88,6 +88,7 @@ test('commands take a cluster and its key store through life', MANY_STEPS, async
     const { code, stdout, stderr } = await run('cluster create --initialize');
     expect(code, stderr).toBe(0);
     cluster = stdout.trim();
+    expect(stderr).toContain('create-cluster --hsm-type hsm2m.medium --mode FIPS ');
     expect(listShownSteps(stderr)).toEqual([
       'cloudhsmv2 create-cluster',
       'cloudhsmv2 create-hsm',

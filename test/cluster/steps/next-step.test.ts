@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { findNextStep, type ClusterProgress } from '../../../src/cluster/steps/next-step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const NEW: ClusterProgress = {
   id: 'cluster-a',
@@ -33,4 +35,15 @@ test("the commands name the cluster's account, region and zone", () => {
     'keyspan aws --as arn:aws:iam::444455556666:root cloudhsmv2 create-hsm ' +
       '--cluster-id cluster-a --availability-zone us-east-1b --region us-east-1',
   ]);
+});
+
+test('the openssl commands need no openssl.cnf, and satisfy a strict client', () => {
+  const { commands = [] } = findNextStep({ ...NEW, ...withHsm('ACTIVE'), hasCsr: true }) ?? {};
+  const script = `openssl req -new -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
+      -nodes -keyout hsm.key -subj /CN=HSM -out cluster-a.csr
+    ${commands.filter((command) => command.startsWith('openssl')).join('\n')}
+    openssl verify -x509_strict -purpose sslserver -CAfile cluster-a-ca.crt cluster-a.crt`;
+  const env = { ...process.env, OPENSSL_CONF: '/dev/null' };
+  const options = { cwd: temporaryDirectory(), env, stdio: 'pipe' } as const;
+  expect(execFileSync('sh', ['-ec', script], options).toString()).toContain('cluster-a.crt: OK');
 });

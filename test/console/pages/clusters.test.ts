@@ -143,6 +143,7 @@ describe('initialization', () => {
 
   test('the commands do the same, and the page follows them', async () => {
     await tab.go('initialization');
+    expect(await tab.commandOf('Create the cluster')).toContain(' --mode FIPS ');
     const { ClusterId: cluster } = JSON.parse(await runCommandOf('Create the cluster')).Cluster;
     await tab.page.getByRole('link', { name: cluster }).first().click();
     await runCommandOf('Create the HSM');
@@ -151,6 +152,9 @@ describe('initialization', () => {
       await step(title).getByText('Command', { exact: true }).click();
       await run((await step(title).locator('.command code').textContent()) ?? '');
     }
+    await run(
+      `openssl verify -x509_strict -CAfile customerCA.crt ${cluster}_CustomerHsmCertificate.crt`,
+    );
     await runCommandOf('Activate the cluster');
     await tab.sees('CN=operator', step('Sign the CSR'));
     await link('add an HSM in a second zone').click();

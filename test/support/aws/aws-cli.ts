@@ -67,6 +67,8 @@ async function load(): Promise<string> {
   const [interpreter, ...args] = awsInterpreter();
   const server = spawn(interpreter, [...args, packageFile('test/support/aws/aws-cli.py'), path], {
     stdio: ['pipe', 'pipe', 'inherit'],
+    // it loads its models only once, so it could not find those that `keyspan aws` adds
+    env: { ...process.env, AWS_DATA_PATH: packageFile('native-config/aws-cli') },
   });
   const [said] = (await once(server.stdout, 'data')) as [Buffer];
   if (!said.toString().startsWith('ready')) throw new Error('the AWS CLI did not load');

@@ -90,8 +90,10 @@ export class ConsoleScene {
    * @throws Error if a command fails
    */
   async run(commands: string): Promise<string> {
-    // Debian's AWS CLI is too old to read AWS_ENDPOINT_URL, so `keyspan aws` passes it on
-    const script = `aws() { keyspan aws "$@"; }\n${commands}`;
+    // pasted into another shell, an `aws` command without the endpoint would reach the real AWS
+    const refuse = '{ echo "no endpoint: aws $*" >&2; exit 1; }';
+    const aws = `aws() { [ "$1" = --endpoint-url ] || ${refuse}; command aws "$@"; }`;
+    const script = `${aws}\n${commands}`;
     const { CLOUDHSM_ROLE: _role, CLOUDHSM_PIN: _pin, ...variables } = this.#variables;
     const env = { ...process.env, ...variables, AWS_EC2_METADATA_DISABLED: 'true' };
     const words = ['-euo', 'pipefail', '-c', script];

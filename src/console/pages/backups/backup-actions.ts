@@ -23,7 +23,7 @@ export const createFromBackup = (backup: BackupStatus, hsms: number): Action<str
   command: sh`keyspan cluster create --from-backup ${backup.id} --hsms ${hsms}`,
   run: async () => {
     const steps = stepsAt(backup);
-    const { id, zones } = await requestCluster(steps, { backup: backup.id });
+    const { id, zones } = await requestCluster(steps, { backup });
     try {
       await waitForState(steps, id, 'ACTIVE');
       for (let at = 0; at < hsms; at += 1) await createHsm(steps, id, zones[at % zones.length]);

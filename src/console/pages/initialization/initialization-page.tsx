@@ -17,8 +17,8 @@ export function InitializationPage() {
   );
   const summary = (
     <>
-      From CreateCluster to ACTIVE, with the commands that you would run against AWS. After{' '}
-      <code>eval "$(keyspan env)"</code> they run against Keyspan.
+      From CreateCluster to ACTIVE, with the commands for each step. Run{' '}
+      <code>eval "$(keyspan env)"</code> first. On AWS, omit <code>keyspan</code>.
     </>
   );
   return (

@@ -1,3 +1,4 @@
+import { CA_OPTIONS } from '../../../cluster/steps/next-step.js';
 import type { SignedCsr } from '../../../protocol/keyspan/console-actions.js';
 import { defineAction, waitFor, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
@@ -7,12 +8,8 @@ import { sh } from '../state/shell-words.js';
 
 type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
 
-/** The commands are those of the CloudHSM User Guide, unless they need another account. */
-const awsCommand = (place: Place, words: string): string =>
-  cloudHsmCommand(place, words).replace(/^keyspan (?=aws cloudhsmv2)/, '');
-
 const callAws = (place: Place, words: string, action: string, params: object) =>
-  callCloudHsm(place, awsCommand(place, words), action, params);
+  callCloudHsm(place, cloudHsmCommand(place, words), action, params);
 
 /** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
 export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
@@ -20,8 +17,8 @@ export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(
 /** The action ends once a live frame has the new cluster, so that the page can show it. */
 export function createCluster(place: Place, subnets: readonly string[]): Action<Cluster> {
   const ids = subnets.map((id) => sh`${id}`).join(' ');
-  const words = `create-cluster --hsm-type hsm2m.medium --subnet-ids ${ids}`;
-  const params = { HsmType: 'hsm2m.medium', SubnetIds: subnets };
+  const words = `create-cluster --hsm-type hsm2m.medium --mode FIPS --subnet-ids ${ids}`;
+  const params = { HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: subnets };
   const { command, run } = callAws(place, words, 'CreateCluster', params);
   return {
     command,
@@ -42,7 +39,7 @@ export function createHsm(cluster: Target, zone: string): Action {
 
 /** The files have the names that the CloudHSM User Guide gives them. */
 const download = (cluster: Target, name: string, extension = 'crt'): string =>
-  awsCommand(cluster, `describe-clusters --filters clusterIds=${cluster.id}`) +
+  cloudHsmCommand(cluster, `describe-clusters --filters clusterIds=${cluster.id}`) +
   ` \\\n  --output text --query 'Clusters[].Certificates.${name}'` +
   ` > ${cluster.id}_${name}.${extension}`;
 
@@ -58,8 +55,10 @@ export function verifyIdentity(cluster: Target) {
     download(cluster, 'HsmCertificate'),
     ...verifyChain('AwsHardwareCertificate', 'AWS_CloudHSM_Root-G1.crt'),
     ...verifyChain('ManufacturerHardwareCertificate', 'liquid_security_certificate.crt'),
+    // apart from -pubkey, because OpenSSL 3.5 prints the verdict on standard output too
+    `openssl req -in ${id}_ClusterCsr.csr -verify -noout`,
     `diff <(openssl x509 -in ${id}_HsmCertificate.crt -pubkey -noout) \\`,
-    `  <(openssl req -in ${id}_ClusterCsr.csr -verify -pubkey -noout)`,
+    `  <(openssl req -in ${id}_ClusterCsr.csr -pubkey -noout)`,
   ];
   return defineAction(lines.join('\n'), 'VerifyHsmIdentity', { cluster: id });
 }
@@ -70,6 +69,7 @@ export const signCsr = ({ id }: Target) =>
 export const signWithOwnCa = ({ id }: Target): string =>
   [
     'openssl req -x509 -newkey rsa:2048 -nodes -keyout customerCA.key \\',
+    `  ${CA_OPTIONS} \\`,
     '  -subj /CN=operator -days 3652 -out customerCA.crt',
     `openssl x509 -req -days 3652 -in ${id}_ClusterCsr.csr -CA customerCA.crt \\`,
     `  -CAkey customerCA.key -CAcreateserial -out ${id}_CustomerHsmCertificate.crt`,
@@ -91,7 +91,7 @@ export function initializeCluster(cluster: Target, { signedCert, trustAnchor }: 
 
 export const activateCluster = ({ id }: Target, password: string): Action =>
   defineAction(
-    `cloudhsm-cli cluster activate --cluster-id ${id} --password "$ADMIN_PASSWORD"`,
+    `keyspan cloudhsm-cli cluster activate --cluster-id ${id} --password "$ADMIN_PASSWORD"`,
     'ClusterActivate',
     { cluster: id, password },
   );
