@@ -117,7 +117,7 @@ export function statusText(status: InstallationStatus): string {
   return lines.join('\n');
 }
 
-const formatClusterHeading = ({
+export const formatClusterHeading = ({
   id,
   state,
   region,

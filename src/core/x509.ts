@@ -43,12 +43,23 @@ export function encodeName(name: Name): Buffer {
   return sequence(...parts);
 }
 
+const EXTENSION_IDS = {
+  subjectKeyId: '551d0e',
+  keyUsage: '551d0f',
+  basicConstraints: '551d13',
+  authorityKeyId: '551d23',
+} as const;
+
 const extension = (id: string, isCritical: boolean, value: Uint8Array): Buffer =>
   sequence(objectId(id), ...(isCritical ? [BOOLEAN_TRUE] : []), octetString(value));
 
 /** @param isAuthority whether the subject may issue certificates */
 export const basicConstraints = (isAuthority: boolean): Buffer =>
-  extension('551d13', true, isAuthority ? sequence(BOOLEAN_TRUE) : sequence());
+  extension(
+    EXTENSION_IDS.basicConstraints,
+    true,
+    isAuthority ? sequence(BOOLEAN_TRUE) : sequence(),
+  );
 
 /** The KeyUsage bits. Bit 0 is the most significant bit. */
 export const KEY_USAGES = {
@@ -62,7 +73,7 @@ export const KEY_USAGES = {
 export function keyUsages(...usages: readonly (keyof typeof KEY_USAGES)[]): Buffer {
   const bits = usages.reduce((sum, usage) => sum | KEY_USAGES[usage], 0);
   const unused = 31 - Math.clz32(bits & -bits);
-  return extension('551d0f', true, der(0x03, Buffer.of(unused, bits)));
+  return extension(EXTENSION_IDS.keyUsage, true, der(0x03, Buffer.of(unused, bits)));
 }
 
 const PURPOSES = { serverAuth: '2b06010505070301', clientAuth: '2b06010505070302' } as const;
@@ -115,6 +126,29 @@ export function readSubject({ raw }: X509Certificate): Buffer {
   return fields[fields[0]?.[0] === 0xa0 ? 5 : 4] ?? sequence();
 }
 
+type Extensions = Partial<Record<keyof typeof EXTENSION_IDS, { readonly isCritical: boolean }>>;
+
+/**
+ * Says which of the common extensions a certificate has, which Node does not.
+ * @returns undefined for X.509 v1, which cannot have any
+ */
+export function readExtensions({ raw }: X509Certificate): Extensions | undefined {
+  const [content = raw] = splitElements(raw);
+  const fields = splitElements(content);
+  if (fields[0]?.[0] !== 0xa0) return undefined;
+  const [list = sequence()] = splitElements(fields.find(([tag]) => tag === 0xa3) ?? sequence());
+  const all = splitElements(list).map(splitElements);
+  const entries = Object.entries(EXTENSION_IDS).flatMap(([name, id]) => {
+    const [, second] = all.find(([first]) => first?.equals(objectId(id))) ?? [];
+    return second ? [[name, { isCritical: second.equals(BOOLEAN_TRUE) }] as const] : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Puts a name from Node on one line. Node has no string for an empty name. */
+export const formatName = (name: string | undefined): string =>
+  (name ?? '').replaceAll('\\,', ',').replaceAll('\n', ', ');
+
 /** @returns PEM */
 export function writeCertificate(options: {
   readonly subject: Uint8Array;
@@ -127,8 +161,12 @@ export function writeCertificate(options: {
   const { subject, spki, issuer, notBeforeMs, notAfterMs, extensions } = options;
   // strict clients such as Python need both identifiers (RFC 5280 §4.2.1)
   const identifiers = issuer.spki && [
-    extension('551d0e', false, octetString(computeKeyIdentifier(spki))),
-    extension('551d23', false, sequence(der(0x80, computeKeyIdentifier(issuer.spki)))),
+    extension(EXTENSION_IDS.subjectKeyId, false, octetString(computeKeyIdentifier(spki))),
+    extension(
+      EXTENSION_IDS.authorityKeyId,
+      false,
+      sequence(der(0x80, computeKeyIdentifier(issuer.spki))),
+    ),
   ];
   const serial = randomBytes(16);
   // make it positive, with no leading zero byte

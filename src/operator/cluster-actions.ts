@@ -1,8 +1,10 @@
 import type { Events } from '../audit/events.js';
 import type { Clusters, ClusterSet } from '../cluster/clusters.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
+import { describeCertificates } from '../cluster/trust/certificate-status.js';
 import { KeyspanError } from '../core/errors.js';
 import { isWildcardAddress } from '../core/system/server.js';
+import type { CertificateStatus } from '../protocol/keyspan/credential-actions.js';
 import type { ClusterEndpoints, InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
 
@@ -49,7 +51,18 @@ function describeEndpoints(
   return { region, websocket, trustAnchor: origin === 'caller' ? trustAnchor : undefined };
 }
 
+function listCertificates({ record, mtls }: ServedCluster): CertificateStatus[] {
+  const describe = (role: CertificateStatus['role'], pem: string | null): CertificateStatus[] =>
+    pem === null ? [] : describeCertificates(role, pem, Date.now());
+  return [
+    ...describe('cluster', record.certificate),
+    ...describe('ca', record.trustAnchor),
+    ...mtls.policy.anchors.flatMap(({ certificate }) => describe('mtls-ca', certificate)),
+  ];
+}
+
 type ClusterAction =
+  | 'ClusterCertificates'
   | 'ClusterCheck'
   | 'ClusterDiscardLost'
   | 'ClusterDiscardUnknown'
@@ -64,6 +77,9 @@ export function clusterHandlers(
   locate?: Locate,
 ): Pick<OperatorHandlers, ClusterAction> {
   return {
+    ClusterCertificates: async ({ cluster }) => ({
+      certificates: listCertificates(selectCluster(clusters, cluster)),
+    }),
     ClusterCheck: ({ cluster, repair }) => selectCluster(clusters, cluster).check(repair),
     ClusterEndpoints: async ({ cluster }) =>
       describeEndpoints(selectCluster(clusters, cluster), locate),

@@ -75,6 +75,11 @@ const ANSWERS: Readonly<Record<string, object>> = {
   ClockAdvance: clock,
   ClockReset: clock,
   ClockShow: clock,
+  ClusterCertificates: {
+    certificates: [
+      { ...texts('subject notAfter'), role: 'ca', validity: 'expired', strictProblems: [] },
+    ],
+  },
   ClusterCheck: {
     clean: false,
     hsms: [
@@ -201,6 +206,7 @@ const COMMANDS: readonly string[] = [
   'user list',
   'user create bob --password-file FOLDER/passphrase --admin-password-file FOLDER/passphrase',
   'cluster list',
+  'cluster show',
   `hsm audit ${HSM}`,
   'hsm list',
   'hsm add',

@@ -18,6 +18,10 @@ import { printClusters } from './cluster-list.js';
 export function define(program: Command): void {
   const cluster = program.add('cluster', 'the cluster as a whole');
   cluster.add('list', 'list the clusters, with their states and active HSMs').handle(printClusters);
+  cluster
+    .add('show', "show a cluster's HSMs and certificates, and when those expire")
+    .argument('[id]', 'cluster-…; otherwise the default cluster, or the only one')
+    .handleLazily(async () => (await import('./cluster-show.js')).showCluster);
   defineCreate(cluster);
   cluster
     .add('delete', "delete a cluster's HSMs, and then the cluster; its backups stay")

@@ -12,8 +12,10 @@ import { findCacheInUse, findModuleLibrary } from '../../core/system/module-prof
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
 import { describeVersion } from '../version-text.js';
 import { callOperator } from '../../installation/operator-client.js';
+import { listClusters } from '../../installation/cluster-selection.js';
 import { describeFaults } from '../status-text.js';
 import { diagnoseAwsClients } from './aws-clients.js';
+import { judgeCertificate } from './certificate-findings.js';
 import { fine, wrong, type Finding, warning } from './finding.js';
 import {
   applicationSocket,
@@ -48,6 +50,7 @@ export async function diagnose(
     // problems with the machine cause all the other problems, so list them first
     ...needed.filter(({ isFine }) => !isFine),
     ...daemon(status),
+    ...(status ? await certificates(home, status) : []),
     ...faults(status?.activeFaults),
     ...(await socket(home)),
     ...address(home, env),
@@ -122,8 +125,7 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
     const advice = 'Start it: keyspan up --detach. Without it applications see no slots.';
     return [wrong('no daemon is running', advice)];
   }
-  const clusters = [status.cluster, ...status.clusters].flatMap((one) => (one ? [one] : []));
-  const active = clusters.filter(({ state }) => isUsable(state));
+  const active = listClusters(status).filter(({ state }) => isUsable(state));
   if (active.length === 0) {
     return [fine('the daemon is running'), wrong('no cluster is ACTIVE', 'See: keyspan status')];
   }
@@ -134,6 +136,15 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
     return serving > 0 ? fine(what) : wrong(what, 'Start one: keyspan hsm start ID');
   });
   return [...findings, ...(status.tokens ? tokens(status.tokens) : [])];
+}
+
+async function certificates(home: Home, status: InstallationStatus): Promise<Finding[]> {
+  const findings = listClusters(status).map(async ({ id }) => {
+    // the daemon may be of an older release, or the cluster may be gone by now
+    const found = await callOperator(home, 'ClusterCertificates', { cluster: id }).catch(() => {});
+    return found?.certificates.flatMap((one) => judgeCertificate(id, one)) ?? [];
+  });
+  return (await Promise.all(findings)).flat();
 }
 
 function faults(count: number | undefined): Finding[] {

@@ -8,7 +8,7 @@ import { tryOr } from '../../core/fallback.js';
 import { describeKey, readCertificates } from '../../core/text/input-keys.js';
 import type { SignedCsr } from '../../protocol/keyspan/console-actions.js';
 import type { CertificateReport, DecodedCertificate } from '../../protocol/keyspan/console-api.js';
-import { readSubject } from '../../core/x509.js';
+import { formatName, readSubject } from '../../core/x509.js';
 
 const SPKI = { format: 'der', type: 'spki' } as const;
 const NOTHING = Buffer.alloc(0);
@@ -87,10 +87,6 @@ function readRequest(pem: string): { subject: Buffer; key: KeyObject; isSigned: 
   const signature = bits.subarray(valueStart(bits, 0) + 1);
   return { subject, key, isSigned: verify('sha256', content, key, signature) };
 }
-
-/** Node has no string for an empty name. */
-export const formatName = (name: string | undefined): string =>
-  (name ?? '').replaceAll('\\,', ',').replaceAll('\n', ', ');
 
 const describePublicKey = (key: KeyObject): { publicKey: string; keyDigest: string } => ({
   publicKey: describeKey(checkPoint(key)).replace(/^an? /, ''),

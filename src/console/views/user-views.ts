@@ -3,7 +3,7 @@ import type { ControlPlane } from '../../cluster/control-plane/control-plane.js'
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { queryAllHsms, type Answer } from '../../cluster/sessions/hsm-queries.js';
 import { mergeUsers } from '../../cluster/users/cluster-users.js';
-import { formatName } from '../server/certificate-report.js';
+import { formatName } from '../../core/x509.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { formatAnchorReference } from '../../protocol/hsm/mtls-frames.js';
 import type {

@@ -38,6 +38,8 @@ export const CLUSTER_LIMITS = {
   backup_passphrase_max_chars: 1_024,
   trust_anchor_max_bytes: 16_384,
   trust_anchor_certificates_max: 4,
+  /** how long before a certificate expires `doctor` and `cluster show` warn */
+  certificate_expiry_warning_days: 30,
   /** client logins per cluster; CloudHSM allows as many connections */
   cluster_logins_max: 900,
   // CloudHSM (CloudHSM V2 API)

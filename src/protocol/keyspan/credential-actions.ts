@@ -1,4 +1,4 @@
-// The operator's actions that show or issue credentials.
+// The operator's actions that show or issue credentials and certificates.
 import { int, object, optional, orElse, text } from '../schema.js';
 
 export interface CredentialsDocument {
@@ -22,6 +22,21 @@ export interface CertificateDocument {
   readonly serverCa: string;
 }
 
+export interface CertificateStatus {
+  /** the cluster's own certificate, a CA of its trust anchor, or a CA for mutual TLS */
+  readonly role: 'cluster' | 'ca' | 'mtls-ca';
+  readonly subject: string;
+  readonly issuer: string;
+  /** ISO 8601, UTC */
+  readonly notBefore: string;
+  readonly notAfter: string;
+  /** by the machine's clock, which TLS uses */
+  readonly validity: 'valid' | 'expiring' | 'expired' | 'not-yet-valid';
+  /** why clients that verify strictly refuse it, such as "it has no Key Usage" */
+  readonly strictProblems: readonly string[];
+  readonly pem: string;
+}
+
 /** a cluster's id; if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
 
@@ -29,6 +44,7 @@ export const CREDENTIAL_ACTIONS = {
   Credentials: object({ cluster }),
   /** generates and keeps the password with which `ClusterActivate` is to be called */
   AdminPasswordCreate: object({ cluster: text({ max: 64 }) }),
+  ClusterCertificates: object({ cluster }),
   IssueCertificate: object({
     principal: text({ max: 2_048 }),
     /** validity in days */
@@ -47,6 +63,8 @@ export const CREDENTIAL_ACTIONS = {
 export interface CredentialResults {
   Credentials: CredentialsDocument;
   AdminPasswordCreate: { readonly password: string };
+  /** none until the cluster is initialized */
+  ClusterCertificates: { readonly certificates: readonly CertificateStatus[] };
   IssueCertificate: CertificateDocument;
   IssueRoleCertificate: CertificateDocument;
   IssueCredentials: IssuedCredentials;

@@ -31,6 +31,21 @@ describe('a healthy cluster', () => {
     expect(await run(`hsm remove ${await onlyHsm()}`)).toMatchObject({ code: 254 });
   });
 
+  test('shows its certificates, and when they expire', async () => {
+    const { id, certificates, warnings } = await json('cluster show');
+    expect([certificates, warnings]).toMatchObject([
+      [
+        { role: 'cluster', validity: 'valid' },
+        { role: 'ca', validity: 'valid', pem: daemon.pems().ca },
+      ],
+      [],
+    ]);
+    expect(await text(`cluster show ${id}`)).toMatch(
+      new RegExp(`^cluster +${certificates[0].notAfter} +valid .*CN=HSM:${id}`, 'm'),
+    );
+    expect((await run('cluster show none')).stderr).toContain('there is no cluster none');
+  });
+
   test('passes cluster check', async () => {
     const shown = await text('cluster check');
     expect(shown).toMatch(/^HSM +STATE +KEYS +PROBLEMS$/m);
