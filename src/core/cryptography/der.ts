@@ -3,9 +3,14 @@ import { asBuffer } from '../bytes.js';
 /** Encodes one element in DER (X.690): its tag, its length, and the parts of its value. */
 export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const length = parts.reduce((sum, part) => sum + part.length, 0);
-  const size =
-    length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
-  return Buffer.concat([Buffer.from([tag, ...size]), ...parts.map(asBuffer)]);
+  return Buffer.concat([Buffer.of(tag, ...encodeLength(length)), ...parts.map(asBuffer)]);
+}
+
+function encodeLength(length: number): number[] {
+  if (length < 0x80) return [length];
+  const digits: number[] = [];
+  for (let rest = length; rest > 0; rest = Math.floor(rest / 256)) digits.unshift(rest % 256);
+  return [0x80 | digits.length, ...digits];
 }
 
 /** Encodes an OBJECT IDENTIFIER whose value is given in hex. */
@@ -14,6 +19,12 @@ export const sequence = (...parts: readonly Uint8Array[]): Buffer => der(0x30, .
 /** A BIT STRING of whole bytes. */
 export const bitString = (value: Uint8Array): Buffer => der(0x03, Buffer.of(0), value);
 export const octetString = (value: Uint8Array): Buffer => der(0x04, value);
+
+/** The inverse of `octetString`. Returns undefined for any other data. */
+export function readOctetString(element: Uint8Array): Buffer | undefined {
+  const value = asBuffer(element).subarray(valueStart(element, 0));
+  return octetString(value).equals(element) ? value : undefined;
+}
 
 /** Encodes DER as PEM (RFC 7468). */
 export function encodePem(label: string, content: Uint8Array): string {

@@ -1,7 +1,7 @@
 // Converts the key values in templates to the formats that HSMs expect.
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { asBuffer, wipe } from '../../core/bytes.js';
-import { bitString, octetString, sequence } from '../../core/cryptography/der.js';
+import { bitString, octetString, readOctetString, sequence } from '../../core/cryptography/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK } from '../../core/pkcs11.js';
 import { keysOfPkcs8, type PostQuantumType } from '../../core/cryptography/post-quantum.js';
@@ -15,7 +15,7 @@ import { extractPrivateValue } from '../../core/cryptography/private-value.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
-import { nameKeyType } from '../../protocol/p11/names.js';
+import { nameAttribute, nameKeyType } from '../../protocol/p11/names.js';
 import { LimitFailure } from '../failure.js';
 import { fail } from './failure.js';
 import {
@@ -160,9 +160,16 @@ function readModulus(template: Template): Uint8Array {
   return modulus;
 }
 
+/** No part is longer than the modulus, and computing with a huge one would stall the daemon. */
+function readRsaPart(template: Template, type: number): Uint8Array {
+  const part = template.requireBytes(type);
+  if (countModulusBits(part) <= countModulusBits(readModulus(template))) return part;
+  throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} is longer than CKA_MODULUS`);
+}
+
 function rsaPublic(template: Template): Buffer {
   const n = base64(readModulus(template));
-  const e = base64(template.requireBytes(CKA.PUBLIC_EXPONENT));
+  const e = base64(readRsaPart(template, CKA.PUBLIC_EXPONENT));
   return exported(() => createPublicKey({ format: 'jwk', key: { kty: 'RSA', n, e } }).export(SPKI));
 }
 
@@ -181,19 +188,20 @@ function exported(make: () => Buffer): Buffer {
 
 function ecPublic(template: Template): Buffer {
   const curve = parseCurve(template.requireBytes(CKA.EC_PARAMS));
-  const point = rawPoint(template.requireBytes(CKA.EC_POINT));
+  const point = rawPoint(template.requireBytes(CKA.EC_POINT), curve);
   const prefix = curve === 'ed25519' ? ED25519_ALGORITHM : ecAlgorithm(curve);
   const spki = sequence(prefix, bitString(point));
   return exported(() => createPublicKey({ key: spki, ...SPKI }).export(SPKI));
 }
 
-/** CKA_EC_POINT is a DER OCTET STRING, but some applications pass the raw point. */
-function rawPoint(value: Uint8Array): Buffer {
-  const bytes = asBuffer(value);
-  const long = bytes[1] === 0x81 ? 1 : 0;
-  const length = bytes[1 + long] ?? 0;
-  const isWrapped = bytes[0] === 0x04 && bytes.length === 2 + long + length;
-  return isWrapped ? bytes.subarray(2 + long) : bytes;
+/**
+ * CKA_EC_POINT is a DER OCTET STRING, but some applications pass the raw point. That may begin like
+ * an OCTET STRING, so its length decides.
+ */
+function rawPoint(value: Uint8Array, curve: Curve): Uint8Array {
+  const { bytes } = CURVES[curve];
+  const isRaw = value.length === (curve === 'ed25519' ? bytes : 1 + 2 * bytes);
+  return isRaw ? value : (readOctetString(value) ?? value);
 }
 
 const EC_PUBLIC_KEY = Buffer.from('06072a8648ce3d0201', 'hex');
@@ -245,7 +253,7 @@ function toBase64(number: bigint): string {
 
 /** PKCS #11 requires only the modulus and the exponents, but a token needs the primes too. */
 function rsaPrivate(template: Template): Buffer {
-  const number = (type: number): bigint => toNumber(template.requireBytes(type));
+  const number = (type: number): bigint => toNumber(readRsaPart(template, type));
   const n = toNumber(readModulus(template));
   const exponents = { n, e: number(CKA.PUBLIC_EXPONENT), d: number(CKA.PRIVATE_EXPONENT) };
   const hasPrimes = RSA_PRIVATE.some(([name, type]) => name !== 'd' && template.has(type));

@@ -1,4 +1,5 @@
 import { createPublicKey, verify } from 'node:crypto';
+import { ecdsaToDer } from '../../core/cryptography/der.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO, CKM } from '../../core/pkcs11.js';
 import { findObjects, OWN_KEY_PREFIX, tryReadAttributes } from '../objects.js';
@@ -16,7 +17,6 @@ export interface IdentityKeyPair {
 
 const LABEL = 'identity';
 const ID_PREFIX = Buffer.from(`${OWN_KEY_PREFIX}identity:`);
-const SCALAR_BYTES = 32;
 
 /**
  * Generates the HSM's identity, a P-256 key. The public key is stored in the private key's CKA_ID,
@@ -71,10 +71,7 @@ export function signAsIdentity(token: Token, message: Uint8Array): Uint8Array {
   const identity = findIdentity(token);
   if (!identity) throw new KeyspanError('HsmPhase', 'the token has no identity');
   const input = signatureInput({ type: CKM.ECDSA_SHA256 }, message, {});
-  const raw = sign(token, identity.handle, input);
-  const r = derInteger(raw.subarray(0, SCALAR_BYTES));
-  const s = derInteger(raw.subarray(SCALAR_BYTES));
-  return Buffer.concat([Buffer.from([0x30, r.length + s.length]), r, s]);
+  return ecdsaToDer(sign(token, identity.handle, input));
 }
 
 /** Whether the token has an identity whose signatures match its public key. */
@@ -88,12 +85,4 @@ export function hasWorkingIdentity(token: Token): boolean {
   } catch {
     return false;
   }
-}
-
-/** An unsigned number of at most 32 bytes as a DER INTEGER. */
-function derInteger(scalar: Buffer): Buffer {
-  const first = scalar.findIndex((byte) => byte !== 0);
-  const digits = first < 0 ? scalar.subarray(-1) : scalar.subarray(first);
-  const sign = digits[0] !== undefined && digits[0] >= 0x80 ? Buffer.from([0]) : Buffer.alloc(0);
-  return Buffer.concat([Buffer.from([0x02, sign.length + digits.length]), sign, digits]);
 }

@@ -2,7 +2,7 @@ import { ECDH } from 'node:crypto';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKM, CKO } from '../../core/pkcs11.js';
-import { octetString } from '../../core/cryptography/der.js';
+import { octetString, readOctetString } from '../../core/cryptography/der.js';
 import { CURVES, type EcCurve } from '../../core/cryptography/curves.js';
 import { HASH_NAMES, hashOfKdf } from '../../core/cryptography/hashes.js';
 import { attempt } from '../ckr.js';
@@ -67,7 +67,7 @@ const UNCOMPRESSED = 0x04;
 function uncompressedPoint({ publicData, curve }: EcdhParameters): Buffer {
   const given = asBuffer(publicData);
   const name = CURVES[curve].openssl;
-  for (const point of [given, unwrapOctetString(given)]) {
+  for (const point of [given, readOctetString(given) ?? given]) {
     try {
       const converted = ECDH.convertKey(
         point,
@@ -83,13 +83,6 @@ function uncompressedPoint({ publicData, curve }: EcdhParameters): Buffer {
     }
   }
   throw new KeyspanError('HsmMechanismParamInvalid', 'the point is not on the curve');
-}
-
-/** The content of a DER OCTET STRING shorter than 256 bytes. Other data is returned as it is. */
-function unwrapOctetString(der: Buffer): Buffer {
-  const header = der[1] === 0x81 ? 3 : 2;
-  const isString = der[0] === 0x04 && der[header - 1] === der.length - header;
-  return isString ? der.subarray(header) : der;
 }
 
 function sharedSecret(token: Token, key: Handle, point: Buffer): Buffer {

@@ -1,5 +1,5 @@
 import { createPublicKey } from 'node:crypto';
-import { bitString, sequence } from '../../core/cryptography/der.js';
+import { bitString, readOctetString, sequence } from '../../core/cryptography/der.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA } from '../../core/pkcs11.js';
 import { CURVES, type EcCurve } from '../../core/cryptography/curves.js';
@@ -116,8 +116,7 @@ const EC_PUBLIC_KEY = Buffer.from('06072a8648ce3d0201', 'hex');
 
 /** SubjectPublicKeyInfo of an EC key (RFC 5480), from CKA_EC_POINT: an OCTET STRING. */
 function ecSpki(parameters: Buffer, pointAttribute: Buffer | undefined): Buffer {
-  const long = pointAttribute?.[1] === 0x81;
-  const point = pointAttribute?.subarray(long ? 3 : 2);
+  const point = pointAttribute && readOctetString(pointAttribute);
   if (!point || point[0] !== 0x04) {
     throw new KeyspanError('HsmDeviceError', 'the token did not return an uncompressed point');
   }

@@ -16,6 +16,8 @@ test.each([
   [255, '0481ff'],
   [256, '04820100'],
   [65_535, '0482ffff'],
+  [65_536, '0483010000'],
+  [16_777_216, '048401000000'],
 ])('a value of %i bytes has its length in the shortest form', (length, head) => {
   const element = octetString(Buffer.alloc(length));
   expect(element.toString('hex', 0, element.length - length)).toBe(head);
