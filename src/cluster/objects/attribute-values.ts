@@ -178,7 +178,10 @@ const RSA_PUBLIC: readonly [number, Read][] = [
 ];
 const EC_PARAMS: [number, Read] = [
   CKA.EC_PARAMS,
-  ({ info }) => (info.object.curve ? CURVES[info.object.curve].parameters : 'absent'),
+  (object) => {
+    const { curve } = object.info.object;
+    return curve ? (getExtra(object, CKA.EC_PARAMS) ?? CURVES[curve].parameters) : 'absent';
+  },
 ];
 
 const PARAMETER_SET: [number, Read] = [

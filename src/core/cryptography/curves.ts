@@ -1,3 +1,5 @@
+import { CKA } from '../pkcs11.js';
+
 /** Curves of ECDSA and ECDH keys, by their names in SEC 2 (`secp256r1` is P-256). */
 export type EcCurve = 'secp224r1' | 'secp256r1' | 'secp384r1' | 'secp256k1' | 'secp521r1';
 
@@ -29,6 +31,28 @@ export const CURVES: Readonly<Record<Curve, CurveInfo>> = {
   ed25519: curve('ed25519', '130c656477617264733235353139', 32),
 };
 export const CURVE_NAMES = Object.keys(CURVES) as readonly Curve[];
+
+/** Ed25519's object identifier in DER (RFC 8410). */
+export const ED25519_OID = Buffer.from('06032b6570', 'hex');
+/** The other values of CKA_EC_PARAMS for Ed25519: its identifier, and the name "ed25519". */
+const ED25519_ALIASES = [ED25519_OID, Buffer.from('130765643235353139', 'hex')];
+
+const isEd25519Alias = (parameters: Uint8Array): boolean =>
+  ED25519_ALIASES.some((alias) => alias.equals(parameters));
+
+/** Finds a curve by its CKA_EC_PARAMS. */
+export const findCurve = (parameters: Uint8Array): Curve | undefined =>
+  isEd25519Alias(parameters)
+    ? 'ed25519'
+    : CURVE_NAMES.find((name) => CURVES[name].parameters.equals(parameters));
+
+/** Adds CKA_EC_PARAMS to a new key's stored attributes, unless `CURVES` has them in that form. */
+export function withEcParams<
+  K extends { readonly extra?: Readonly<Record<string, Uint8Array>> | undefined },
+>(key: K, parameters: Uint8Array | undefined): K {
+  if (!parameters || !isEd25519Alias(parameters)) return key;
+  return { ...key, extra: { ...key.extra, [String(CKA.EC_PARAMS)]: parameters } };
+}
 
 export const isCurve = (name: string): name is Curve => Object.hasOwn(CURVES, name);
 

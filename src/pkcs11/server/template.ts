@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { asBuffer } from '../../core/bytes.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
-import { CURVES, CURVE_NAMES, type Curve } from '../../core/cryptography/curves.js';
+import { CURVE_NAMES, findCurve, type Curve } from '../../core/cryptography/curves.js';
 import { KEM_ATTRIBUTES, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
 import type { FlagTemplate, KeyObject } from '../../protocol/hsm/key-frames.js';
 import { splitLabel } from '../../protocol/hsm/labels.js';
@@ -192,11 +192,8 @@ export function readObjectClass(template: Template): ObjectClass {
  * @throws P11Failure CURVE_NOT_SUPPORTED
  */
 export function parseCurve(parameters: Uint8Array): Curve {
-  const curve = CURVE_NAMES.find((name) => CURVES[name].parameters.equals(parameters));
+  const curve = findCurve(parameters);
   if (curve) return curve;
-  // other encodings of Ed25519: its object identifier, and its name
-  const hex = Buffer.from(parameters).toString('hex');
-  if (hex === '06032b6570' || hex === '130765643235353139') return 'ed25519';
   const known = CURVE_NAMES.join(', ');
   throw new LimitFailure('CURVE_NOT_SUPPORTED', {
     rule: 'curve',

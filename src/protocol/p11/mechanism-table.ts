@@ -47,7 +47,7 @@ export type Pieces =
   | 'hashed'
   /** block after block */
   | 'blocks'
-  /** buffered until the end, because only then can it be authenticated */
+  /** buffered until the end, because only then can it be authenticated or signed */
   | 'gathered';
 
 export interface MechanismInfo {
@@ -166,7 +166,7 @@ const ALL: readonly MechanismInfo[] = [
   // the cofactor of all these curves is 1
   one(CKM.ECDH1_COFACTOR_DERIVE, EC, DERIVE | CURVE, { parameter: 'ecdh' }),
   one(CKM.EC_EDWARDS_KEY_PAIR_GEN, EDWARDS, GENERATE_KEY_PAIR),
-  one(CKM.EDDSA, EDWARDS, SIGNS, { parameter: 'eddsa' }),
+  one(CKM.EDDSA, EDWARDS, SIGNS, { pieces: 'gathered', parameter: 'eddsa' }),
   one(CKM.CLOUDHSM_EDDSA, EDWARDS, SIGNS, { parameter: 'eddsa', hsmType: CKM.EDDSA }),
   one(CKM.ML_DSA_KEY_PAIR_GEN, ML_DSA, GENERATE_KEY_PAIR),
   one(CKM.ML_DSA, ML_DSA, SIGNS, { pieces: 'hashed', parameter: 'sign-context' }),

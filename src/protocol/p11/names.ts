@@ -1,5 +1,5 @@
 // The names of PKCS #11 constants, for messages.
-import { CURVES, CURVE_NAMES } from '../../core/cryptography/curves.js';
+import { findCurve } from '../../core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../core/pkcs11.js';
 
 type Constants = Readonly<Record<string, number>>;
@@ -65,7 +65,7 @@ export const nameKdf = createNamer('CKD', {
   SHA512_KDF: 8,
 });
 
-/** Curves that only SoftHSM2 has, and other encodings of Ed25519, by CKA_EC_PARAMS in hex. */
+/** Curves that only SoftHSM2 has, by CKA_EC_PARAMS in hex. */
 const OTHER_CURVES: Readonly<Record<string, string>> = {
   '06082a8648ce3d030101': 'secp192r1',
   '06092b2403030208010107': 'brainpoolP256r1',
@@ -75,7 +75,6 @@ const OTHER_CURVES: Readonly<Record<string, string>> = {
   '130a63757276653235353139': 'x25519',
   '06032b656f': 'x448',
   '13086375727665343438': 'x448',
-  '06032b6570': 'ed25519',
   '06032b6571': 'ed448',
   '130a65647761726473343438': 'ed448',
 };
@@ -85,6 +84,5 @@ const NAMED_CURVE_MAX_BYTES = 16;
 export function nameCurve(parameters: Uint8Array): string {
   if (parameters.length > NAMED_CURVE_MAX_BYTES) return 'explicit parameters';
   const hex = Buffer.from(parameters).toString('hex');
-  const curve = CURVE_NAMES.find((name) => CURVES[name].parameters.equals(parameters));
-  return curve ?? OTHER_CURVES[hex] ?? `0x${hex}`;
+  return findCurve(parameters) ?? OTHER_CURVES[hex] ?? `0x${hex}`;
 }

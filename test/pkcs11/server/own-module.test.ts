@@ -6,6 +6,7 @@ import {
   randomBytes,
 } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
@@ -360,8 +361,99 @@ describe('EdDSA', () => {
         [CKA.VALUE]: hex(seed),
       }),
     );
-    const made = await client.sign(session, mechanism, key, hex(text));
-    expect(Buffer.from(made).toString('hex')).toBe(expected);
+    for (const pieces of [{}, { pieceBytes: 2 }]) {
+      const made = await client.sign(session, mechanism, key, hex(text), pieces);
+      expect(Buffer.from(made).toString('hex')).toBe(expected);
+    }
+  });
+
+  const generate = (parameters: Buffer, both = {}) =>
+    opened.client.generateKeyPair(
+      opened.session,
+      { type: CKM.EC_EDWARDS_KEY_PAIR_GEN },
+      {
+        publicKey: template({ [CKA.EC_PARAMS]: parameters, ...both }),
+        privateKey: template({ ...OPEN, ...both }),
+      },
+    );
+
+  test('signs and verifies in parts, up to the size of a single part', async () => {
+    const { client, session } = opened;
+    const { publicKey, privateKey } = await generate(ED25519);
+    const [mechanism, pieces] = [{ type: CKM.EDDSA }, { pieceBytes: 400_000 }];
+    const most = randomBytes(LIMITS.p11_chunk_max_bytes);
+    for (const data of [NOTHING, most]) {
+      const signature = await client.sign(session, mechanism, privateKey, data, pieces);
+      await client.verify(session, mechanism, publicKey, { data, signature });
+      await client.verify(session, mechanism, publicKey, { data, signature }, pieces);
+      const forged = { data: Buffer.of(1), signature };
+      expect(await refusal(client.verify(session, mechanism, publicKey, forged, pieces))).toBe(
+        CKR.SIGNATURE_INVALID,
+      );
+    }
+    for (const [verb, key] of [
+      ['Sign', privateKey],
+      ['Verify', publicKey],
+    ] as const) {
+      await client.call(`C_${verb}Init`, [session, mechanism, key]);
+      await client.call(`C_${verb}Update`, [session, most]);
+      expect(await client.code(`C_${verb}Update`, [session, Buffer.of(0)])).toBe(
+        CKR.DATA_LEN_RANGE,
+      );
+    }
+  });
+
+  test('Final without Update signs the empty message, except with a single-part mechanism', async () => {
+    const { client, session } = opened;
+    const { privateKey } = await generate(ED25519);
+    for (const [type, key] of [
+      [CKM.EDDSA, privateKey],
+      [CKM.SHA256_HMAC, await secret(AES)],
+      [CKM.AES_CMAC, aes],
+    ]) {
+      const whole = await client.sign(session, { type }, key, NOTHING);
+      await client.call('C_SignInit', [session, { type }, key]);
+      expect(await client.call('C_SignFinal', [session, 64])).toEqual([whole]);
+    }
+    await client.call('C_SignInit', [session, { type: CKM.CLOUDHSM_EDDSA }, privateKey]);
+    expect(await client.code('C_SignFinal', [session, 64])).toBe(CKR.FUNCTION_NOT_SUPPORTED);
+  });
+
+  const readParameters = async (key: number): Promise<Buffer> =>
+    Buffer.from((await opened.client.attribute(opened.session, key, CKA.EC_PARAMS)) as Uint8Array);
+
+  test.each([
+    ['its OID', ED25519],
+    ['the name edwards25519', hex('130c656477617264733235353139')],
+    ['the name ed25519', hex('130765643235353139')],
+  ])('a key whose curve was given by %s keeps that CKA_EC_PARAMS', async (_, parameters) => {
+    const { client, session } = opened;
+    const id = { [CKA.ID]: randomBytes(8) };
+    const pair = await generate(parameters, { ...id, [CKA.TOKEN]: true });
+    const common = { ...id, [CKA.KEY_TYPE]: CKK.EC_EDWARDS, [CKA.EC_PARAMS]: parameters };
+    const point = (await client.attribute(session, pair.publicKey, CKA.EC_POINT)) as Uint8Array;
+    const create = (values: Record<number, number | Uint8Array>) =>
+      client.create(session, template({ ...common, ...values }));
+    const keys = [
+      pair.publicKey,
+      pair.privateKey,
+      await create({ [CKA.CLASS]: CKO.PUBLIC_KEY, [CKA.EC_POINT]: point }),
+      await create({ [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.VALUE]: randomBytes(32) }),
+      await client.copy(session, pair.privateKey, template({ [CKA.TOKEN]: false })),
+    ];
+    await client.setAttributes(session, pair.privateKey, template({ [CKA.SUBJECT]: hex('3000') }));
+    for (const key of keys) expect(await readParameters(key)).toEqual(parameters);
+    expect(new Set(await client.find(session, template(common)))).toEqual(new Set(keys));
+  });
+
+  test('an unwrapped key has the OID, which is how PKCS #8 names its curve', async () => {
+    const { client, session } = opened;
+    const mechanism = { type: CKM.AES_KEY_WRAP_KWP };
+    const { privateKey } = await generate(ED25519);
+    const wrapped = await client.wrap(session, mechanism, { wrapping: aes, key: privateKey });
+    const kind = template({ [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.KEY_TYPE]: CKK.EC_EDWARDS });
+    const key = await client.unwrap(session, mechanism, { unwrapping: aes, wrapped }, kind);
+    expect(await readParameters(key)).toEqual(ED25519);
   });
 
   test('signs a long message in multiple parts if it is prehashed', async () => {
@@ -381,7 +473,11 @@ describe('EdDSA', () => {
     await client.verify(session, mechanism, pair.publicKey, { data, signature }, pieces);
     const other = client.verify(session, eddsa(true, '0103'), pair.publicKey, { data, signature });
     expect(await refusal(other)).toBe(CKR.SIGNATURE_INVALID);
-    await client.call('C_SignInit', [session, eddsa(false, '01'), pair.privateKey]);
+    await client.call('C_SignInit', [
+      session,
+      eddsa(false, '01', CKM.CLOUDHSM_EDDSA),
+      pair.privateKey,
+    ]);
     expect(await client.code('C_SignUpdate', [session, data])).toBe(CKR.FUNCTION_NOT_SUPPORTED);
     const long = eddsa(true, '00'.repeat(256));
     expect(await client.code('C_SignInit', [session, long, pair.privateKey])).toBe(

@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { wipe } from '../../../core/bytes.js';
+import { ED25519_OID, withEcParams } from '../../../core/cryptography/curves.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import {
@@ -147,7 +148,9 @@ export async function unwrap(
     }
     const unwrapped = keyFromBytes(hsm, kind, bytes, key.keyId);
     enforce(checkFipsCurve(hsm.fips, session, unwrapped.curve));
-    const created = finishObject(hsm, session, key, unwrapped, { plan, common });
+    // PKCS #8 names this curve by its OID, which is not the default form of CKA_EC_PARAMS
+    const named = unwrapped.curve === 'ed25519' ? withEcParams(key, ED25519_OID) : key;
+    const created = finishObject(hsm, session, named, unwrapped, { plan, common });
     if (!fields.macOf || isPrivate) return created;
     return { ...created, mac: createHmac('sha256', bytes).update(fields.macOf).digest() };
   } finally {

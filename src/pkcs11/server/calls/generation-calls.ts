@@ -3,6 +3,7 @@ import type { HsmKeyId } from '../../../core/ids.js';
 import { CKA, CKK, CKM } from '../../../core/pkcs11.js';
 import { getCkp } from '../../../core/cryptography/post-quantum.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
+import { withEcParams } from '../../../core/cryptography/curves.js';
 import type { P11Mechanism } from '../../../protocol/p11/mechanism.js';
 import { DES3_BYTES, type ObjectClass } from '../../../protocol/hsm/objects.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
@@ -139,9 +140,10 @@ async function generatePair(
   const privateKey = newObjectAttributes(secret, { ...as, class: 'private-key' });
   const call = application.call(keyTimeoutMs(spec.type));
   const { session: clusterSession, cluster } = session.view;
+  const parameters = spec.type === 'ec' ? open.bytes(CKA.EC_PARAMS) : undefined;
   const named = {
-    publicKey: withMechanism(publicKey, info.type),
-    privateKey: withMechanism(privateKey, info.type),
+    publicKey: withEcParams(withMechanism(publicKey, info.type), parameters),
+    privateKey: withEcParams(withMechanism(privateKey, info.type), parameters),
   };
   // if only one half is a token object, generate both as session objects and then copy that half to
   // the token

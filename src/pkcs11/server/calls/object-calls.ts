@@ -1,4 +1,5 @@
 import type { RecordChange } from '../../../protocol/hsm/key-frames.js';
+import { withEcParams } from '../../../core/cryptography/curves.js';
 import { splitLabel } from '../../../protocol/hsm/labels.js';
 import { CKA, CKR } from '../../../core/pkcs11.js';
 import type { Call } from '../../../core/call.js';
@@ -113,7 +114,10 @@ export const OBJECT_CALLS: Handlers = {
       throw fail('FUNCTION_FAILED', 'run configure-pkcs11 --enable-certificate-storage first');
     const { content, type, consumed } = importedObject(template, kind);
     const { profile } = application.options;
-    const named = newObjectAttributes(template, { class: kind, type, consumed, profile });
+    const named = withEcParams(
+      newObjectAttributes(template, { class: kind, type, consumed, profile }),
+      type === 'ec' ? template.bytes(CKA.EC_PARAMS) : undefined,
+    );
     const call = application.call();
     const { objects } = view.cluster;
     const asked = { content, ...view.place({ isToken: onToken, isKey: isKeyClass(kind) }) };

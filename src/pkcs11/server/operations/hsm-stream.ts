@@ -27,8 +27,9 @@ export class InputBudget {
 type Open = HsmFields<'stream-open'>;
 
 /**
- * A multi-part digest or MAC. Input that fits in one frame is buffered and sent as a single
- * operation. Longer input is streamed to one HSM and also retained here, so that the operation can
+ * A multi-part digest, MAC or EdDSA signature. Input that fits in one frame, as EdDSA's must, is
+ * buffered and sent as a single operation.
+ * Longer input is streamed to one HSM and also retained here, so that the operation can
  * be restarted on another HSM. Once the input exceeds the replay limit, the operation can no longer
  * fail over.
  */

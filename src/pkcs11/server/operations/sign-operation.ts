@@ -32,13 +32,15 @@ interface SignOptions {
 /** The key families that compute MACs. */
 const MACS: ReadonlySet<KeyFamily> = new Set<KeyFamily>(['aes', 'des3', 'generic-secret']);
 
+const EMPTY = new Uint8Array(0);
+
 /** A signing or verification in progress, for a signature or a MAC. */
 export class SignOperation {
   readonly #options: SignOptions;
   /** the running hash of long or multi-part data */
   #digest: DigestOperation | undefined;
-  /** the running MAC of multi-part data */
-  #mac: HsmStream | undefined;
+  /** multi-part data for a MAC or for pure EdDSA, which an HSM must see itself */
+  #stream: HsmStream | undefined;
   /** the message representative that ML-DSA signs */
   #mu: MessageRepresentative | undefined;
   #taken = 0;
@@ -67,12 +69,12 @@ export class SignOperation {
   /** @throws P11Failure FUNCTION_NOT_SUPPORTED for a single-part mechanism */
   async update(data: Uint8Array, call: Call): Promise<void> {
     const { info } = this.#options;
-    if (info.pieces !== 'hashed')
+    if (info.pieces === 'never')
       throw fail('FUNCTION_NOT_SUPPORTED', `${nameMechanism(info.type)} is single-part only`);
     this.isMultiPart = true;
     this.#count(data);
-    if (MACS.has(info.family)) {
-      return await this.#macStream().push(data, call);
+    if (MACS.has(info.family) || info.pieces === 'gathered') {
+      return await this.#getStream().push(data, call);
     }
     if (info.family === 'ml-dsa') return this.#getMu().update(data);
     await this.#getDigest().update(data, call);
@@ -82,12 +84,13 @@ export class SignOperation {
   async final(call: Call, data?: Uint8Array): Promise<Uint8Array> {
     const { view, key } = this.#options;
     if (data) this.#count(data);
+    else if (!this.isMultiPart) await this.update(EMPTY, call);
     if (data && this.#needsUpdates(data)) await this.#updateAll(data, call);
     else if (data) return (await this.#run('sign', data, call)).signature;
-    if (this.#mac) {
-      const whole = this.#short(this.#mac);
+    if (this.#stream) {
+      const whole = this.#short(this.#stream);
       if (whole) return (await this.#run('sign', whole, call)).signature;
-      return (await this.#mac.finish(call)).value as Uint8Array;
+      return (await this.#stream.finish(call)).value as Uint8Array;
     }
     const { mechanism, data: digest } = await this.#digested(call);
     const fields = { keyId: key.id, mechanism, data: digest };
@@ -98,12 +101,13 @@ export class SignOperation {
   async verify(call: Call, signature: Uint8Array, data?: Uint8Array): Promise<boolean> {
     const { view, key } = this.#options;
     if (data) this.#count(data);
+    else if (!this.isMultiPart) await this.update(EMPTY, call);
     if (data && this.#needsUpdates(data)) await this.#updateAll(data, call);
     else if (data) return (await this.#run('verify', data, call, signature)).valid;
-    if (this.#mac) {
-      const whole = this.#short(this.#mac);
+    if (this.#stream) {
+      const whole = this.#short(this.#stream);
       if (whole) return (await this.#run('verify', whole, call, signature)).valid;
-      return (await this.#mac.finish(call, signature)).valid === true;
+      return (await this.#stream.finish(call, signature)).valid === true;
     }
     const { mechanism, data: digest } = await this.#digested(call);
     const fields = { keyId: key.id, mechanism, data: digest, signature };
@@ -112,12 +116,14 @@ export class SignOperation {
 
   close(): void {
     this.#digest?.close();
-    this.#mac?.close();
+    this.#stream?.close();
   }
 
   /** @throws P11Failure DATA_LEN_RANGE if the total input exceeds the limit */
   #count({ length }: Uint8Array): void {
-    const { dataMax } = this.#options;
+    // gathered input must fit into one frame
+    const frameMax = this.info.pieces === 'gathered' ? LIMITS.p11_chunk_max_bytes : undefined;
+    const { dataMax = frameMax } = this.#options;
     if (dataMax === undefined) return;
     this.#taken += length;
     if (this.#taken > dataMax)
@@ -178,10 +184,10 @@ export class SignOperation {
     return line.run(operation, { keyId: key.id, mechanism, data, signature }, call, key.id);
   }
 
-  #macStream(): HsmStream {
+  #getStream(): HsmStream {
     const { view, key, mechanism, purpose, budget } = this.#options;
     const open = { purpose, mechanism, keyId: key.id };
-    return (this.#mac ??= new HsmStream(() => view.runner, open, budget));
+    return (this.#stream ??= new HsmStream(() => view.runner, open, budget));
   }
 
   #getMu(): MessageRepresentative {
@@ -203,7 +209,6 @@ export class SignOperation {
       const { deterministic } = mechanism;
       return { mechanism: { type: CKM.ML_DSA, deterministic }, data: this.#getMu().final() };
     }
-    // the input may be empty: C_SignFinal without C_SignUpdate
     const digest = await this.#getDigest().final(call);
     const hash = info.hash ?? 'sha256';
     if (info.family === 'ec') return { mechanism: { type: CKM.ECDSA }, data: digest };
