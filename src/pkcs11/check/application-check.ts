@@ -215,9 +215,9 @@ export class ApplicationCheck {
       hasSameDefaults,
       isExtractable,
     });
-    this.#objects.add(finished, objects);
+    const duplicates = this.#objects.add(finished, objects);
     const isReadOnly = this.#sessions.isReadOnly(args[0] as number);
-    const all = [...breaches, ...this.#counts.add(finished, objects)];
+    const all = [...breaches, ...duplicates, ...this.#counts.add(finished, objects)];
     return isReadOnly ? [{ rule: 'read-only-session' }, ...all] : all;
   }
 }

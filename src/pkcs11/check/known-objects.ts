@@ -83,12 +83,14 @@ export class KnownObjects {
     }
   }
 
-  add(finished: FinishedCall, objects: CheckedCreation['objects']): void {
+  /** Notes the objects that a call has created, and judges them against the earlier ones. */
+  add(finished: FinishedCall, objects: CheckedCreation['objects']): Breach[] {
     const { application, request, result } = finished;
-    if (!result.values || objects.length === 0) return;
+    if (!result.values || objects.length === 0) return [];
     const handles = result.values.slice(-objects.length);
     const [token, session] = [findToken(finished), request.args[0] as number];
     const profile = findAnsweringProfile(application);
+    let isIdTaken = false;
     for (const [i, object] of objects.entries()) {
       const { call, class: of, kind, template, flags } = object;
       const isUnwrapped = call === 'C_UnwrapKey' && of === 'private-key';
@@ -97,11 +99,13 @@ export class KnownObjects {
       const real = readNewFlags(application, handles[i]);
       const searchable = mayDiffer ? describeKey(object, flags, { profile, real }) : undefined;
       const key = template.value(CKA.TOKEN) === true ? { token, class: of, template } : undefined;
+      if (key) isIdTaken ||= this.#history.tokenKeys.isIdTaken(key);
       if (key) this.#history.tokenKeys.add(key, flags, searchable);
       const origin = { token, session, at: application.life?.records ?? 0, searchable };
       const name = key && nameTokenKey(key);
       this.#objects.set(String(handles[i]), { class: of, kind, flags, isUnwrapped, name, origin });
     }
+    return isIdTaken ? [{ rule: 'duplicate-id' }] : [];
   }
 
   /** Notes the keys of a call that is a finding as a whole, so none counts as an earlier key. */

@@ -2,7 +2,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { CKA } from '../../core/pkcs11.js';
-import type { ObjectClass } from '../../protocol/hsm/objects.js';
+import { isKeyClass, type ObjectClass } from '../../protocol/hsm/objects.js';
 import type { Template } from '../server/template.js';
 import type { SearchableKey } from './search-rules.js';
 
@@ -16,6 +16,8 @@ export interface TokenKey {
 /** The keys of one token that have the same class, label and id, and so cannot be told apart. */
 interface Namesakes {
   readonly token: string | undefined;
+  /** the result of `nameId` */
+  readonly id: string | undefined;
   count: number;
   /** the flags that CloudHSM would have given any of them */
   flags: number | undefined;
@@ -34,9 +36,16 @@ function readNames({ template }: TokenKey): string[] {
 export const nameTokenKey = (key: TokenKey): string =>
   [key.token, key.class, ...readNames(key)].join();
 
+/** Like `nameTokenKey`, but without the label. Undefined unless it is a key with an id. */
+function nameId(key: TokenKey): string | undefined {
+  const [, id] = readNames(key);
+  return id && isKeyClass(key.class) ? [key.token, key.class, id].join() : undefined;
+}
+
 /** The token keys of a whole check. Handles differ between programs, so it goes by label and id. */
 export class TokenKeys {
   readonly #created = new BoundedMap<Namesakes>(LIMITS.p11_check_keys_max);
+  readonly #idCounts = new BoundedMap<number>(LIMITS.p11_check_keys_max);
   readonly #unjudged = new BoundedMap<true>(LIMITS.p11_check_keys_max);
   readonly #earlier = new BoundedMap<true>(LIMITS.p11_check_keys_max);
   readonly #ambiguous = new BoundedMap<true>(LIMITS.p11_check_keys_max);
@@ -51,10 +60,18 @@ export class TokenKeys {
     return this.#earlier.size;
   }
 
+  /** Whether the check has seen the creation of a key with this class and id that still exists. */
+  isIdTaken(key: TokenKey): boolean {
+    const id = nameId(key);
+    return id !== undefined && this.#idCounts.has(id);
+  }
+
   add(key: TokenKey, flags: number | undefined, searchable: SearchableKey | undefined): void {
     const all = this.#created.getOrCreate(nameTokenKey(key), () => {
-      return { token: key.token, count: 0, flags: 0, isAmbiguous: false, searchable: new Set() };
+      const [token, id] = [key.token, nameId(key)];
+      return { token, id, count: 0, flags: 0, isAmbiguous: false, searchable: new Set() };
     });
+    this.#countId(all, 1);
     const isNamed = readNames(key).some((name) => name !== '');
     const isKnown = isNamed && flags !== undefined;
     all.isAmbiguous ||= !isNamed || (all.count > 0 && flags !== all.flags);
@@ -69,6 +86,7 @@ export class TokenKeys {
     const all = this.#created.get(name);
     if (!all) return;
     if (searchable) all.searchable.delete(searchable);
+    this.#countId(all, -1);
     all.count -= 1;
     if (all.count === 0) this.#created.delete(name);
   }
@@ -88,5 +106,12 @@ export class TokenKeys {
 
   *listSearchable(token: string | undefined): Generator<SearchableKey> {
     for (const all of this.#created.values()) if (all.token === token) yield* all.searchable;
+  }
+
+  #countId({ id }: Namesakes, change: number): void {
+    if (id === undefined) return;
+    const count = (this.#idCounts.get(id) ?? 0) + change;
+    if (count > 0) this.#idCounts.set(id, count);
+    else this.#idCounts.delete(id);
   }
 }

@@ -325,6 +325,17 @@ export const UNCERTAIN_RULES = {
     advice: 'Set CKA_DERIVE only on the private key.',
     source: 'one question on AWS re:Post',
   },
+  'duplicate-id': {
+    kind: 'attribute',
+    clients: COMPONENTS,
+    outcome: 'uncertain',
+    title: 'a second token key of the same class with the same CKA_ID',
+    reason: 'users report that CloudHSM refuses it, but their reports predate hsm2m.medium',
+    advice: 'Give each key or key pair its own CKA_ID.',
+    source:
+      'issue 65 of `aws-samples/aws-cloudhsm-pkcs11-examples` and issue 26 of ' +
+      '`awsdocs/aws-cloudhsm-user-guide` on GitHub',
+  },
   'java-oaep-mgf': {
     kind: 'mechanism',
     clients: ['jce'],

@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { CKA, CKM, CKO, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
@@ -131,3 +132,31 @@ test('an empty OAEP label works, and is mentioned unless its pointer is NULL', a
   await encrypt(Buffer.alloc(0));
   expect(await listBroken()).toEqual(['oaep-label-pointer']);
 });
+
+test.each(PROFILES)(
+  'a second pair with the same id is mentioned in the %s profile',
+  async (profile) => {
+    await using user = await fixtures[profile].logIn();
+    const { client, session } = user;
+    const generate = (id: string, label: string) => {
+      const names = {
+        [CKA.TOKEN]: true,
+        [CKA.ID]: Buffer.from(id),
+        [CKA.LABEL]: Buffer.from(label),
+      };
+      const publicKey = template({ ...names, [CKA.EC_PARAMS]: CURVES.secp256r1.parameters });
+      const halves = { publicKey, privateKey: template(names) };
+      return client.generateKeyPair(session, { type: CKM.EC_KEY_PAIR_GEN }, halves);
+    };
+    const listBroken = await startCheck(profile);
+    for (const key of Object.values(await generate('a', 'gone')))
+      await client.destroy(session, key);
+    for (const id of ['a', 'b', '', '']) await generate(id, 'first');
+    expect(await listBroken()).not.toContain('duplicate-id');
+    await generate('a', 'second');
+    const { notes } = await callOperator(fixtures[profile].daemon.home, 'Pkcs11CheckReport');
+    expect(notes).toContainEqual(
+      expect.objectContaining({ rule: 'duplicate-id', outcome: 'uncertain', count: 1 }),
+    );
+  },
+);
