@@ -106,3 +106,11 @@ export const isSecretAccessKey = (text: string): boolean => /^[!-~]{1,128}$/.tes
 /** The name of the token or the crypto user that a kit creates for one test. */
 export const newTestName = (): string => `test_${randomBytes(6).toString('hex')}`;
 export const isTestName = (name: string): boolean => /^test_[0-9a-f]{12}$/.test(name);
+
+/** Whether a customer's key can have this alias, which includes the prefix `alias/`. */
+export const isCustomerAlias = (name: string): boolean =>
+  /^alias\/(?!aws\/)[a-zA-Z0-9:/_-]{1,250}$/.test(name);
+
+/** Whether a seed can give this path to a user, role, group or policy. */
+export const isSeedPath = (path: string): boolean =>
+  path.length <= 512 && /^\/(?:[!-.0-~]+\/)*$/.test(path);

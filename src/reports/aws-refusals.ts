@@ -1,5 +1,6 @@
 // What `keyspan run` says about its command's AWS requests if the command fails.
 import { parseArn, type Arn } from '../core/arn.js';
+import { isCustomerAlias, isKmsKeyId } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
 import { line } from '../core/text/printable-text.js';
 import { callOperator } from '../installation/operator-client.js';
@@ -70,11 +71,17 @@ async function explainMissingKey(
   }
   if (resource.startsWith('alias/aws/'))
     return [missing, 'Only its service can create and use it.'];
+  const id = resource.startsWith('key/') ? resource.slice('key/'.length) : undefined;
+  if (id === undefined && !isCustomerAlias(resource))
+    return [missing, 'No alias can have this name. Use 1 to 250 letters, digits, /, _, - or :.'];
+  if (id !== undefined && !isKmsKeyId(id))
+    return [
+      missing,
+      'No key can have this id. Use a UUID in lower case, or mrk- and 32 hex digits.',
+    ];
   const own = await callOperator(home, 'Status');
   const fields = [
-    resource.startsWith('key/')
-      ? `id: ${resource.slice('key/'.length)}`
-      : `aliases: [${JSON.stringify(resource)}]`,
+    id === undefined ? `aliases: [${JSON.stringify(resource)}]` : `id: ${id}`,
     ...suggestKeyType(call),
     ...(account === own.account ? [] : [`account: '${account}'`]),
     ...(region === own.region ? [] : [`region: ${region}`]),

@@ -1,6 +1,6 @@
 import { isAccount } from '../core/arn.js';
 import { LIMITS } from '../core/limits.js';
-import { isAccessKeyId, isSecretAccessKey } from '../core/ids.js';
+import { isAccessKeyId, isSecretAccessKey, isSeedPath } from '../core/ids.js';
 import { TRUSTS_NOBODY, type SeededMembership } from '../auth/directory/seed.js';
 import { readOrganization } from '../auth/organization.js';
 import { parseSeededPolicy } from '../auth/policies/policy-document.js';
@@ -33,13 +33,10 @@ type InAccount<T> = T & { readonly account: string };
 type AccessKeys = Infer<typeof accessKeys>;
 
 const NAME = /^[\w+=,.@-]{1,128}$/;
-const PATH = /^\/(?:[!-.0-~]+\/)*$/;
 
 const identityPolicy = policy((json) => parseSeededPolicy(json, 'identity'));
 const name = checked<string>((value) => NAME.test(value), 'letters, digits and + = , . @ - _');
-const path = optional(
-  checked((value) => PATH.test(value) && value.length <= 512, 'a path that begins and ends with /'),
-);
+const path = optional(checked(isSeedPath, 'a path that begins and ends with /'));
 const arn = text({ max: 2_048 });
 const accessKeys = list(
   strictObject({

@@ -1,5 +1,5 @@
 import { isRegion } from '../core/arn.js';
-import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../core/ids.js';
+import { isCustomerAlias, isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { VaultKeySpec } from '../core/vault.js';
 import { parseSeededPolicy } from '../auth/policies/policy-document.js';
@@ -38,10 +38,8 @@ export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
 /** Passes a value through, to be validated once the key's spec is known. */
 const unread: Schema<unknown> = (value) => value;
 
-const ALIAS = /^alias\/[a-zA-Z0-9:/_-]{1,250}$/;
-const isFreeAlias = (name: string): boolean => ALIAS.test(name) && !name.startsWith('alias/aws/');
 const fullAlias = checked<string>(
-  isFreeAlias,
+  isCustomerAlias,
   'alias/ followed by letters, digits, /, _, - or :, and must not start with alias/aws/',
 );
 /** Reads `app` as `alias/app`. An ARN or a misspelled prefix is refused instead. */

@@ -1,5 +1,6 @@
 // The rules about the principals that a new policy or grant names.
 import { isAccount, isForeignArn, lastPart, rootArn, shortenArn } from '../../core/arn.js';
+import { isSeedPath } from '../../core/ids.js';
 import type { AwsBreach } from '../../protocol/aws/rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
@@ -77,6 +78,7 @@ function judge(
 function adviseDeclaring({ type, account, arn, names }: Principal): string {
   const resource = shortenArn(names.at(-1) ?? arn);
   const path = resource.slice(resource.indexOf('/'), resource.lastIndexOf('/') + 1);
+  if (!isSeedPath(path)) return 'Check its path, and create it first.';
   const name = `name: ${JSON.stringify(lastPart(resource))}`;
   const fields = path === '/' ? name : `${name}, path: ${JSON.stringify(path)}`;
   const entry = `${type === 'User' ? 'users' : 'roles'}: [{ ${fields} }]`;

@@ -89,10 +89,11 @@ export async function finishCheck(
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
     const report = await fetchReport(home, left);
-    const { formatJobSummary, formatJunit, formatLostJunit } = await import('./report-markup.js');
+    const { formatJobSummary, formatJunit, formatLostJunit, formatLostSummary } =
+      await import('./report-markup.js');
     if (typeof report === 'string') {
       note(report);
-      addToJobSummary(() => `\n### ${report}\n`);
+      addToJobSummary(() => formatLostSummary(report));
       if (checkJunit !== undefined) writeOutputFile(checkJunit, formatLostJunit(report));
       return failed;
     }

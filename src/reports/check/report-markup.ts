@@ -16,9 +16,12 @@ import {
 } from './report-text.js';
 import { findGap, groupByRule, type Verdict } from './verdict.js';
 
+/** Markdown's punctuation, and what makes GitHub turn an address into a link. */
+const MARKUP = /[\\`*_[\]<>|&#~$]|:(?=\/\/)|(?<=www)\./gi;
+
 /** Labels and the names of programs come from the application, and must not become markup. */
 const escapeMarkdown = (text: string): string =>
-  printable(nameCurves(text)).replaceAll(/[\\`*_[\]<>|&#~$]/g, '\\$&');
+  printable(nameCurves(text)).replaceAll(MARKUP, '\\$&');
 
 const formatRow = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 const formatList = (lines: readonly string[]): string =>
@@ -40,13 +43,15 @@ function formatTable(findings: readonly Finding[]): string {
 export function formatJobSummary(verdict: Verdict): string {
   const blocks = [
     `### ${escapeMarkdown(formatHeadline(verdict))}`,
-    findGap(verdict),
+    escapeMarkdown(findGap(verdict) ?? ''),
     verdict.fresh.length > 0 && formatTable(groupByRule(verdict.fresh).flat()),
     ...listSections(verdict).flatMap(({ title, lines }) => [`${title}:`, formatList(lines)]),
     ...listCoverage(verdict).map(escapeMarkdown),
   ];
   return `\n${blocks.filter(Boolean).join('\n\n')}\n`;
 }
+
+export const formatLostSummary = (message: string): string => `\n### ${escapeMarkdown(message)}\n`;
 
 export const formatLostJunit = (message: string): string =>
   formatJunitSuite('check', [{ name: 'command', failure: { message, text: message } }]);
