@@ -12,6 +12,15 @@ import { selectCluster } from './cluster-actions.js';
 type ProcessVerb = 'Start' | 'Resume' | 'Stop' | 'Kill' | 'Pause' | 'Crash';
 type HsmAction = `Hsm${ProcessVerb | 'Add' | 'Remove' | 'Replace' | 'Wipe'}`;
 
+/** What each command asks of an HSM's supervisor. */
+const INTENTS = {
+  start: 'run',
+  resume: 'run',
+  stop: 'stop',
+  kill: 'kill',
+  pause: 'pause',
+} as const;
+
 function unknownHsm(id: string): never {
   throw new KeyspanError('KeyspanUsage', `unknown HSM ${id}`);
 }
@@ -50,19 +59,19 @@ export function hsmHandlers(parts: HsmParts, events: Events): Pick<OperatorHandl
     events.operatorEvent({ action: `hsm ${verb}`, target: id });
     return status(id);
   };
-  const setIntent = (intent: 'run' | 'stop' | 'kill' | 'pause') => async (hsm: { id: string }) => {
-    await findCluster(hsm.id).setIntent(hsm.id, intent);
-    return await report(intent, hsm);
+  const setIntent = (verb: keyof typeof INTENTS) => async (hsm: { id: string }) => {
+    await findCluster(hsm.id).setIntent(hsm.id, INTENTS[verb]);
+    return await report(verb, hsm);
   };
   return {
-    HsmStart: setIntent('run'),
-    HsmResume: setIntent('run'),
+    HsmStart: setIntent('start'),
+    HsmResume: setIntent('resume'),
     HsmStop: setIntent('stop'),
     HsmKill: setIntent('kill'),
     HsmPause: setIntent('pause'),
-    HsmCrash: async ({ id }) => {
-      findCluster(id).crash(id);
-      return await status(id);
+    HsmCrash: async (hsm) => {
+      findCluster(hsm.id).crash(hsm.id);
+      return await report('crash', hsm);
     },
     HsmAdd: async ({ cluster, az }) =>
       report('add', await addHsm(parts, selectCluster(clusters, cluster), az)),

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { LogFollower } from '../../core/logs/log-follower.js';
 import { archivePaths } from '../../core/logs/log-paths.js';
@@ -9,6 +10,7 @@ import { printable } from '../../core/text/printable-text.js';
 import { resolveHsm } from '../../installation/cluster-selection.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
+import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print } from '../../terminal/output.js';
 
 const POLL_MS = 200;
@@ -17,6 +19,7 @@ const ONE_MACHINE =
 
 export interface LogsOptions extends SharedOptions {
   readonly follow?: boolean;
+  readonly lines?: number;
   readonly hsm?: string;
   readonly request?: string;
 }
@@ -25,6 +28,11 @@ export function define(program: Command): void {
   program
     .add('logs', 'print the logs of the daemon and all HSMs, merged by time')
     .option('-f, --follow', 'wait for new lines')
+    .option(
+      '-n, --lines <n>',
+      'only the last n of the existing lines',
+      integer(0, LIMITS.logs_tail_max_lines),
+    )
     .option('--hsm <hsm>', 'only lines about this HSM: its id or its zone')
     .option('--request <id>', 'only lines about this request, from all processes')
     .handle(logs);
@@ -36,14 +44,26 @@ async function logs(options: LogsOptions): Promise<number> {
   if (existsSync(home.machine)) note(ONE_MACHINE);
   const filter = { ...options, ...(await findHsm(options)) };
   const files = new HomeLogs(home);
-  for (;;) {
+  const readNew = async function* (): AsyncGenerator<string> {
     files.open();
     for await (const line of merge(files.read(options.follow ?? false))) {
-      if (isWanted(line, filter)) print(options.json ? line.text : formatLine(line.text));
+      if (isWanted(line, filter)) yield line.text;
     }
+  };
+  let lines = options.lines === undefined ? readNew() : keepLast(readNew(), options.lines);
+  for (; ; lines = readNew()) {
+    for await (const text of lines) print(options.json ? text : formatLine(text));
     if (!options.follow) return EXIT.ok;
     await pause(POLL_MS);
   }
+}
+
+async function* keepLast(lines: AsyncIterable<string>, count: number): AsyncGenerator<string> {
+  const last: string[] = [];
+  const trim = (): unknown => last.splice(0, last.length - count);
+  for await (const line of lines) if (last.push(line) > 2 * count) trim();
+  trim();
+  yield* last;
 }
 
 /** An id needs no daemon, and may be that of a deleted HSM. */

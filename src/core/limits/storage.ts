@@ -57,6 +57,7 @@ export const STORAGE_LIMITS = {
   audit_slab_bytes: 65_536,
   audit_slab_kept_bytes: 2 << 20,
   audit_tail_max_lines: 100_000,
+  logs_tail_max_lines: 100_000,
   log_waiting_max_bytes: 1 << 20,
   log_file_max_bytes: 8 << 20,
   /** per log, including the current file */

@@ -148,6 +148,14 @@ describe('hsm', () => {
     expect(json(await run(['hsm', 'list', '--json']))).toEqual(await daemon.hsms());
   });
 
+  const expectAudited = (...verbs: string[]) =>
+    expect
+      .poll(async () => {
+        const lines = await text(`audit tail --json --event operator.action -n ${verbs.length}`);
+        return lines.split('\n').map((one) => (JSON.parse(one) as { action: string }).action);
+      })
+      .toEqual(verbs.map((verb) => `hsm ${verb}`));
+
   test.each([
     ['stop', 'STOPPED', 'start'],
     ['kill', 'KILLED', 'start'],
@@ -158,12 +166,14 @@ describe('hsm', () => {
     expect(await daemon.hsms()).toMatchObject([{ state }]);
     expect(await text(`hsm ${back} ${id}`)).toMatch(RegExp(`^${id} is [A-Z_]+$`));
     await daemon.hsm(id);
+    await expectAudited(verb, back);
   });
 
   test('crash ends the process of an HSM, which comes back', async () => {
     const [{ id, pid } = expect.unreachable()] = await daemon.hsms();
     expect(await text(`hsm crash ${id}`)).toMatch(RegExp(`^${id} is [A-Z_]+$`));
     await expect.poll(async () => (await daemon.hsm(id)).pid).not.toBe(pid);
+    await expectAudited('crash');
   });
 
   test('a refusal by the daemon exits with 254', async () => {

@@ -1,7 +1,9 @@
+import { spawn } from 'node:child_process';
 import { appendFileSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
+import { packageFile } from '../../../src/core/package-file.js';
 import { removeHome } from '../../../src/installation/home/home-contents.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { keyspan } from '../../support/daemon/command.js';
@@ -41,8 +43,33 @@ test('merges the logs of all processes by time', async () => {
   expect(await read()).toEqual(all);
   expect(await read('--hsm', 'hsm-bbbbbbbbbbb')).toEqual(['two', '  at a stack', 'three']);
   expect(await read('--request', 'thr')).toEqual(['three']);
+  expect(await read('-n', '3')).toEqual(all.slice(-3));
+  expect(await read('--lines', '100')).toEqual(all);
+  expect(await read('-n', '0')).toEqual(['']);
+  expect(await read('-n', '1', '--hsm', 'hsm-bbbbbbbbbbb')).toEqual(['three']);
   appendFileSync(hsm('hsm-bbbbbbbbbbb'), line(9, 'an end without a line').trimEnd());
   expect((await read()).at(-1)).toBe('an end without a line');
+});
+
+test('with --follow, -n limits only the lines that are already there', async () => {
+  const home = findHome(join(temporaryDirectory(), 'home'));
+  mkdirSync(home.logs, { recursive: true });
+  writeFileSync(home.daemonLog, 'one\ntwo\n');
+  const words = [packageFile('dist/cli/keyspan.cjs'), 'logs', '-f', '-n', '1', '--home', home.root];
+  const child = spawn(process.execPath, words);
+  onTestFinished(() => void child.kill());
+  let output = '';
+  child.stdout.on('data', (text: Buffer) => (output += text.toString()));
+  await eventually(async () => output || undefined, 'the last line');
+  appendFileSync(home.daemonLog, 'three\nfour\n');
+  await eventually(async () => output.includes('four') || undefined, 'the new lines');
+  expect(output).toBe('two\nthree\nfour\n');
+});
+
+test.each(['-1', '1.5', 'all', '', '100001'])('-n refuses "%s"', async (value) => {
+  const { code, stderr } = await keyspan(['logs', '-n', value], { home: temporaryDirectory() });
+  expect(stderr).toContain('It must be a number from 0 to 100000.');
+  expect(code).not.toBe(0);
 });
 
 test('finds the lines of a request in the logs of the daemon and the HSMs', async () => {
