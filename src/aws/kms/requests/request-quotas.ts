@@ -2,6 +2,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
 import { isKmsAction } from '../../../protocol/aws/kms.js';
+import { isInChina } from '../formats/key-spec.js';
 import { THROTTLED } from './vault-errors.js';
 
 /** Requests per second by action: true for AWS's quotas, or numbers that override them. */
@@ -55,6 +56,12 @@ const PAIR_QUOTAS: ReadonlyMap<unknown, number> = new Map([
   ['RSA_2048', 20],
   ['RSA_3072', 4],
   ['RSA_4096', 1],
+]);
+/** The quotas that are lower in China. */
+const CHINA_PAIR_QUOTAS: ReadonlyMap<unknown, number> = new Map([
+  ['RSA_2048', 1],
+  ['RSA_3072', 0.5],
+  ['RSA_4096', 0.1],
 ]);
 const OTHER_PAIRS = { name: 'data key pairs', rate: 25 };
 
@@ -128,7 +135,8 @@ export class RequestQuotas {
     if (own !== undefined) return { name: action, rate: own };
     if (quota === 'key pairs') {
       const spec = params['KeyPairSpec'];
-      const rate = PAIR_QUOTAS.get(spec);
+      const regional = isInChina({ region }) ? CHINA_PAIR_QUOTAS.get(spec) : undefined;
+      const rate = regional ?? PAIR_QUOTAS.get(spec);
       return rate === undefined ? OTHER_PAIRS : { name: `data key pairs ${String(spec)}`, rate };
     }
     const algorithm = ALGORITHMS.map((name) => params[name]).find((one) => typeof one === 'string');

@@ -59,6 +59,24 @@ describe('a quota', () => {
     expect(() => take(quotas, action, params)).toThrow(MESSAGE);
   });
 
+  test.each([
+    ['RSA_2048', 1_000],
+    ['RSA_3072', 2_000],
+    ['RSA_4096', 10_000],
+  ])('in China allows one %s pair in %d ms', (KeyPairSpec, intervalMs) => {
+    for (const region of ['cn-north-1', 'cn-northwest-1']) {
+      let now = 0;
+      const quotas = new RequestQuotas(true, () => now);
+      const generate = () =>
+        take(quotas, 'GenerateDataKeyPair', { KeyPairSpec }, { ...LOCATION, region });
+      generate();
+      now = intervalMs - 1;
+      expect(generate).toThrow(MESSAGE);
+      now = intervalMs + 1;
+      generate();
+    }
+  });
+
   test('for one family of keys is shared by their actions', () => {
     const quotas = new RequestQuotas(true, () => 0);
     for (let n = 0; n < 1_000; n += 1) {
