@@ -89,6 +89,8 @@ export interface ApiCallEvent {
   readonly hsmMs?: number | undefined;
   /** the monotonic time of its arrival */
   readonly beganMs?: number | undefined;
+  /** the HSM that refused it; not recorded */
+  readonly refusedBy?: string | undefined;
   /** present if an attempt on an HSM failed */
   readonly attempts?: readonly Attempt[] | undefined;
 }

@@ -210,6 +210,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       denial,
       breaches: code === undefined || code === DRY_RUN ? call.breaches : undefined,
       hsm,
+      refusedBy: call.refusedBy,
       entry: call.entry,
       latencyMs,
       decideMs: vaultAskedAt === undefined ? undefined : vaultAskedAt - beganMs,

@@ -26,6 +26,7 @@ export interface RequestEvent extends Pick<
   | 'code'
   | 'denial'
   | 'hsm'
+  | 'refusedBy'
   | 'beganMs'
   | 'attempts'
   | 'entry'
@@ -145,10 +146,21 @@ export type CompletedRequest = ApiCallEvent | RequestEvent;
 export type WatchedRequest = Partial<
   Pick<
     CompletedRequest,
-    'code' | 'hsm' | 'hsmMs' | 'attempts' | 'decideMs' | 'beganMs' | 'latencyMs'
+    | 'code'
+    | 'hsm'
+    | 'refusedBy'
+    | 'entry'
+    | 'hsmMs'
+    | 'attempts'
+    | 'decideMs'
+    | 'beganMs'
+    | 'latencyMs'
   >
 > &
-  Pick<CompletedRequest, 'requestId' | 'action'>;
+  Pick<CompletedRequest, 'requestId' | 'action'> & {
+    /** known for a PKCS #11 call in a session, even if no HSM took part */
+    readonly cluster?: string | undefined;
+  };
 
 export interface DaemonEvent {
   readonly step: 'started' | 'stopping' | 'stopped';

@@ -51,8 +51,8 @@ export class WebConsole implements AsyncDisposable {
     this.#load = load;
     const meter = new TrafficMeter(events, hsms.clusters);
     this.#readTraffic = parts.readTraffic ?? (() => meter.read());
-    hsms.changes.on('hsm', (_, hsm, state) =>
-      this.#listening?.feed.noteChange(hsm, state ?? 'REMOVED'),
+    hsms.changes.on('hsm', (cluster, hsm, state) =>
+      this.#listening?.feed.noteChange({ cluster, hsm, state: state ?? 'REMOVED' }),
     );
     operator.wrap('LoadStart', async (_, perform) => {
       const started = await perform();

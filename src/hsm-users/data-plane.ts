@@ -179,7 +179,7 @@ export class ActionRunner<Action extends HsmSessionAction, C extends ServedClust
     code?: ErrorCode,
   ): void {
     const { action, params, caller, begin } = line;
-    const { requestId, servedBy, hsmMs, attempts } = caller.call;
+    const { requestId, servedBy, refusedBy, hsmMs, attempts } = caller.call;
     const { key } = params;
     this.#events.requestEvent({
       requestId,
@@ -189,6 +189,7 @@ export class ActionRunner<Action extends HsmSessionAction, C extends ServedClust
       resource: typeof key === 'string' ? key.slice(0, REFERENCE_CHARS) : undefined,
       code,
       hsm: servedBy,
+      refusedBy,
       latencyMs: monotonic() - begin,
       hsmMs,
       attempts,

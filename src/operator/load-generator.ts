@@ -42,8 +42,16 @@ export class LoadGenerator implements Disposable {
   }
 
   get status(): LoadStatus {
-    const { action, key, rate, seconds } = this.#plan;
-    return { action, key, rate, seconds, succeeded: this.#succeeded, failed: this.#failed };
+    const { action, key, cluster, rate, seconds } = this.#plan;
+    return {
+      action,
+      key,
+      cluster,
+      rate,
+      seconds,
+      succeeded: this.#succeeded,
+      failed: this.#failed,
+    };
   }
 
   /**

@@ -55,6 +55,8 @@ export interface ObservedApplication {
   };
   /** set in the `softhsm` profile, and for a program under `--softhsm` */
   readonly softHsm: SoftHsmView | undefined;
+  /** The id of a session's cluster. */
+  findCluster?(session: number): string | undefined;
 }
 
 let count = 0;

@@ -44,8 +44,8 @@ export class LiveFeed implements Disposable {
     this.#tick();
   }
 
-  noteChange(hsm: string, state: StateChange['state']): void {
-    this.#view?.noteChange(hsm, state);
+  noteChange(change: Omit<StateChange, 'atMs'>): void {
+    this.#view?.noteChange(change);
     this.hurry();
   }
 
@@ -94,7 +94,7 @@ export class LiveFeed implements Disposable {
     const line = `${JSON.stringify(frame)}\n`;
     // a page that is slow to read misses frames, so nothing piles up for it
     for (const page of this.#pages) if (!page.writableNeedDrain) page.write(line);
-    return frame.traffic.rate;
+    return frame.clusters.reduce((sum, { traffic }) => sum + traffic.rate, 0);
   }
 
   #lingerIfEmpty(): void {

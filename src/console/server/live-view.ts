@@ -9,7 +9,7 @@ import type {
   StateChange,
 } from '../../protocol/keyspan/console-frames.js';
 import { withNewest } from './request-sampler.js';
-import type { TrafficReading } from './traffic-meter.js';
+import { NO_ACTIVITY, type TrafficReading } from './traffic-meter.js';
 
 export interface LiveSources {
   readonly clusters: Pick<ClusterSet, 'get'>;
@@ -30,8 +30,8 @@ export class LiveView {
     this.#sources = sources;
   }
 
-  noteChange(hsm: string, state: StateChange['state']): void {
-    this.#changes = withNewest(this.#changes, { atMs: Date.now(), hsm, state });
+  noteChange(change: Omit<StateChange, 'atMs'>): void {
+    this.#changes = withNewest(this.#changes, { atMs: Date.now(), ...change });
   }
 
   /** Asks the HSMs for their status. Frames do not wait for this, because an HSM may hang. */
@@ -48,7 +48,7 @@ export class LiveView {
     const { state, version, home, region, account, cluster: own, clusters } = this.#status;
     const { machine, machines, warnings, keyStores = [], endpoints } = this.#status;
     const failed = keyStores.filter((store) => store.state === 'FAILED');
-    const { hsms: loads, ...traffic } = this.#sources.readTraffic();
+    const reading = this.#sources.readTraffic();
     const all = own ? [own, ...clusters] : clusters;
     const atMs = Date.now();
     return {
@@ -62,10 +62,9 @@ export class LiveView {
       warnings,
       atMs,
       offsetMs: this.#sources.simulated() - atMs,
-      clusters: all.flatMap((one) => this.#describe({ ...one, isOwn: one === own }, loads)),
+      clusters: all.flatMap((one) => this.#describe({ ...one, isOwn: one === own }, reading)),
       failedKeyStores: failed.slice(0, LIMITS.console_recent_max),
       xksProxy: endpoints.xks,
-      ...traffic,
       changes: this.#changes,
       load: this.#sources.load(),
     };
@@ -73,7 +72,7 @@ export class LiveView {
 
   #describe(
     status: ClusterStatus & { isOwn: boolean },
-    loads: TrafficReading['hsms'],
+    { hsms: loads, clusters }: TrafficReading,
   ): LiveCluster[] {
     const cluster = this.#sources.clusters.get(status.id);
     if (!cluster) return [];
@@ -83,8 +82,16 @@ export class LiveView {
     });
     const zones = new Set([...Object.keys(cluster.record.subnets), ...hsms.map(({ az }) => az)]);
     const keyStore = this.#status?.keyStores?.find((one) => one.cluster === status.id)?.name;
+    const activity = clusters[status.id] ?? NO_ACTIVITY;
     return [
-      { ...status, isForKms: cluster.holdsKmsKeys, keyStore, zones: [...zones].sort(), hsms },
+      {
+        ...status,
+        ...activity,
+        isForKms: cluster.holdsKmsKeys,
+        keyStore,
+        zones: [...zones].sort(),
+        hsms,
+      },
     ];
   }
 }

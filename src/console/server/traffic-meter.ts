@@ -1,20 +1,27 @@
-import type { Events } from '../../audit/events.js';
+import type { Events, WatchedRequest } from '../../audit/events.js';
 import type { ClusterSet } from '../../cluster/clusters.js';
 import type { Member } from '../../cluster/records/member.js';
 import { monotonic } from '../../core/clock.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
+  ClusterActivity,
   Latency,
-  LiveFrame,
   LiveHsm,
   SampledRequest,
 } from '../../protocol/keyspan/console-frames.js';
 import { RequestSampler } from './request-sampler.js';
 
 /** The requests that one daemon, or several, have served recently. */
-export interface TrafficReading extends Pick<LiveFrame, 'traffic' | 'requests' | 'failovers'> {
+export interface TrafficReading {
+  readonly clusters: Readonly<Record<string, ClusterActivity>>;
   readonly hsms: Readonly<Record<string, Pick<LiveHsm, 'rate' | 'latency'>>>;
 }
+
+export const NO_ACTIVITY: ClusterActivity = {
+  traffic: { rate: 0, failed: 0, failedOver: 0 },
+  requests: [],
+  failovers: [],
+};
 
 const RATE_WINDOW_MS = 900;
 
@@ -38,82 +45,112 @@ function findRate(rates: WeakMap<Member, Rate>, member: Member): Rate {
   return rate;
 }
 
-interface Watch {
-  readonly sampler: RequestSampler;
-  readonly rate: Rate;
-  readonly hsmRates: WeakMap<Member, Rate>;
-  readonly directRates: WeakMap<Member, Rate>;
-  readonly expiry: NodeJS.Timeout;
+/** The requests of one cluster. */
+class ClusterMeter {
+  readonly sampler = new RequestSampler();
+  readonly #rate = new Rate();
+  readonly #hsmRates = new WeakMap<Member, Rate>();
+  readonly #directRates = new WeakMap<Member, Rate>();
+
+  readHsm(member: Member): Load {
+    const rate = findRate(this.#hsmRates, member).read(member.supervisor.requestCount);
+    return { rate, latency: this.sampler.readLatency(member.id) };
+  }
+
+  read(members: readonly Member[]): ClusterActivity {
+    const { sampler } = this;
+    // applications send these to an HSM themselves, and its own machine counts them
+    const direct = members
+      .filter(({ supervisor }) => !supervisor.isFar)
+      .map((one) => findRate(this.#directRates, one).read(one.supervisor.directCount));
+    const rate = direct.reduce((sum, one) => sum + one, this.#rate.read(sampler.count));
+    const { requests, failovers } = sampler;
+    return { traffic: { ...sampler.endFrame(), rate }, requests, failovers };
+  }
 }
 
 /** Observes this daemon's requests from the first reading on, for as long as readings follow. */
 export class TrafficMeter {
   readonly #events: Pick<Events, 'watchRequests'>;
-  readonly #clusters: Pick<ClusterSet, 'all'>;
-  #watch: Watch | undefined;
+  readonly #clusters: Pick<ClusterSet, 'all' | 'own'>;
+  readonly #meters = new Map<string, ClusterMeter>();
+  /** as of the last reading, so that a request need not search the clusters */
+  #clusterByHsm = new Map<string, string>();
+  #firstCluster: string | undefined;
+  #expiry: NodeJS.Timeout | undefined;
 
-  constructor(events: Pick<Events, 'watchRequests'>, clusters: Pick<ClusterSet, 'all'>) {
+  constructor(events: Pick<Events, 'watchRequests'>, clusters: Pick<ClusterSet, 'all' | 'own'>) {
     this.#events = events;
     this.#clusters = clusters;
   }
 
   read(): TrafficReading {
-    const { sampler, rate, hsmRates, directRates, expiry } = (this.#watch ??= this.#start());
-    expiry.refresh();
-    const members = this.#clusters.all.flatMap((cluster) => cluster.members);
-    const hsms = members.map((member) => {
-      const { id, supervisor } = member;
-      const hsmRate = findRate(hsmRates, member).read(supervisor.requestCount);
-      return [id, { rate: hsmRate, latency: sampler.readLatency(id) }] as const;
-    });
-    // applications send these to an HSM themselves, and its own machine counts them
-    const direct = members
-      .filter(({ supervisor }) => !supervisor.isFar)
-      .reduce((sum, one) => sum + findRate(directRates, one).read(one.supervisor.directCount), 0);
-    const { requests, failovers } = sampler;
-    const traffic = { ...sampler.endFrame(), rate: rate.read(sampler.count) + direct };
-    return { traffic, requests, failovers, hsms: Object.fromEntries(hsms) };
+    (this.#expiry ??= this.#start()).refresh();
+    const { all, own } = this.#clusters;
+    this.#firstCluster = (own ?? all[0])?.id;
+    this.#clusterByHsm = new Map(
+      all.flatMap(({ id, members }) => members.map((one) => [one.id, id])),
+    );
+    for (const id of this.#meters.keys()) {
+      if (all.every((one) => one.id !== id)) this.#meters.delete(id);
+    }
+    const clusters: Record<string, ClusterActivity> = {};
+    const hsms: Record<string, Load> = {};
+    for (const { id, members } of all) {
+      const meter = this.#meters.get(id) ?? new ClusterMeter();
+      this.#meters.set(id, meter);
+      for (const member of members) hsms[member.id] = meter.readHsm(member);
+      clusters[id] = meter.read(members);
+    }
+    return { clusters, hsms };
   }
 
-  #start(): Watch {
-    const sampler = new RequestSampler();
-    this.#events.watchRequests((request) => sampler.observe(request));
+  #observe(request: WatchedRequest): void {
+    const hsm = request.hsm ?? request.refusedBy ?? request.attempts?.[0]?.hsm ?? request.entry;
+    const cluster = request.cluster ?? this.#clusterByHsm.get(hsm ?? '') ?? this.#firstCluster;
+    this.#meters.get(cluster ?? '')?.sampler.observe(request);
+  }
+
+  #start(): NodeJS.Timeout {
+    this.#events.watchRequests((request) => this.#observe(request));
     const stop = (): void => {
       this.#events.watchRequests(undefined);
-      this.#watch = undefined;
+      this.#meters.clear();
+      this.#expiry = undefined;
     };
-    const expiry = setTimeout(stop, LIMITS.console_linger_ms).unref();
-    return {
-      sampler,
-      rate: new Rate(),
-      hsmRates: new WeakMap(),
-      directRates: new WeakMap(),
-      expiry,
-    };
+    return setTimeout(stop, LIMITS.console_linger_ms).unref();
   }
 }
 
 /** Combines the readings of two daemons. Percentiles cannot be added, so the higher one counts. */
-export function addReadings(one: TrafficReading, other: TrafficReading): TrafficReading {
-  const ids = Object.keys({ ...one.hsms, ...other.hsms });
-  const [a, b] = [one.traffic, other.traffic];
-  return {
-    traffic: {
-      ...addLoads(a, b),
-      failed: a.failed + b.failed,
-      failedOver: a.failedOver + b.failedOver,
-    },
-    requests: newest([...one.requests, ...other.requests]),
-    failovers: newest([...one.failovers, ...other.failovers]),
-    hsms: Object.fromEntries(ids.map((id) => [id, addLoads(one.hsms[id], other.hsms[id])])),
-  };
+export const addReadings = (one: TrafficReading, other: TrafficReading): TrafficReading => ({
+  clusters: addById(one.clusters, other.clusters, addActivities),
+  hsms: addById(one.hsms, other.hsms, addLoads),
+});
+
+type ById<T> = Readonly<Record<string, T>>;
+
+function addById<T>(a: ById<T>, b: ById<T>, add: (a: T, b: T) => T): ById<T> {
+  const sums = { ...a };
+  for (const [id, value] of Object.entries(b)) sums[id] = a[id] ? add(a[id], value) : value;
+  return sums;
 }
+
+const addActivities = (a: ClusterActivity, b: ClusterActivity): ClusterActivity => ({
+  traffic: {
+    ...addLoads(a.traffic, b.traffic),
+    failed: a.traffic.failed + b.traffic.failed,
+    failedOver: a.traffic.failedOver + b.traffic.failedOver,
+  },
+  requests: newest([...a.requests, ...b.requests]),
+  failovers: newest([...a.failovers, ...b.failovers]),
+});
 
 type Load = TrafficReading['hsms'][string];
 
-const addLoads = (a: Load | undefined, b: Load | undefined): Load => ({
-  rate: (a?.rate ?? 0) + (b?.rate ?? 0),
-  latency: slower(a?.latency, b?.latency),
+const addLoads = (a: Load, b: Load): Load => ({
+  rate: a.rate + b.rate,
+  latency: slower(a.latency, b.latency),
 });
 
 const slower = (a: Latency | undefined, b: Latency | undefined): Latency | undefined =>

@@ -33,5 +33,5 @@ export async function startLoad(
   const cluster = clusters.withHsm(first.servedBy ?? '');
   const hsms = (): HsmId[] =>
     cluster?.members.filter((one) => one.channel).map(({ id }) => id) ?? [];
-  return new LoadGenerator({ action, key, rate, seconds, send, hsms });
+  return new LoadGenerator({ action, key, cluster: cluster?.id, rate, seconds, send, hsms });
 }

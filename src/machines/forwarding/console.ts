@@ -78,5 +78,11 @@ class OtherMachines {
 }
 
 /** What remains of a machine that does not answer: its counts and its samples. */
-const withoutRates = (last: TrafficReading | undefined): TrafficReading | undefined =>
-  last && { ...last, hsms: {}, traffic: { ...last.traffic, rate: 0, latency: undefined } };
+function withoutRates(last: TrafficReading | undefined): TrafficReading | undefined {
+  if (!last) return undefined;
+  const clusters = Object.entries(last.clusters).map(
+    ([id, one]) =>
+      [id, { ...one, traffic: { ...one.traffic, rate: 0, latency: undefined } }] as const,
+  );
+  return { hsms: {}, clusters: Object.fromEntries(clusters) };
+}

@@ -209,6 +209,10 @@ export class Application implements ObservedApplication {
     return session;
   }
 
+  findCluster(session: number): string | undefined {
+    return this.sessions.get(session)?.view.cluster.id;
+  }
+
   /** @throws P11Failure SESSION_COUNT */
   open(slot: Slot, isReadWrite: boolean): P11Session {
     if (this.sessions.size >= LIMITS.p11_sessions_max) throw fail('SESSION_COUNT');

@@ -206,6 +206,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
       action: nameFunction(request),
       code: mayBeValueProbe(request, rv) ? undefined : code,
       hsm: findHsm({ application, request, result, rv }),
+      cluster: findCluster({ application, request, result, rv }),
       hsmMs: request.hsmCall?.hsmMs,
       attempts: request.hsmCall?.attempts,
     });
@@ -266,10 +267,19 @@ export function describeCall(finished: FinishedCall): TracedCall {
   };
 }
 
-function findHsm({ application: { softHsm }, request, result }: FinishedCall): string | undefined {
-  const { call, args, hsmCall } = request;
+function findHsm(finished: FinishedCall): string | undefined {
+  const [{ softHsm }, { hsmCall }] = [finished.application, finished.request];
   if (!softHsm) return hsmCall?.servedBy ?? hsmCall?.refusedBy;
+  const session = findSession(finished);
+  return session === undefined ? undefined : softHsm.findSession(session)?.hsm;
+}
+
+function findCluster(finished: FinishedCall): string | undefined {
+  const session = findSession(finished);
+  return session === undefined ? undefined : finished.application.findCluster?.(session);
+}
+
+function findSession({ request: { call, args }, result }: FinishedCall): number | undefined {
   if (call === undefined || !RELAYED_CALLS[call]) return undefined;
-  const handle = call === 'C_OpenSession' ? result.values?.[0] : args[0];
-  return softHsm.findSession(handle as number)?.hsm;
+  return (call === 'C_OpenSession' ? result.values?.[0] : args[0]) as number | undefined;
 }

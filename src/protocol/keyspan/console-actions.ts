@@ -26,6 +26,8 @@ export const CONSOLE_ACTIONS = {
 export interface LoadStatus {
   readonly action: 'Encrypt' | 'GenerateRandom';
   readonly key?: string | undefined;
+  /** the cluster that serves it */
+  readonly cluster?: string | undefined;
   readonly rate: number;
   readonly seconds: number;
   readonly succeeded: number;

@@ -20,15 +20,20 @@ export interface LiveFrame extends Pick<
   readonly failedKeyStores: readonly KeyStoreSummary[];
   /** the URL of this machine's XKS proxy, if it has one */
   readonly xksProxy?: string | undefined;
-  readonly traffic: Traffic;
-  /** newest first, like the next two lists */
-  readonly requests: readonly SampledRequest[];
-  readonly failovers: readonly SampledRequest[];
+  /** newest first */
   readonly changes: readonly StateChange[];
   readonly load?: LoadStatus | undefined;
 }
 
-export interface LiveCluster extends Omit<ClusterStatus, 'hsms'> {
+/** The requests of one cluster. Those that concern none count for the first cluster. */
+export interface ClusterActivity {
+  readonly traffic: Traffic;
+  /** newest first, like `failovers` */
+  readonly requests: readonly SampledRequest[];
+  readonly failovers: readonly SampledRequest[];
+}
+
+export interface LiveCluster extends Omit<ClusterStatus, 'hsms'>, ClusterActivity {
   /** whether it is the cluster that backs KMS */
   readonly isOwn: boolean;
   /** whether KMS keeps its own keys in it, which is also true of another region's cluster */
@@ -51,7 +56,7 @@ export interface Latency {
   readonly p99Ms: number;
 }
 
-/** All requests of all endpoints and machines. The counts start when the first page opens. */
+/** The requests of all endpoints and machines. The counts start when the first page opens. */
 export interface Traffic {
   /** requests per second */
   readonly rate: number;
@@ -83,6 +88,7 @@ export interface SampledAttempt {
 
 export interface StateChange {
   readonly atMs: number;
+  readonly cluster: string;
   readonly hsm: string;
   readonly state: HsmStatus['state'] | 'REMOVED';
 }

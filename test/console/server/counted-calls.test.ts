@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import type { LiveFrame } from '../../../src/protocol/keyspan/console-frames.js';
+import type { LiveCluster } from '../../../src/protocol/keyspan/console-frames.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
@@ -23,7 +23,8 @@ test.each([
   const { body } = await fetch(`${origin}/api/live`, { headers });
   const input = Readable.fromWeb(body as never).on('error', () => undefined);
   const frames = createInterface({ input })[Symbol.asyncIterator]();
-  const next = async (): Promise<LiveFrame> => JSON.parse((await frames.next()).value);
+  const next = async (): Promise<LiveCluster> =>
+    JSON.parse((await frames.next()).value).clusters[0];
   expect((await next()).traffic.failed).toBe(0);
 
   const own = 'softhsm' in options && { ...prepareToken(home), MODULE: findModuleLibrary() };
@@ -33,11 +34,11 @@ test.each([
     KEYSPAN_P11_PIN: 'wrong',
   });
   expect(await application.call('open a', 'login a')).toEqual(['CKR_OK', 'CKR_PIN_INCORRECT']);
-  let frame = await next();
-  while (frame.traffic.failed === 0) frame = await next();
+  let cluster = await next();
+  while (cluster.traffic.failed === 0) cluster = await next();
   input.destroy();
-  expect(frame.traffic.failed).toBe(1);
-  expect(frame.requests[0]).toMatchObject({ action: 'C_Login', code: 'CKR_PIN_INCORRECT' });
+  expect(cluster.traffic.failed).toBe(1);
+  expect(cluster.requests[0]).toMatchObject({ action: 'C_Login', code: 'CKR_PIN_INCORRECT' });
   const record = await eventually(async () => {
     const { stdout } = await quickKeyspan('audit tail --json --event user.login'.split(' '), {
       home,

@@ -1,22 +1,43 @@
 import { expect, test } from 'vitest';
 import { addReadings, TrafficMeter } from '../../../src/console/server/traffic-meter.js';
 
-/** The reading of a daemon that has served one request on an HSM. */
-function read(hsm: string, latencyMs: number, code?: string) {
+const cluster = (id: string, ...hsms: string[]) => ({
+  id,
+  members: hsms.map((hsm) => ({ id: hsm, supervisor: { requestCount: 0, directCount: 0 } })),
+});
+
+/** The reading of a daemon with two clusters that has served one request. */
+function readAfter(request: object) {
   let observe;
-  const members = ['a', 'b'].map((id) => ({ id, supervisor: { requestCount: 0, directCount: 0 } }));
+  const [own, other] = [cluster('own', 'a', 'b'), cluster('other', 'c')];
   const events = { watchRequests: (watcher) => (observe = watcher) };
-  const meter = new TrafficMeter(events, { all: [{ members }] } as never);
+  const meter = new TrafficMeter(events, { all: [other, own], own } as never);
   meter.read();
-  observe({ requestId: hsm, action: 'Encrypt', hsm, hsmMs: latencyMs, latencyMs, code });
+  observe({ action: 'Encrypt', ...request });
   return meter.read();
 }
 
+const read = (hsm: string, latencyMs: number, code?: string) =>
+  readAfter({ requestId: hsm, hsm, hsmMs: latencyMs, latencyMs, code });
+
+test.each([
+  [{ hsm: 'c', entry: 'a' }, 'other'],
+  [{ refusedBy: 'c' }, 'other'],
+  [{ attempts: [{ hsm: 'c', beganMs: 0, endedMs: 1 }] }, 'other'],
+  [{ entry: 'c' }, 'other'],
+  [{ cluster: 'other' }, 'other'],
+  [{}, 'own'],
+])('an error with %j counts only for the %s cluster', (request, id) => {
+  const { clusters } = readAfter({ ...request, code: 'Failed' });
+  expect(Object.keys(clusters).filter((one) => clusters[one].traffic.failed > 0)).toEqual([id]);
+});
+
 test("two machines' counts add up, and the slower one's latency is shown", () => {
   const [one, other] = [read('a', 2, 'DisabledException'), read('b', 5, 'DisabledException')];
-  const { traffic, requests, hsms } = addReadings(one, other);
+  const { clusters, hsms } = addReadings(one, other);
+  const { traffic, requests } = clusters.own;
   expect(traffic).toEqual({
-    rate: one.traffic.rate + other.traffic.rate,
+    rate: one.clusters.own.traffic.rate + other.clusters.own.traffic.rate,
     latency: { medianMs: 5, p99Ms: 5 },
     failed: 2,
     failedOver: 0,

@@ -206,7 +206,7 @@ export class XksProxy implements Disposable {
 
   #audit(
     { target, params: { requestMetadata: metadata }, tenant }: VerifiedRequest,
-    { requestId, servedBy, hsmMs }: Call,
+    { requestId, servedBy, refusedBy, hsmMs }: Call,
     begin: number,
     failure?: XksRefusal,
   ): void {
@@ -219,6 +219,7 @@ export class XksProxy implements Disposable {
       code: failure?.errorName,
       denial: failure?.errorName === 'AccessDeniedException' ? failure.cause : undefined,
       hsm: servedBy,
+      refusedBy,
       latencyMs: monotonic() - begin,
       hsmMs,
     });

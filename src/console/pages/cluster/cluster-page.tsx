@@ -16,13 +16,13 @@ import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 
 export function ClusterPage() {
-  const { clusters, load, failedKeyStores } = frame.value as LiveFrame;
+  const latest = frame.value as LiveFrame;
+  const { clusters, load, failedKeyStores, changes } = latest;
   const wanted = params.value['id'];
   const cluster = wanted ? clusters.find(({ id }) => id === wanted) : clusters[0];
   if (!cluster) {
     return wanted ? <ClusterNotFound id={wanted} /> : <NoCluster failed={failedKeyStores} />;
   }
-  const latest = narrowTo(cluster, frame.value as LiveFrame);
   const hasOwn = clusters.some(({ isOwn }) => isOwn);
   const actions = (
     <>
@@ -69,30 +69,18 @@ export function ClusterPage() {
           <a href={link('initialization', { cluster: cluster.id })}>Continue the initialization</a>
         </Notice>
       )}
-      <TrafficSummary traffic={latest.traffic} requests={latest.requests} cluster={cluster} />
+      <TrafficSummary cluster={cluster} />
       <Zones cluster={cluster} frame={latest} />
       <Machines frame={latest} />
       <div class="columns wide-first">
         <Failovers frame={latest} cluster={cluster} />
         <div class="stack loose">
-          <RecentChanges changes={latest.changes} />
-          <RecentRequests requests={latest.requests} />
+          <RecentChanges changes={changes.filter((one) => one.cluster === cluster.id)} />
+          <RecentRequests requests={cluster.requests} />
         </div>
       </div>
     </Page>
   );
-}
-
-/** Leaves out what happened on the HSMs of other clusters. */
-function narrowTo(cluster: LiveCluster, all: LiveFrame): LiveFrame {
-  const others = all.clusters.filter((one) => one !== cluster).flatMap(({ hsms }) => hsms);
-  const isHere = ({ hsm }: { hsm: string }): boolean => others.every(({ id }) => id !== hsm);
-  return {
-    ...all,
-    requests: all.requests.filter(({ attempts }) => attempts.every(isHere)),
-    failovers: all.failovers.filter(({ attempts }) => attempts.every(isHere)),
-    changes: all.changes.filter(isHere),
-  };
 }
 
 const Badges = ({ cluster: { id, state, mtlsEnforced } }: { cluster: LiveCluster }) => (

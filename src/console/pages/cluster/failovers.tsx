@@ -24,7 +24,7 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 export function Failovers({ frame, cluster }: { frame: LiveFrame; cluster: LiveCluster }) {
-  const failovers = frame.failovers.slice(0, SHOWN_MAX);
+  const failovers = cluster.failovers.slice(0, SHOWN_MAX);
   return (
     <Panel
       title="Failovers"

@@ -1,21 +1,10 @@
 import type { ComponentChildren } from 'preact';
-import type {
-  LiveCluster,
-  SampledRequest,
-  Traffic,
-} from '../../../protocol/keyspan/console-frames.js';
+import type { LiveCluster, SampledRequest } from '../../../protocol/keyspan/console-frames.js';
 import { formatCount, formatMs } from '../state/format.js';
 import { link } from '../state/route.js';
 import { Sparkline } from './sparkline.js';
 
-const SINCE = 'Requests of all clusters since the console was opened';
-
-interface Props {
-  readonly traffic: Traffic;
-  /** newest first */
-  readonly requests: readonly SampledRequest[];
-  readonly cluster: LiveCluster;
-}
+const SINCE = 'Requests of this cluster since the console was opened';
 
 /** Failed PKCS #11 calls are in the trace, and all other failures are in the audit log. */
 function linkToErrors(requests: readonly SampledRequest[]): string {
@@ -25,8 +14,8 @@ function linkToErrors(requests: readonly SampledRequest[]): string {
     : link('audit', { errors: 'only', load: 'shown' });
 }
 
-export function TrafficSummary({ traffic, requests, cluster }: Props) {
-  const { rate, latency, failedOver, failed } = traffic;
+export function TrafficSummary({ cluster }: { cluster: LiveCluster }) {
+  const { rate, latency, failedOver, failed } = cluster.traffic;
   const active = cluster.hsms.filter(({ state }) => state === 'ACTIVE').length;
   return (
     <dl class="panel figures">
@@ -35,7 +24,7 @@ export function TrafficSummary({ traffic, requests, cluster }: Props) {
       </Figure>
       <Figure name="Requests per second">
         {formatCount(rate)}
-        <Sparkline series="all" />
+        <Sparkline series={cluster.id} />
       </Figure>
       <Figure name="Median latency">
         {latency ? formatMs(latency.medianMs) : '–'}{' '}
@@ -48,7 +37,7 @@ export function TrafficSummary({ traffic, requests, cluster }: Props) {
         {formatCount(failed)}{' '}
         {failed > 0 && (
           <small>
-            <a href={linkToErrors(requests)}>Show the errors</a>
+            <a href={linkToErrors(cluster.requests)}>Show the errors</a>
           </small>
         )}
       </Figure>

@@ -12,13 +12,7 @@ const DENSE_RATE = 300;
 const UPKEEP_RATE = 10;
 
 /** The zones with their HSMs, below lines that show where requests flow. */
-export function Zones({
-  cluster,
-  frame: { load, traffic },
-}: {
-  cluster: LiveCluster;
-  frame: LiveFrame;
-}) {
+export function Zones({ cluster, frame: { load } }: { cluster: LiveCluster; frame: LiveFrame }) {
   const zones = cluster.zones.map((name) => ({
     name,
     hsms: cluster.hsms.filter(({ az }) => az === name),
@@ -29,7 +23,7 @@ export function Zones({
         Zones and HSMs
       </h2>
       <p class="source">
-        {load
+        {load?.cluster === cluster.id
           ? `Clients, and ${load.rate} generated ${load.action} requests per second`
           : 'Clients'}
       </p>
@@ -39,7 +33,7 @@ export function Zones({
           return (
             <path
               key={name}
-              class={describeFlow(hsms, traffic.rate)}
+              class={describeFlow(hsms, cluster.traffic.rate)}
               d={`M50 0C50 8 ${x} 1 ${x} 10`}
             />
           );

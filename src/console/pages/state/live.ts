@@ -85,10 +85,10 @@ async function readFrames(signedOut: AbortSignal): Promise<void> {
 }
 
 function accept(latest: LiveFrame): void {
-  const { atMs, traffic } = latest;
-  const hsms = latest.clusters.flatMap((cluster) => cluster.hsms);
+  const { atMs, clusters } = latest;
+  const hsms = clusters.flatMap((cluster) => cluster.hsms);
   const rates = {
-    all: traffic.rate,
+    ...Object.fromEntries(clusters.map(({ id, traffic }) => [id, traffic.rate])),
     ...Object.fromEntries(hsms.map(({ id, rate }) => [id, rate])),
   };
   const recent = rateHistory.peek().filter((reading) => reading.atMs > atMs - HISTORY_MS);
