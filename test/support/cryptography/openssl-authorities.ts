@@ -1,6 +1,7 @@
+import { spawnSync } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runOpenssl } from '../programs/openssl.js';
 import { rsaPair } from './rsa-pair.js';
@@ -40,6 +41,29 @@ export interface CertificateOptions {
   readonly more?: readonly string[];
 }
 
+const helpTexts = new Map<string, string>();
+
+function hasOption(command: string, option: string): boolean {
+  if (!helpTexts.has(command)) {
+    const { stdout, stderr } = spawnSync('openssl', [command, '-help'], { encoding: 'utf8' });
+    helpTexts.set(command, stdout + stderr);
+  }
+  return helpTexts.get(command)?.includes(` ${option} `) ?? false;
+}
+
+/** Before OpenSSL 3.2, every certificate without extensions was X.509 v1. */
+function signAsVersion1(): string[] {
+  return hasOption('req', '-x509v1') ? ['req', '-x509v1', '-config', devNull] : ['x509', '-req'];
+}
+
+/** Since OpenSSL 3.4, an expired certificate needs dates instead of a negative number of days. */
+function lasting(days: number): string[] {
+  if (days > 0 || !hasOption('x509', '-not_after')) return ['-days', String(days)];
+  return ['-not_before', '20200101000000Z', '-not_after', '20200102000000Z'];
+}
+
+const byAuthority = (name: string): string[] => ['-CA', `${name}.crt`, '-CAkey', `${name}.key`];
+
 /** Creates keys and certificates with openssl, as an operator would, in a temporary folder. */
 export class OpensslAuthorities implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-openssl-'));
@@ -77,14 +101,12 @@ export class OpensslAuthorities implements Disposable {
     if (keyOf !== undefined) writeFileSync(this.#path(`${name}.key`), this.#read(`${keyOf}.key`));
     const csr = request ?? this.#getRequest(keyOf ?? name, subject);
     const { days = 3652, more = [] } = wanted;
-    const signer =
-      issuer === undefined
-        ? ['-signkey', `${name}.key`]
-        : ['-CA', `${issuer}.crt`, '-CAkey', `${issuer}.key`];
-    const serial = ['-set_serial', String((this.#serial += 1))];
-    const extra = extensions ? ['-extfile', this.#write(`${name}.ext`, extensions)] : [];
-    const args = ['-days', String(days), ...signer, ...serial, ...extra, ...more];
-    this.openssl('x509', '-req', '-in', csr, ...args, '-out', `${name}.crt`);
+    const command = extensions
+      ? ['x509', '-req', '-extfile', this.#write(`${name}.ext`, extensions)]
+      : signAsVersion1();
+    const signer = issuer === undefined ? ['-key', `${name}.key`] : byAuthority(issuer);
+    const args = [...lasting(days), ...signer, ...this.#nextSerial(), ...more];
+    this.openssl(...command, '-in', csr, ...args, '-out', `${name}.crt`);
     return this.#read(`${name}.crt`);
   }
 
@@ -112,15 +134,11 @@ export class OpensslAuthorities implements Disposable {
     return csr;
   }
 
-  /**
-   * Signs a certificate request (PEM) with `openssl x509 -req`, which produces an X.509 v1
-   * certificate.
-   */
+  /** Signs a certificate request (PEM), which gives an X.509 v1 certificate. */
   signRequest(request: string, issuer: string): string {
     writeFileSync(this.#path('request.csr'), request);
-    const signer = ['-CA', `${issuer}.crt`, '-CAkey', `${issuer}.key`];
-    const serial = ['-set_serial', String((this.#serial += 1))];
-    return this.openssl('x509', '-req', '-in', 'request.csr', ...signer, ...serial);
+    const args = ['-in', 'request.csr', ...byAuthority(issuer), ...this.#nextSerial()];
+    return this.openssl(...signAsVersion1(), ...args);
   }
 
   openssl(...args: readonly string[]): string {
@@ -129,6 +147,10 @@ export class OpensslAuthorities implements Disposable {
 
   [Symbol.dispose](): void {
     rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  #nextSerial(): string[] {
+    return ['-set_serial', String((this.#serial += 1))];
   }
 
   #path(name: string): string {
