@@ -3,8 +3,6 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { queryFields, readQuery } from '../../../src/aws/codecs/query.js';
 import { formatXml, QUERY_XML } from '../../../src/aws/codecs/xml.js';
 import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
-import { serviceModel } from '../../support/aws/botocore-model.js';
-import { IAM_REQUESTS, STS_REQUESTS } from '../../support/aws/declared-actions.js';
 
 const body = (text: string): Uint8Array => Buffer.from(text);
 
@@ -63,54 +61,4 @@ test('a response is valid XML with any content', () => {
       '<List><member>a</member><member>1</member><member>true</member></List>' +
       '<At>1970-01-01T00:00:00Z</At><Inner><Empty></Empty></Inner>',
   );
-});
-
-interface Bounds {
-  readonly min?: number;
-  readonly max?: number;
-  readonly required?: true;
-  readonly pattern?: { readonly text: string };
-}
-
-/**
- * Patterns that have changed since the model that Debian ships. The new ones are as in botocore
- * 1.43.
- */
-const NEWER: Readonly<Record<string, string>> = {
-  '(\\u002F)|(\\u002F[\\u0021-\\u007F]+\\u002F)': '(\\u002F)|(\\u002F[\\u0021-\\u007E]+\\u002F)',
-  '[\\p{L}\\p{M}\\p{Z}\\p{S}\\p{N}\\p{P}]*':
-    '[\\u0009\\u000A\\u000D\\u0020-\\u007E\\u00A1-\\u00FF]*',
-};
-/** These actions no longer require a user name. */
-const OWN_LOGIN = /^(Delete|Get)LoginProfile$/;
-
-/**
- * AWS's pattern uses \u escapes beyond the Basic Multilingual Plane, which JavaScript does not
- * support.
- */
-const comparable = (pattern: string | undefined): string | undefined =>
-  pattern && (NEWER[pattern] ?? pattern.replace('\\u10000-\\u10FFFF', ''));
-
-describe.each([
-  ['iam', '2010-05-08', IAM_REQUESTS],
-  ['sts', '2011-06-15', STS_REQUESTS],
-])("the fields of %s match AWS's model", (service, version, table) => {
-  const { operations, shapes } = serviceModel(service, version);
-  test.each(Object.entries(table))('%s', (action, members) => {
-    const input = shapes[operations[action]?.input.shape ?? ''];
-    const needed = OWN_LOGIN.test(action) ? [] : (input?.required ?? []);
-    for (const [name, member] of Object.entries(members as Record<string, Bounds>)) {
-      const model = shapes[input?.members?.[name]?.shape ?? ''];
-      expect(model, name).toBeDefined();
-      const { min, max, required = false, pattern } = member;
-      expect([min ?? 0, max, pattern?.text, required], name).toEqual([
-        model?.min ?? 0,
-        model?.max,
-        comparable(model?.pattern),
-        needed.includes(name),
-      ]);
-    }
-    const missing = needed.filter((name) => !Object.hasOwn(members, name));
-    expect(missing).toEqual([]);
-  });
 });

@@ -1,9 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { packageFile } from '../../../src/core/package-file.js';
-import { EC2_ACTIONS } from '../../../src/aws/ec2/ec2.js';
-import { serviceModel } from '../../support/aws/botocore-model.js';
 import { REGION } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import type { Ec2Answer } from '../../support/aws/ec2-client.js';
@@ -23,17 +19,6 @@ import { query } from '../../support/aws/query-client.js';
 useEc2();
 
 describe('the protocol', () => {
-  test("has only AWS's actions, and the manual lists exactly these", () => {
-    const { operations } = serviceModel('ec2', '2016-11-15');
-    expect(Object.keys(operations)).toEqual(expect.arrayContaining(Object.keys(EC2_ACTIONS)));
-    const [, section = ''] =
-      /^## Actions\n([^]*?)^## /m.exec(readFileSync(packageFile('docs/vpc.md'), 'utf8')) ?? [];
-    const listed = [...section.matchAll(/`(\w+)`/g)]
-      .map(([, name = '']) => name)
-      .filter((name) => name in operations);
-    expect(new Set(listed)).toEqual(new Set(Object.keys(EC2_ACTIONS)));
-  });
-
   test('refuses other actions by name', async () => {
     await expect(ec2.call('RunInstances', { MinCount: 1, MaxCount: 1 })).rejects.toThrow(
       /^InvalidAction: Keyspan does not emulate the action RunInstances\./,

@@ -2,12 +2,9 @@ import { spawn } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { CLOUDTRAIL_ACTIONS } from '../../../src/aws/logs/cloudtrail.js';
-import { LOGS_ACTIONS } from '../../../src/aws/logs/cloudwatch-logs.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { awsProgram } from '../../support/aws/aws-cli.js';
 import { awsRequest, wire } from '../../support/aws/aws-request.js';
-import { serviceModel } from '../../support/aws/botocore-model.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
 import { byAttribute, callLogs, listAll, type LogsAnswer } from '../../support/aws/logs-client.js';
 import { query } from '../../support/aws/query-client.js';
@@ -58,17 +55,6 @@ beforeAll(async () => {
   hsms = Hsms.map(({ HsmId = '' }) => HsmId).sort();
 });
 afterAll(() => account[Symbol.asyncDispose]());
-
-test.each([
-  ['logs', '2014-03-28', LOGS_ACTIONS],
-  ['cloudtrail', '2013-11-01', CLOUDTRAIL_ACTIONS],
-])("the actions of %s read every field of AWS's model", (service, version, actions) => {
-  const { operations, shapes } = serviceModel(service, version);
-  for (const [name, { request }] of Object.entries(actions)) {
-    const fields = Object.keys(shapes[operations[name]?.input.shape ?? '']?.members ?? { name });
-    expect(Object.keys(request)).toEqual(expect.arrayContaining(fields));
-  }
-});
 
 describe('CloudWatch Logs', () => {
   const names = async (params: object, who?: SigningOptions): Promise<unknown[]> =>

@@ -3,152 +3,12 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
+import type { Fields } from '../../../src/protocol/aws/shapes.js';
 import { BACKUP_STATES, CLUSTER_STATES, HSM_STATES } from '../../../src/protocol/aws/cloudhsm.js';
-import { serviceModel, type ModelShape } from '../../support/aws/botocore-model.js';
 import { parseCloudHsmRequest } from '../../../src/aws/cloudhsm/cloudhsm.js';
 import { CLOUDHSM_REQUESTS, CLOUDHSM_RESPONSES } from '../../support/aws/declared-actions.js';
 
 const ACTIONS = Object.keys(CLOUDHSM_REQUESTS);
-const model = serviceModel('cloudhsmv2', '2017-04-28');
-
-/** Actions that are newer than the model in Debian's botocore. */
-const NEWER_ACTIONS = ['DeleteResourcePolicy', 'GetResourcePolicy', 'PutResourcePolicy'];
-
-/** Fields that are newer than that model, grouped by structure. */
-const NEWER_MEMBERS: Readonly<Record<string, readonly string[]>> = {
-  CreateClusterRequest: ['Mode', 'NetworkType'],
-  DescribeBackupsRequest: ['Shared'],
-  ModifyClusterRequest: ['HsmType'],
-  Cluster: ['HsmTypeRollbackExpiration', 'Mode', 'NetworkType'],
-  Hsm: ['EniIpV6', 'HsmType'],
-  Backup: ['BackupArn', 'HsmType', 'Mode'],
-};
-
-/** Other changes since those models: the path of a shape, and how the old models describe it. */
-const CHANGED: Readonly<Record<string, string>> = {
-  'Cluster.HsmType': 'string (hsm1\\.medium)',
-  'CreateClusterRequest.HsmType': 'string (hsm1\\.medium) required',
-  'CreateClusterRequest.SourceBackupId': 'string backup-[2-7a-zA-Z]{11,16}',
-  'DescribeBackupsRequest.Filters': 'map',
-  'DescribeClustersRequest.Filters': 'map',
-  'ModifyClusterRequest.BackupRetentionPolicy': 'structure required',
-  ...Object.fromEntries(
-    [
-      'InitializeClusterRequest.SignedCert',
-      'InitializeClusterRequest.TrustAnchor',
-      'Certificates.ClusterCsr',
-      'Certificates.HsmCertificate',
-      'Certificates.AwsHardwareCertificate',
-      'Certificates.ManufacturerHardwareCertificate',
-      'Certificates.ClusterCertificate',
-    ].map((path) => {
-      const required = path.startsWith('Init') ? ' required' : '';
-      return [path, `string ..5000 [a-zA-Z0-9+-/=\\s]*${required}`];
-    }),
-  ),
-  'Cluster.State': `string enum ${oldClusterStates()}`,
-  'InitializeClusterResponse.State': `string enum ${oldClusterStates()}`,
-  // a response has an empty tag list if there are no tags, although the model requires at least one
-  'ListTagsResponse.TagList': 'list 1..50 required',
-  'Cluster.TagList': 'list 1..50',
-  'Backup.TagList': 'list 1..50',
-};
-
-function oldClusterStates(): string {
-  const newer = ['MODIFY_IN_PROGRESS', 'PENDING_ROLLBACK', 'ROLLBACK_IN_PROGRESS'];
-  return CLUSTER_STATES.filter((state) => !newer.includes(state))
-    .toSorted()
-    .join('|');
-}
-
-const bounds = (min: number | undefined, max: number | undefined): string =>
-  min === undefined && max === undefined ? '' : `${min ?? ''}..${max ?? ''}`;
-
-const described = (parts: readonly (string | undefined)[]): string =>
-  parts.filter((part) => part !== undefined && part !== '').join(' ');
-
-function describeOurs(shape: Field): string {
-  const all = shape as Field & { min?: number; max?: number };
-  const values = shape.kind === 'string' ? shape.values : undefined;
-  return described([
-    shape.kind,
-    bounds(all.min, all.max),
-    shape.kind === 'string' ? shape.pattern?.text : undefined,
-    values && `enum ${values.toSorted().join('|')}`,
-    shape.required && 'required',
-  ]);
-}
-
-function describeTheirs(shape: ModelShape, required: boolean): string {
-  return described([
-    shape.type,
-    bounds(shape.min, shape.max),
-    shape.pattern,
-    shape.enum && `enum ${shape.enum.toSorted().join('|')}`,
-    required ? 'required' : undefined,
-  ]);
-}
-
-/**
- * Lists every difference between our shape and the model's, by path. Structures are identified by
- * name.
- */
-function differences(members: Fields, name: string): [string, string][] {
-  const theirs = model.shapes[name];
-  if (!theirs?.members) throw new Error(`the model has no structure ${name}`);
-  const newer = NEWER_MEMBERS[name] ?? [];
-  const expected = [...Object.keys(theirs.members), ...newer].toSorted();
-  expect(Object.keys(members).toSorted(), name).toEqual(expected);
-  return Object.entries(theirs.members).flatMap(([member, { shape }]) => {
-    const ours = members[member];
-    const required = theirs.required?.includes(member) ?? false;
-    return ours ? compare(ours, { name: shape, path: `${name}.${member}`, required }) : [];
-  });
-}
-
-function compare(
-  ours: Field,
-  theirs: { name: string; path: string; required: boolean },
-): [string, string][] {
-  const { name, path, required } = theirs;
-  const shape = model.shapes[name];
-  if (!shape) throw new Error(`the model has no shape ${name}`);
-  const said = describeTheirs(shape, required);
-  const found: [string, string][] = describeOurs(ours) === said ? [] : [[path, said]];
-  if (ours.kind === 'structure') return [...found, ...differences(ours.members, name)];
-  const inner = (one: Shape | undefined, other: { shape: string } | undefined, end: string) =>
-    one && other ? compare(one, { name: other.shape, path: path + end, required: false }) : [];
-  if (ours.kind === 'list') return [...found, ...inner(ours.of, shape.member, '[]')];
-  if (ours.kind !== 'map') return found;
-  const values = inner(ours.of, shape.value, '{}');
-  return [...found, ...inner(ours.key, shape.key, ' key'), ...values];
-}
-
-describe("the tables agree with AWS's model, except for newer parts", () => {
-  test('for every action', () => {
-    const known = Object.keys(model.operations);
-    expect(ACTIONS.toSorted()).toEqual([...known, ...NEWER_ACTIONS].toSorted());
-    expect(ACTIONS).toHaveLength(18);
-    const commands = Object.keys(sdk).filter((one) => /^[A-Z]\w+Command$/.test(one));
-    const names = commands.map((one) => one.slice(0, -'Command'.length));
-    expect(names.toSorted()).toEqual(ACTIONS.toSorted());
-  });
-
-  test('for every field, with its bounds and its pattern', () => {
-    const found = new Map<string, string>();
-    for (const [action, { input, output }] of Object.entries(model.operations)) {
-      if (!ACTIONS.includes(action)) throw new Error(action);
-      for (const [path, said] of [
-        ...differences(CLOUDHSM_REQUESTS[action] ?? {}, input.shape),
-        ...differences(CLOUDHSM_RESPONSES[action] ?? {}, output?.shape ?? ''),
-      ]) {
-        found.set(path, said);
-      }
-    }
-    expect(Object.fromEntries(found)).toEqual(CHANGED);
-  });
-});
 
 /**
  * Reads the fields of an SDK interface from its type declarations, because the SDK has no model at
@@ -164,6 +24,12 @@ function sdkMembers(name: string): string[] {
 }
 
 describe('the tables agree with the SDK', () => {
+  test('the actions', () => {
+    const commands = Object.keys(sdk).filter((one) => /^[A-Z]\w+Command$/.test(one));
+    const names = commands.map((one) => one.slice(0, -'Command'.length));
+    expect(names.toSorted()).toEqual(ACTIONS.toSorted());
+  });
+
   test.each(ACTIONS)('%s', (action) => {
     const sides: [string, Fields][] = [
       [`${action}Request`, CLOUDHSM_REQUESTS[action] ?? {}],

@@ -1,10 +1,16 @@
 // Compares our tables with a current botocore. `currentPython` pins its version.
+import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { isErrorCode } from '../../../src/core/errors.js';
-import { KMS_SCHEMAS } from '../../../src/protocol/aws/kms.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import { EC2_ACTIONS } from '../../../src/aws/ec2/ec2.js';
+import { CLOUDTRAIL_ACTIONS } from '../../../src/aws/logs/cloudtrail.js';
+import { LOGS_ACTIONS } from '../../../src/aws/logs/cloudwatch-logs.js';
+import { isSilent, KMS_SCHEMAS } from '../../../src/protocol/aws/kms.js';
 import { CLOUDHSM_ACTIONS } from '../../../src/aws/cloudhsm/cloudhsm.js';
 import { structure, type Fields, type Shape } from '../../../src/protocol/aws/shapes.js';
 import { currentServiceModel, type ServiceModel } from '../../support/aws/botocore-model.js';
+import { IAM_REQUESTS, STS_REQUESTS } from '../../support/aws/declared-actions.js';
 import { INSTALL_TIMEOUT_MS } from '../../support/programs/installed-programs.js';
 
 type Side = 'request' | 'response';
@@ -94,4 +100,54 @@ describe.each<[string, Actions]>([
     expect(errors.length).toBeGreaterThan(5);
     expect(errors.filter((name) => !isErrorCode(name))).toEqual([]);
   });
+});
+
+test('the KMS actions without a result are those without output', () => {
+  const { operations } = currentServiceModel('kms');
+  const silent = Object.keys(operations).filter((action) => !operations[action]?.output);
+  expect(Object.keys(KMS_SCHEMAS).filter(isSilent).toSorted()).toEqual(silent.toSorted());
+});
+
+/** AWS's pattern has \u escapes beyond the Basic Multilingual Plane, which JavaScript lacks. */
+const comparable = (pattern?: string) => pattern?.replace('\\u10000-\\u10FFFF', '');
+
+test.each([
+  ['iam', IAM_REQUESTS],
+  ['sts', STS_REQUESTS],
+])("the fields of %s have the constraints of AWS's model", (service, table) => {
+  const { operations, shapes } = currentServiceModel(service);
+  for (const [action, members] of Object.entries<Fields>(table)) {
+    const input = shapes[operations[action]?.input.shape ?? ''];
+    const needed = input?.required ?? [];
+    for (const [name, { min, max, required = false, pattern }] of Object.entries(members)) {
+      const model = shapes[input?.members?.[name]?.shape ?? ''];
+      expect.soft(model, `${action}.${name}`).toBeDefined();
+      expect
+        .soft([min ?? 0, max, pattern?.text, required], `${action}.${name}`)
+        .toEqual([model?.min ?? 0, model?.max, comparable(model?.pattern), needed.includes(name)]);
+    }
+    expect(Object.keys(members), action).toEqual(expect.arrayContaining([...needed]));
+  }
+});
+
+test.each([
+  ['logs', LOGS_ACTIONS],
+  ['cloudtrail', CLOUDTRAIL_ACTIONS],
+])("the actions of %s read every field of AWS's model", (service, actions) => {
+  const { operations, shapes } = currentServiceModel(service);
+  for (const [name, { request }] of Object.entries(actions)) {
+    const fields = Object.keys(shapes[operations[name]?.input.shape ?? '']?.members ?? { name });
+    expect.soft(Object.keys(request), name).toEqual(expect.arrayContaining(fields));
+  }
+});
+
+test("EC2 has only AWS's actions, and the manual lists exactly these", () => {
+  const { operations } = currentServiceModel('ec2');
+  expect(Object.keys(operations)).toEqual(expect.arrayContaining(Object.keys(EC2_ACTIONS)));
+  const [, section = ''] =
+    /^## Actions\n([^]*?)^## /m.exec(readFileSync(packageFile('docs/vpc.md'), 'utf8')) ?? [];
+  const listed = [...section.matchAll(/`(\w+)`/g)]
+    .map(([, name = '']) => name)
+    .filter((name) => name in operations);
+  expect(new Set(listed)).toEqual(new Set(Object.keys(EC2_ACTIONS)));
 });

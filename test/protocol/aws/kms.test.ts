@@ -335,3 +335,13 @@ test('only requests that can generate an RSA key are slow', () => {
   expect(isSlow('CreateKey', undefined)).toBe(false);
   expect(isSlow('Encrypt', { EncryptionAlgorithm: 'RSA_2048' })).toBe(false);
 });
+
+test('secret fields are those that the model marks as sensitive', () => {
+  const secret = (shape: Shape): boolean => shape.kind === 'string' && shape.secret === true;
+  const store = KMS_ACTIONS.CreateCustomKeyStore;
+  const credential = store.XksProxyAuthenticationCredential.members;
+  expect(secret(store.KeyStorePassword)).toBe(true);
+  expect(secret(credential.AccessKeyId)).toBe(true);
+  expect(secret(credential.RawSecretAccessKey)).toBe(true);
+  expect(secret(store.CustomKeyStoreName)).toBe(false);
+});

@@ -1,6 +1,4 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { gunzipSync } from 'node:zlib';
 import { currentPython } from '../programs/current-python.js';
 
 interface ModelField {
@@ -25,34 +23,22 @@ export interface ModelShape {
   readonly exception?: boolean;
 }
 
-export interface ServiceModel {
-  readonly operations: Readonly<
-    Record<string, { readonly input: { shape: string }; readonly output?: { shape: string } }>
-  >;
-  readonly shapes: Readonly<Record<string, ModelShape>>;
+interface ModelOperation {
+  readonly http: { readonly method: string; readonly requestUri: string };
+  readonly input: { readonly shape: string };
+  readonly output?: { readonly shape: string };
 }
 
-/** Where the system's botocore keeps its models, compressed in newer versions. */
-const MODELS = '/usr/lib/python3/dist-packages/botocore/data';
-
-/**
- * Loads AWS's model of a service.
- * @throws Error if boto3 is not installed (scripts/test installs it)
- */
-export function serviceModel(service: string, version: string): ServiceModel {
-  const paths = ['', '.gz'].map((end) => `${MODELS}/${service}/${version}/service-2.json${end}`);
-  const path = paths.find((one) => existsSync(one));
-  if (path === undefined) throw new Error('install boto3: apt-get install python3-boto3');
-  const bytes = readFileSync(path);
-  const text = path.endsWith('.gz') ? gunzipSync(bytes) : bytes;
-  return JSON.parse(text.toString('utf8')) as ServiceModel;
+export interface ServiceModel {
+  readonly operations: Readonly<Record<string, ModelOperation>>;
+  readonly shapes: Readonly<Record<string, ModelShape>>;
 }
 
 const PRINT_MODEL = `
 import botocore.loaders, json, sys
 json.dump(botocore.loaders.Loader().load_service_model(sys.argv[1], "service-2"), sys.stdout)`;
 
-/** Loads a model from a current botocore, which only slow tests may install. */
+/** Loads AWS's model of a service from the pinned botocore, which only slow tests may install. */
 export function currentServiceModel(service: string): ServiceModel {
   const options = { encoding: 'utf8', maxBuffer: 64 << 20 } as const;
   const text = execFileSync(currentPython(), ['-c', PRINT_MODEL, service], options);

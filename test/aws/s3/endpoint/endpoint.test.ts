@@ -8,9 +8,7 @@ import { connect, type LookupFunction, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { S3_ACTIONS } from '../../../../src/aws/s3/action-table.js';
 import { wire } from '../../../support/aws/aws-request.js';
-import { serviceModel } from '../../../support/aws/botocore-model.js';
 import { query } from '../../../support/aws/query-client.js';
 import {
   customerKey,
@@ -281,25 +279,5 @@ describe('what Keyspan lacks is refused by name', () => {
     ['POST /letters', { 'content-type': 'multipart/form-data' }, 'POST Object'],
   ])('%s with %j', async (line, headers, expected) => {
     expect((await scene.raw(line, { headers })).text).toContain(expected);
-  });
-
-  /** for other hosts, or older names of the lifecycle operations */
-  const NO_OWN_ROUTE = /^(?:Write|ListDirectory|(?:Get|Put)BucketLifecycle$)/;
-
-  test("for every other operation of AWS's model", async () => {
-    type Modelled = { http: { method: string; requestUri: string } };
-    const operations = Object.entries(serviceModel('s3', '2006-03-01').operations);
-    const others = operations.filter(([name]) => !NO_OWN_ROUTE.test(name) && !S3_ACTIONS[name]);
-    expect(others.length).toBeGreaterThan(30);
-    for (const [name, operation] of others) {
-      const { method, requestUri } = (operation as unknown as Modelled).http;
-      const target = requestUri.replace('{Bucket}', Bucket).replace('{Key+}', 'a');
-      const { code, text: answer } = await scene.raw(`${method} ${target}`);
-      const subresource = /\?([\w-]+)/.exec(target)?.[1] ?? '';
-      expect([code, answer], name).toEqual([
-        'NotImplemented',
-        expect.stringContaining(subresource),
-      ]);
-    }
   });
 });
