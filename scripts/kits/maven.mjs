@@ -31,11 +31,17 @@ function packDocumentation(folder, roots, options = []) {
   return { '-sources': packJar(sources), '-javadoc': packJar(pages) };
 }
 
-/** Compiles the extension with all of javac's warnings as errors. */
+/** Compiles the extension with javac's warnings as errors. */
 function compileExtension(folder) {
   const [junit, classes] = [join(folder, 'junit'), join(folder, 'classes')];
   run('mvn', ['--quiet', '--batch-mode', '-f', KIT_POM, COPY_JARS, `-DoutputDirectory=${junit}`]);
-  const options = ['--release', '17', '-g', '-parameters', '-Xlint:all', '-Werror'];
+  const options = [
+    '--release',
+    '17',
+    '-g',
+    '-parameters',
+    `@${packageFile('scripts/java-warnings.txt')}`,
+  ];
   const classPath = ['-cp', `${junit}/*`];
   run('javac', [...options, ...classPath, '-d', classes, ...listJavaFiles(SOURCES)]);
   return { '': packJar(classes), ...packDocumentation(folder, [SOURCES], classPath) };

@@ -13,6 +13,7 @@ import { BRIDGE_FAILED, CKA_KEY_REFERENCE } from '../../src/protocol/keyspan/clo
 import { P11_DIALECT } from '../../src/protocol/p11/wire.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { installClient, type InstalledClient } from '../support/pkcs11/client-layout.js';
+import { WERROR } from '../support/pkcs11/p11-module.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
@@ -219,7 +220,7 @@ test("a program that uses AWS's names compiles against the header, and derives k
     packageFile('node_modules/pkcs11js/includes/pkcs11'),
   ];
   const source = packageFile('test/cloudhsm-client/vendor-names.c');
-  const flags = ['-std=c99', '-Wall', '-Werror', ...folders.map((one) => `-I${one}`)];
+  const flags = ['-std=c99', '-Wall', ...WERROR, ...folders.map((one) => `-I${one}`)];
   execFileSync('cc', [...flags, source, '-ldl', '-o', program]);
   const ended = spawnSync(program, [client.layout.path(LIBRARY), client.pin], { encoding: 'utf8' });
   expect(ended).toMatchObject({ status: 0, stderr: '' });

@@ -4,6 +4,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { ARTIFACTS } from '../../../src/installation/native/artifacts.js';
 import { buildArtifact } from '../../../src/installation/native/build.js';
+import { WERROR } from '../../support/pkcs11/p11-module.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const MODULE_NAME = ARTIFACTS.module.file;
@@ -24,7 +25,7 @@ test('the module is compiled into a folder, and exports only PKCS #11 functions'
 });
 
 test('it compiles against musl, without warnings', async () => {
-  const strict = { ...ARTIFACTS.muslModule, flags: ['-Werror'] };
+  const strict = { ...ARTIFACTS.muslModule, flags: WERROR };
   const path = await buildArtifact(strict, temporaryDirectory());
   // glibc's name is libc.so.6
   expect(execFileSync('readelf', ['-d', path], { encoding: 'utf8' })).toContain('[libc.so]');

@@ -21,12 +21,21 @@ import {
 import { buildArtifact } from '../../../src/installation/native/build.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
+/** The newest GCC whose warnings the sources are known to pass. Raise it after trying a newer one. */
+const KNOWN_GCC = 14;
+
+/** Makes warnings errors, unless the compiler may have new ones. */
+export const WERROR: readonly string[] =
+  Number.parseInt(execFileSync('cc', ['-dumpversion'], { encoding: 'utf8' }), 10) <= KNOWN_GCC
+    ? ['-Werror']
+    : [];
+
 const sanitize = (sanitizer = 'address'): string[] => [
   '-g',
   `-fsanitize=${sanitizer},undefined`,
   '-fno-sanitize-recover=all',
 ];
-const STRICT = ['-std=c11', '-Wall', '-Wextra', '-Werror', '-pthread'];
+const STRICT = ['-std=c11', '-Wall', '-Wextra', ...WERROR, '-pthread'];
 
 /** A program's exit code and output. */
 export interface Ended {
@@ -132,13 +141,13 @@ export class ModulePrograms implements Disposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'keyspan-module-'));
 
   /** Builds the module, with warnings as errors. */
-  module(flags: readonly string[] = ['-Werror']): Promise<string> {
+  module(flags: readonly string[] = WERROR): Promise<string> {
     return buildWith(ARTIFACTS.module, flags);
   }
 
   /** Builds the module that is loaded in SoftHSM2's place. */
   softHsmModule(): Promise<string> {
-    return buildWith(ARTIFACTS.softHsmModule, ['-Werror']);
+    return buildWith(ARTIFACTS.softHsmModule, WERROR);
   }
 
   /** Builds the module with AddressSanitizer, UndefinedBehaviorSanitizer and any extra flags. */
@@ -152,7 +161,7 @@ export class ModulePrograms implements Disposable {
     flags: readonly string[] = [],
   ): Promise<string> {
     return buildWith(artifact, [
-      '-Werror',
+      ...WERROR,
       '-O1',
       '-U_FORTIFY_SOURCE',
       ...sanitize(sanitizer),
