@@ -1,7 +1,7 @@
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newBootId, newClusterId, newHsmId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -231,6 +231,8 @@ describe('a wake-up notice', () => {
   test('is not sent during concurrent requests', async () => {
     const fake = await newFakeHsm(([id], at) => at.say([id, 0, {}]));
     const channel = await connect(fake.path);
+    // on a busy machine, the overlap would no longer be recent
+    using _ = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
     const both = [ask(channel), ask(channel)];
     channel.wakeUp();
     await Promise.all(both);
