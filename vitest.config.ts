@@ -1,24 +1,20 @@
 import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
+import { findRun } from './scripts/test-tools.mjs';
 import { findAwsCli } from './test/support/aws/aws-cli.js';
 import { ARCHIVE_SAMPLE } from './test/support/runner/archive-tests.js';
-import { findRun, linkDeclaredPrograms } from './test/support/runner/declared-programs.js';
+import { resetEnvironment } from './test/support/runner/environment.js';
 import { listFollowerTests, FOLLOWER_SAMPLE } from './test/support/runner/follower-tests.js';
 import { ImportGraph } from './test/support/runner/import-graph.js';
 import { LongFirst } from './test/support/runner/long-first.js';
 import { listNeeds } from './test/support/runner/needs.js';
+import { Progress } from './test/support/runner/progress.js';
 import { Summary } from './test/support/runner/summary.js';
 import { isUsable } from './test/support/runner/temporary-place.js';
 import { readFiles, type SourceFile } from './test/support/runner/tidy.js';
 
-/**
- * Node.js reads these certificates whenever it starts, which triples the CPU time of that. Only npm
- * needs them, behind a proxy with a CA of its own.
- */
-const { NODE_EXTRA_CA_CERTS } = process.env;
-if (NODE_EXTRA_CA_CERTS) process.env['TESTS_CA_CERTS'] = NODE_EXTRA_CA_CERTS;
-delete process.env['NODE_EXTRA_CA_CERTS'];
+resetEnvironment(process.env);
 
 /** Temporary files are in memory (test/support/runner/in-memory.ts), unless TMPDIR is set. */
 const MEMORY = '/dev/shm';
@@ -79,17 +75,12 @@ function groupTests(): Readonly<Record<Kind, readonly string[]>> {
 
 function survey() {
   const aws = findAwsCli();
-  const paths = {
-    TESTS_QUICK_PATH: linkDeclaredPrograms('quick', aws),
-    TESTS_SLOW_PATH: linkDeclaredPrograms('slow', aws),
-    TESTS_MACHINE_PATH: process.env['PATH'] ?? '',
-  };
-  return { groups: groupTests(), aws, paths, tags: listNeeds(aws) };
+  return { groups: groupTests(), aws, tags: listNeeds(aws) };
 }
 
 // vitest reads this file once more for each project
 const shared = globalThis as { keyspanTests?: ReturnType<typeof survey> };
-const { groups, aws, paths, tags } = (shared.keyspanTests ??= survey());
+const { groups, aws, tags } = (shared.keyspanTests ??= survey());
 
 const root = `${import.meta.dirname}/`;
 
@@ -121,7 +112,7 @@ export default defineConfig({
   test: {
     server: { deps: { external: [/\/dist\//] } },
     tags,
-    reporters: ['default', new Summary()],
+    reporters: ['minimal', new Progress(), new Summary()],
     globalSetup: ['test/support/runner/compile.ts'],
     setupFiles: [
       'test/support/runner/byte-equality.ts',
@@ -131,7 +122,7 @@ export default defineConfig({
       'test/support/runner/seed.ts',
     ],
     env: {
-      ...paths,
+      TESTS_MACHINE_PATH: process.env['PATH'] ?? '',
       // for HSM processes; tests in which the time of a hash matters set the default again
       KEYSPAN_PASSWORD_COST: '4',
       TESTS_AWS_CLI: aws ?? '',

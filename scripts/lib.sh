@@ -153,100 +153,99 @@ missing_tools() {
   done
 }
 
-# list_test_tools RUN: prints the tools that the quick run, the slow run or all need on this system.
-list_test_tools() {
-  local kind tool
-  while read -r kind tool _; do
-    [[ $kind == quick || ($kind == slow && $1 != quick) ]] || continue
-    case $tool in
-      pkcsslotd) have apt-get || continue ;;
-      musl-gcc) [[ $OSTYPE == linux-gnu* ]] || continue ;;
-      bwrap | ip | nft | haproxy | apache2 | valgrind) [[ $OSTYPE == linux* ]] || continue ;;
-    esac
-    printf '%s\n' "$tool"
-  done <scripts/test-tools.txt
-}
-
-# install_tools TOOL...: installs the missing tools. If it lacks the privileges, it prints the
-# command that would install them and exits with 1.
-install_tools() {
-  local manager tool missing
-  # `prefix` is never empty, because older versions of bash treat an empty array as unset
-  local -a packages=() install=() prefix=(env DEBIAN_FRONTEND=noninteractive)
-  missing=$(missing_tools "$@")
-  [[ -z $missing ]] && return 0
-  manager=$(package_manager)
-  [[ -n $manager ]] || die "Install these tools, then try again: $missing"
-  for tool in $missing; do packages+=("$(package_of "$manager" "$tool")"); done
-  case $manager in
-    apt-get) install=(apt-get install -y --no-install-recommends "${packages[@]}") ;;
-    dnf) install=(dnf install -y "${packages[@]}") ;;
-    apk) install=(apk add "${packages[@]}") ;;
-    brew) install=(brew install "${packages[@]}") ;;
+# Whether the tests use this tool on this system.
+is_used_here() {
+  case $1 in
+    pkcsslotd) have apt-get ;;
+    musl-gcc) [[ $OSTYPE == linux-gnu* ]] ;;
+    bwrap | ip | nft | haproxy | apache2 | valgrind) [[ $OSTYPE == linux* ]] ;;
   esac
-  if [[ $manager != brew && $(id -u) -ne 0 ]]; then
-    have sudo && sudo -n true 2>/dev/null || die "Run this, then try again: sudo ${install[*]}"
-    prefix=(sudo -n "${prefix[@]}")
-  fi
-  if [[ $manager == apt-get ]]; then
-    read_package_lists
-    if [[ $missing == *pkcs11-provider* ]] && ! apt-cache show pkcs11-provider >/dev/null 2>&1; then
-      install_backport pkcs11-provider "${prefix[@]}"
-      install_tools "$@"
-      return
-    fi
-  fi
-  quietly "installing ${packages[*]}" "${prefix[@]}" "${install[@]}"
 }
 
-# install_if_offered TOOL...: installs the missing tools that the package manager has, if it may.
-install_if_offered() {
-  local tool
-  for tool in $(missing_tools "$@"); do
-    is_offered "$tool" && (install_tools "$tool") && continue
-    say "keyspan: $tool cannot be installed here, so the tests that need it are skipped"
-  done
-}
+# The system and its release, such as "debian bookworm".
+read_system() (
+  [[ ! -r /etc/os-release ]] || . /etc/os-release
+  printf '%s %s' "${ID:-}" "${VERSION_CODENAME:-}"
+)
 
 # Asks before installing, because on Ubuntu apt would install a snap's stub for `chromium`.
 is_offered() {
   have apt-get || return 0
   # a fresh container has no package lists yet
-  [[ -n $(apt-cache madison bash) ]] || (read_package_lists) || return
-  [[ $(LC_ALL=C apt-cache policy "$(package_of apt-get "$1")") == *'Candidate: '[0-9]* ]]
+  if [[ -z $(apt-cache madison bash) ]]; then
+    [[ $(read_system) == debian* ]]
+  else
+    [[ $(LC_ALL=C apt-cache policy "$(package_of apt-get "$1")") == *'Candidate: '[0-9]* ]]
+  fi
 }
 
-read_package_lists() {
-  local -a prefix=(env)
-  [[ $(id -u) -eq 0 ]] || prefix=(sudo -n)
-  quietly "reading the package lists" "${prefix[@]}" apt-get update
+# install_test_tools TOOL...: like install_tools, but the AWS CLI and Chromium are optional.
+# shellcheck disable=SC2086
+install_test_tools() {
+  local tool required= optional= offered=
+  for tool in $(missing_tools "$@"); do
+    case $tool in
+      aws | chromium)
+        optional+=" $tool"
+        if is_offered "$tool"; then offered+=" $tool"; fi
+        ;;
+      *) if is_used_here "$tool"; then required+=" $tool"; fi ;;
+    esac
+  done
+  (install_tools $required $offered) || [[ -z $required ]] || exit 1
+  for tool in $(missing_tools $optional); do
+    say "keyspan: $tool cannot be installed here, so the tests that need it are skipped"
+  done
 }
 
-# install_backport PACKAGE PREFIX...: installs a package from Debian's backports, without adding
-# them to the system's package sources.
-install_backport() {
-  local package=$1 place codename
-  shift
-  place=$(mktemp -d "${TMPDIR:-/tmp}/keyspan-backports.XXXXXX")
-  codename=$(. /etc/os-release && printf %s "$VERSION_CODENAME")
-  printf 'deb [signed-by=%s] http://deb.debian.org/debian %s-backports main\n' \
-    /usr/share/keyrings/debian-archive-keyring.gpg "$codename" >"$place/sources.list"
-  local -a apt=(apt-get -o "Dir::Etc::sourcelist=$place/sources.list"
-    -o Dir::Etc::sourceparts=/dev/null -o "Dir::State::lists=$place/lists"
-    -o "Dir::Cache=$place/cache")
-  mkdir -p "$place/lists/partial" "$place/cache/archives/partial"
-  chmod 755 "$place"
-  quietly "reading Debian's backports" "$@" "${apt[@]}" update
-  quietly "installing $package" "$@" "${apt[@]}" install -y --no-install-recommends "$package"
-  "$@" rm -rf "$place"
+# install_tools TOOL...: names the packages of the missing tools, and installs them. If it lacks the
+# privileges, it prints one command that installs them all, and exits with 1.
+install_tools() {
+  local manager tool missing step sudo= packages= backport=
+  local -a steps=()
+  missing=$(missing_tools "$@")
+  [[ -z $missing ]] && return 0
+  manager=$(package_manager)
+  [[ -n $manager ]] || die "Install these tools, then try again: $missing"
+  for tool in $missing; do
+    if [[ $tool == pkcs11-provider && $(read_system) == 'debian bookworm' ]]; then
+      backport=" $tool"
+    else
+      packages+=" $(package_of "$manager" "$tool")"
+    fi
+  done
+  [[ -z $packages ]] || case $manager in
+    apt-get) steps=('apt-get update' "apt-get install -y --no-install-recommends$packages") ;;
+    dnf) steps=("dnf install -y$packages") ;;
+    apk) steps=("apk add$packages") ;;
+    brew) steps=("brew install$packages") ;;
+  esac
+  [[ -z $backport ]] || steps+=("$(printf %q "$PWD/scripts/install-backport")$backport")
+  if [[ $manager != brew && $(id -u) -ne 0 ]]; then
+    have sudo && sudo -n true 2>/dev/null || ask_to_run "${steps[@]}"
+    sudo='sudo -n'
+  fi
+  say "keyspan: installing these packages with $manager, and what they depend on:$packages$backport"
+  for step in "${steps[@]}"; do
+    quietly '' $sudo env DEBIAN_FRONTEND=noninteractive "$BASH" -c "$step"
+  done
 }
 
-# quietly WHAT COMMAND...: prints WHAT, runs the command, and shows its output only if it fails.
+# ask_to_run COMMAND...: asks the user to run the commands as root, in one line, and exits with 1.
+ask_to_run() {
+  local line who=' as root' prefix=
+  if have sudo; then who= prefix='sudo '; fi
+  line=$(printf " && $prefix%s" "$@")
+  die "keyspan: system packages are missing. Run this$who, then try again:"$'\n'"    ${line# && }"
+}
+
+# quietly WHAT COMMAND...: prints WHAT unless it is empty, runs the command, and shows its
+# output only if it fails.
 quietly() {
   local what=$1 log
   shift
   log=$(mktemp "${TMPDIR:-/tmp}/keyspan-setup.XXXXXX")
-  say "keyspan: $what"
+  [[ -z $what ]] || say "keyspan: $what"
   if ! "$@" >"$log" 2>&1 </dev/null; then
     cat "$log" >&2
     rm -f "$log"

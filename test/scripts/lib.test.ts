@@ -6,34 +6,85 @@ import { listOnPath } from '../../scripts/programs.mjs';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-/**
- * Calls `install_if_offered aws chromium` on a machine with a stand-in for apt.
- * @param offered the packages that apt has
- * @param programs further scripts on the PATH, by name
- */
-function install(offered: readonly string[], programs: Record<string, string> = {}) {
+interface Machine {
+  /** the packages that apt has. Without them, it has no package lists yet */
+  readonly offered?: readonly string[];
+  /** further scripts on the PATH, by name; `undefined` removes one */
+  readonly programs?: Record<string, string | undefined>;
+  readonly system?: string;
+}
+
+/** Calls `install_test_tools` as an ordinary user, on a machine with a stand-in for apt. */
+function run(tools: string, { offered, programs, system = 'debian bookworm' }: Machine) {
   const folder = temporaryDirectory();
   const log = join(folder, 'installed');
-  for (const name of ['cat', 'env', 'id', 'mktemp', 'rm']) {
+  for (const name of ['cat', 'env', 'mktemp', 'rm', 'true']) {
     symlinkSync(listOnPath(name)[0], join(folder, name));
   }
   const scripts = {
+    id: 'echo 1000',
     sudo: 'shift; exec env "$@"',
     'apt-get': `[ "$1" = update ] || { shift 3; echo "$*" >> ${log}; }`,
-    'apt-cache': `case " bash ${offered.join(' ')} " in
-      *" $2 "*) echo '  Candidate: 2.9.19-1' ;; *) echo '  Candidate: (none)' ;; esac`,
+    'apt-cache': offered
+      ? `case " bash ${offered.join(' ')} " in
+          *" $2 "*) echo '  Candidate: 2.9.19-1' ;; *) echo '  Candidate: (none)' ;; esac`
+      : '',
     ...programs,
   };
   for (const [name, text] of Object.entries(scripts)) {
-    writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+    if (text !== undefined)
+      writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   }
-  const script = 'set -euo pipefail; source "$0"; install_if_offered aws chromium';
-  const args = ['-c', script, packageFile('scripts/lib.sh')];
-  const { status, stderr } = spawnSync('/bin/bash', args, { env: { PATH: folder } });
-  expect(status, String(stderr)).toBe(0);
+  const script = `set -euo pipefail; source "$0"; read_system() { printf '${system}'; }
+    install_test_tools ${tools}`;
+  const args = ['--norc', '-c', script, packageFile('scripts/lib.sh')];
+  const options = { env: { PATH: folder }, encoding: 'utf8', cwd: packageFile('.') } as const;
+  const { status, stderr } = spawnSync('/bin/bash', args, options);
   const installed = existsSync(log) ? readFileSync(log, 'utf8').match(/\S+/g) : [];
-  return { installed, skipped: String(stderr).match(/\w+(?= cannot be installed here)/g) ?? [] };
+  return { status, stderr, installed };
 }
+
+function install(offered: readonly string[], programs: Record<string, string> = {}) {
+  const { status, stderr, installed } = run('aws chromium', { offered, programs });
+  expect(status, stderr).toBe(0);
+  const absent: string[] = stderr.match(/\w+(?= cannot be installed here)/g) ?? [];
+  // the stand-in for apt puts nothing on the PATH
+  const skipped = absent.filter((tool) => !installed?.some((name) => name.startsWith(tool)));
+  return { installed, skipped };
+}
+
+describe('missing packages', () => {
+  const APT = 'apt-get install -y --no-install-recommends';
+
+  test('are named before they are installed', () => {
+    const programs = { 'apt-get': 'echo "apt fails"; exit 1' };
+    const { status, stderr } = run('jq jdk', { programs });
+    expect(stderr).toMatch(/^keyspan: installing .+: jq default-jdk-headless\napt fails/);
+    expect(status).toBe(1);
+  });
+
+  test('are all in one command for a user without sudo, even without package lists', () => {
+    expect(run('jq aws chromium', { programs: { sudo: undefined } })).toEqual({
+      status: 1,
+      installed: [],
+      stderr:
+        'keyspan: system packages are missing. Run this as root, then try again:\n' +
+        `    apt-get update && ${APT} jq awscli chromium\n`,
+    });
+  });
+
+  test('are in a command with sudo if that needs a password', () => {
+    const { stderr } = run('jq aws', { programs: { sudo: 'exit 1' }, system: 'ubuntu noble' });
+    expect(stderr).toContain(`\n    sudo apt-get update && sudo ${APT} jq\n`);
+  });
+
+  test("include one from Debian 12's backports in that command", () => {
+    const programs = { sudo: undefined, find: '' };
+    const ask = (system: string) => run('jq pkcs11-provider', { programs, system }).stderr;
+    expect(ask('debian bookworm')).toMatch(/ jq && \S+\/install-backport pkcs11-provider\n/);
+    expect(ask('debian trixie')).toContain(' jq pkcs11-provider\n');
+  });
+});
 
 const AWS_2 = 'echo aws-cli/2.31.0';
 

@@ -1,34 +1,51 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
+import {
+  chooseTests,
+  listNeededLines,
+  listNeededTools,
+  TOOL_LINES,
+} from '../../scripts/test-tools.mjs';
 import { packageFile } from '../../src/core/package-file.js';
-import { findRun, listDeclaredPrograms } from '../support/runner/declared-programs.js';
+import { resetEnvironment } from '../support/runner/environment.js';
 import { readFiles, withoutComments } from '../support/runner/tidy.js';
 
 const isFound = (name: string): boolean =>
   spawnSync('sh', ['-c', 'command -v "$0"', name]).status === 0;
 
-test("a quick test finds neither the slow run's programs nor undeclared ones", () => {
-  expect(['openssl', 'ssh-keygen', 'etcd', 'tsort'].filter(isFound)).toEqual(['openssl']);
+test('a test finds only the programs of its run that it names', () => {
+  const unnamed = ['p11', 'tool'].join('');
+  const names = ['openssl', 'curl', unnamed, 'ssh-keygen', 'etcd', 'tsort'];
+  expect(names.filter(isFound)).toEqual(['openssl', 'curl']);
 });
 
-test('each run installs its own tools', () => {
-  const list = (run: string): string[] => {
-    const args = ['-c', `source scripts/lib.sh; list_test_tools ${run}`];
-    return execFileSync('bash', args, { cwd: packageFile('.'), encoding: 'utf8' }).split('\n');
-  };
-  const found = ['quick', 'slow', 'all'].map((run) =>
-    list(run).filter((tool) => ['sh', 'jq', 'ssh'].includes(tool)),
-  );
-  expect(found).toEqual([['jq'], ['jq', 'ssh'], ['jq', 'ssh']]);
+test.each([
+  ['quick', 'test/core/arn test/store', []],
+  ['quick', 'test/jce', ['jdk']],
+  ['quick', '-t jce ./test/console/pages/', ['chromium']],
+  ['quick', '', ['chromium', 'jdk']],
+  ['slow', '', ['chromium', 'jdk', 'nginx']],
+])('the %s run with "%s" installs, of the large tools, %j', (run, words, expected) => {
+  const tools = listNeededTools(chooseTests(run, words.match(/\S+/g) ?? []));
+  expect(['chromium', 'jdk', 'nginx'].filter((tool) => tools.includes(tool))).toEqual(expected);
+  expect(tools).toContain('softhsm2-util');
 });
 
 test('no test reaches an undeclared program by its absolute path', () => {
-  const declared = { quick: listDeclaredPrograms('quick'), slow: listDeclaredPrograms('slow') };
   const files = readFiles(packageFile('.'), ['test']).filter(({ path }) => path.endsWith('.ts'));
   const undeclared = files.flatMap(({ path, text }) => {
-    const allowed = declared[path.endsWith('.test.ts') ? findRun(path) : 'slow'];
     const names = withoutComments(text).match(/(?<=\/usr\/s?bin\/)[\w+-]+/g) ?? [];
+    if (names.length === 0) return [];
+    const lines = path.endsWith('.test.ts') ? listNeededLines(path) : TOOL_LINES;
+    const allowed = lines.flatMap(({ programs }) => programs);
     return names.filter((name) => !allowed.includes(name)).map((name) => `${path}: ${name}`);
   });
   expect(undeclared, 'add these to scripts/test-tools.txt').toEqual([]);
+});
+
+test("the user's variables do not reach the tests, except those for package registries", () => {
+  const kept = { PATH: '/bin', https_proxy: 'http://proxy.test', FUZZ_SEED: '1' };
+  const env = { ...kept, AWS_PROFILE: 'live', AWS_EC2_METADATA_DISABLED: 'false', LANG: 'de_DE' };
+  resetEnvironment(env);
+  expect(env).toEqual({ ...kept, AWS_EC2_METADATA_DISABLED: 'true', LANG: 'C.UTF-8', SHLVL: '1' });
 });

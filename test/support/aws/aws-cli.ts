@@ -19,7 +19,8 @@ export const isDebianAwsCli = (path: string | undefined): boolean =>
 /** The path of the AWS CLI itself, for tests that have the tag `aws-cli`. */
 export function awsProgram(): string {
   const path = process.env['TESTS_AWS_CLI'];
-  if (!path) throw new Error('there is no AWS CLI, so this test needs the tag aws-cli');
+  if (!path || listOnPath('aws').length === 0)
+    throw new Error('there is no AWS CLI, so this test needs the tag aws-cli');
   return path;
 }
 

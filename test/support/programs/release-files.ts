@@ -3,9 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { TOOL_LINES } from '../../../scripts/test-tools.mjs';
 import { currentPlatform } from '../../../src/installation/native/platform.js';
 import { packageFile, readVersion } from '../../../src/core/package-file.js';
 import { outputIn } from './installed-project.js';
+import { linkPrograms } from '../runner/declared-programs.js';
 
 export const PACK_TIMEOUT_MS = 900_000;
 const CACHE = packageFile('node_modules/.cache/keyspan/release');
@@ -76,8 +78,9 @@ export async function packRelease(): Promise<ReleaseFiles> {
   const folder = join(CACHE, key);
   mkdirSync(CACHE, { recursive: true });
   const pack = ['flock', `${CACHE}.lock`, 'bash', '-ec', PACK, 'pack', CACHE, key, ...context];
-  // packing belongs to the slow run, even if the archive then serves a quick test
-  const env = { PATH: process.env['TESTS_SLOW_PATH'] };
+  // packing needs more programs than the test that the archive then serves
+  // needs: javac musl-gcc mvn python3
+  const env = { PATH: linkPrograms(TOOL_LINES) };
   if (!existsSync(folder)) await outputIn(packageFile('.'), pack, env);
   const name = join(folder, `keyspan-${readVersion()}`);
   return { folder, tarball: `${name}.tgz`, archive: `${name}-${currentPlatform()}.tar.gz` };
