@@ -1,13 +1,14 @@
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { install, uninstall } from '../../src/cloudhsm-client/install.js';
 import { CA_FILE, Layout } from '../../src/cloudhsm-client/layout.js';
 import { runTool } from '../../src/cloudhsm-client/tools.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 
 test('an installed client works without any variable, and uninstall removes only its files', async () => {
+  using _ = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   await using daemon = await DaemonFixture.start({ hsms: 1 });
   const layout = new Layout(join(daemon.home.root, `it's a "préfix"`));
   const { prefix } = layout;

@@ -22,11 +22,12 @@ test('the end of a test clears only its own faults', async () => {
   };
   const listFaults = async (): Promise<number[]> => (await keyspan.faults()).map(({ nth }) => nth);
   await using parent = await keyspan.beginTest('parent');
-  await addFaults(parent, 1);
+  // the first backup may begin at any time, and must not use up its fault
+  await addFaults(parent, 11);
   const child = await keyspan.beginTest('child');
-  await addFaults(child, 2);
+  await addFaults(child, 12);
   await child.stop();
-  expect(await listFaults()).toEqual([1, 1, 1, 1]);
+  expect(await listFaults()).toEqual([11, 11, 11, 11]);
   await parent.stop();
   expect(await listFaults()).toEqual([]);
 });

@@ -2,13 +2,17 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, beforeEach, expect, test, vi } from 'vitest';
 import { makeAttestation } from '../../../src/cli/kms/attest.js';
 import { verifyAttestation } from '../../../src/aws/kms/recipients/attestation.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-attest-'));
 afterAll(() => rmSync(folder, { recursive: true }));
+beforeEach(() => {
+  const notes = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  return () => notes.mockRestore();
+});
 const { publicKey } = rsaPair();
 const key = join(folder, 'enclave.pub');
 writeFileSync(key, publicKey.export({ format: 'pem', type: 'spki' }));
