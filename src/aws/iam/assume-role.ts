@@ -83,7 +83,7 @@ export const ASSUME_ROLE_FIELDS = {
   TransitiveTagKeys: field.TAG_KEYS,
   ExternalId: string({ min: 2, max: 1_224, pattern: pattern('[\\w+=,.@:\\/-]*') }),
   ...MFA_DEVICE,
-  SourceIdentity: string({ min: 2, max: 64, pattern: NAME }),
+  SourceIdentity: string({ min: 2, max: 256, pattern: NAME }),
 };
 type Params = ParamsOf<typeof ASSUME_ROLE_FIELDS>;
 

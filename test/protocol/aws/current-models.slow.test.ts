@@ -111,6 +111,9 @@ test('the KMS actions without a result are those without output', () => {
 /** AWS's pattern has \u escapes beyond the Basic Multilingual Plane, which JavaScript lacks. */
 const comparable = (pattern?: string) => pattern?.replace('\\u10000-\\u10FFFF', '');
 
+/** Limits that only the action's documentation has. */
+const DOCUMENTED_MAX: Readonly<Record<string, number>> = { 'AssumeRole.Policy': 2_048 };
+
 test.each([
   ['iam', IAM_REQUESTS],
   ['sts', STS_REQUESTS],
@@ -122,9 +125,10 @@ test.each([
     for (const [name, { min, max, required = false, pattern }] of Object.entries(members)) {
       const model = shapes[input?.members?.[name]?.shape ?? ''];
       expect.soft(model, `${action}.${name}`).toBeDefined();
+      const limit = DOCUMENTED_MAX[`${action}.${name}`] ?? model?.max;
       expect
         .soft([min ?? 0, max, pattern?.text, required], `${action}.${name}`)
-        .toEqual([model?.min ?? 0, model?.max, comparable(model?.pattern), needed.includes(name)]);
+        .toEqual([model?.min ?? 0, limit, comparable(model?.pattern), needed.includes(name)]);
     }
     expect(Object.keys(members), action).toEqual(expect.arrayContaining([...needed]));
   }
