@@ -119,7 +119,7 @@ static void use_interfaces(const char *path) {
   for (CK_INTERFACE *one = all; one < all + count; one++) {
     CK_FUNCTION_LIST *list = one->pFunctionList;
     CK_INFO info = {0};
-    if (strcmp((char *)one->pInterfaceName, "PKCS 11") == 0) CHECK(CKR_OK, list->C_GetInfo(&info));
+    if (strcmp((char *)one->pInterfaceName, "PKCS 11") == 0) SHOW(list->C_GetInfo(&info));
     printf("%s %d.%d, flags %lu, reports %d.%d\n", one->pInterfaceName, list->version.major,
            list->version.minor, one->flags, info.cryptokiVersion.major, info.cryptokiVersion.minor);
   }
@@ -135,6 +135,45 @@ static void use_interfaces(const char *path) {
   SHOW(messages[SIGN_NEXT](session, NULL, 0UL, data, 16UL, output, &size));
 }
 
+enum { LISTS = 6 };
+static CK_FUNCTION_LIST *lists[LISTS];
+static CK_SESSION_HANDLE sessions[LISTS];
+
+static void show_sessions(void) {
+  printf("sessions:");
+  for (int i = 0; i < LISTS; i++) {
+    CK_SESSION_INFO info;
+    if (lists[i]->C_GetSessionInfo(sessions[i], &info) == CKR_OK) printf(" %lu", info.state);
+    else printf(" gone");
+  }
+  printf("\n");
+}
+
+/* Each list of p11-kit's proxy is initialized by itself, and gives out the same session handles. */
+static void use_lists(const char *path) {
+  for (int i = 0; i < LISTS; i++) {
+    if (i > 0) {
+      p11 = load(path, 0);
+      session = 0;
+      initialize();
+      CHECK(CKR_OK, log_in() || generate(0, "session"));
+    }
+    lists[i] = p11;
+    sessions[i] = session;
+  }
+  SHOW(encrypt_in_parts());
+  show_sessions();
+  SHOW(lists[1]->C_CloseAllSessions(slot));
+  SHOW(lists[2]->C_Finalize(NULL));
+  SHOW(lists[2]->C_Finalize(NULL));
+  SHOW(lists[3]->C_Initialize(NULL));
+  SHOW(lists[3]->C_Finalize(NULL));
+  SHOW(lists[3]->C_CloseSession(~0UL));
+  show_sessions();
+  SHOW(encrypt_in_parts());
+  SHOW(session);
+}
+
 int main(int count, char **arguments) {
   const char *mode = arguments[1], *path = arguments[count - 1];
   if (getenv("PORTABLE_PIN") != NULL) pin = getenv("PORTABLE_PIN");
@@ -146,6 +185,7 @@ int main(int count, char **arguments) {
     CHECK(CKR_OK, log_in() || generate(0, "session"));
     if (strcmp(mode, "operations") == 0) repeat_operations();
     if (strcmp(mode, "interfaces") == 0) use_interfaces(path);
+    if (strcmp(mode, "lists") == 0) use_lists(path);
     if (strcmp(mode, "twice") == 0) {
       SHOW(encrypt_in_parts());
       SHOW(encrypt_in_parts());

@@ -17,6 +17,7 @@ import {
   prepareKryoptic,
   prepareNss,
   prepareOpencryptoki,
+  prepareProxy,
   type TestLibrary,
 } from '../../support/pkcs11/libraries.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
@@ -28,6 +29,7 @@ const WITH_INTERFACES = { NSS: prepareNss, ...(KRYOPTIC && { Kryoptic: prepareKr
 const LIBRARIES = {
   'a copy of SoftHSM2': copySoftHsm,
   opencryptoki: prepareOpencryptoki,
+  "p11-kit's proxy": prepareProxy,
   ...WITH_INTERFACES,
 };
 
@@ -103,6 +105,32 @@ describe.each(Object.entries(LIBRARIES))('on %s', { timeout: 240_000 }, (_, prep
     expect(watched).toMatchObject({ code: 0, stdout: bare.stdout });
     expect(watched.stderr).toContain('the format of the PIN');
     expect(watched.stderr).not.toMatch(/SoftHSM|could not be recorded/);
+  });
+});
+
+describe("with several function lists from p11-kit's proxy", { timeout: 240_000 }, () => {
+  const open = (): TestLibrary => prepareProxy(temporaryDirectory());
+
+  test('each list keeps its own sessions, and all of them are checked', async () => {
+    const library = open();
+    const bare = await run(library, '$P lists $L');
+    expect(bare.code).toBe(0);
+    const watched = await watch(library, '$P lists $L', 'check --no-fail --all');
+    expect(watched).toMatchObject({ code: 0, stdout: bare.stdout });
+    expect(watched.stderr).toContain('CKA_EXTRACTABLE left out');
+    expect(watched.stderr).not.toContain('could not be recorded');
+  });
+
+  test('a failure takes effect on the session that it strikes, and on no other', async () => {
+    const loss = addFault('C_EncryptUpdate', 'CKR_SESSION_HANDLE_INVALID');
+    const { stdout } = await watch(open(), `${loss} $P lists $L`);
+    expect(stdout).toMatch(/^encrypt_in_parts\(\) b3\nsessions: 3 3 3 3 3 gone\n/);
+  });
+
+  test('a lost login is lost in every list', async () => {
+    const loss = addFault('C_EncryptUpdate', 'CKR_USER_NOT_LOGGED_IN');
+    const { stdout } = await watch(open(), `${loss} $P lists $L`);
+    expect(stdout).toMatch(/^encrypt_in_parts\(\) 101\nsessions: 2 2 2 2 2 2\n/);
   });
 });
 

@@ -35,6 +35,13 @@ export function copySoftHsm(folder: string): TestLibrary {
   return withToken({ path, env: { SOFTHSM2_CONF } });
 }
 
+export const findProxy = (): string => findPackagedFile('p11-kit-modules', /p11-kit-proxy\.so$/);
+
+/** SoftHSM2 behind p11-kit's proxy, which also has the system's other registered modules. */
+export function prepareProxy(folder: string): TestLibrary {
+  return { ...copySoftHsm(folder), path: findProxy() };
+}
+
 export function prepareNss(folder: string): TestLibrary {
   writeFileSync(join(folder, 'pin'), PIN);
   execFileSync('certutil', ['-N', '-d', `sql:${folder}`, '-f', join(folder, 'pin')]);

@@ -1,4 +1,3 @@
-#include "forward.h"
 #include <errno.h>
 #include <stdatomic.h>
 #include "control.h"
@@ -8,6 +7,7 @@
 #include "record.h"
 #include "sessions.h"
 #include "tally.h"
+#include "watched-call.h"
 
 static atomic_bool is_initialized;
 /* whether this thread is in the module's own code, where it may hold a lock */

@@ -4,15 +4,10 @@
  */
 #include <pthread.h>
 #include <string.h>
-#include "forward.h"
+#include "instances.h"
 #include "link.h"
 
-/*
- * A library's lists may differ in a function, as they often do in C_GetInfo. So each function has
- * several entry points. The first leads to `library_functions`, and the others to `variants`.
- */
-#define VARIANTS 4
-#define COPIES_MAX 16
+#define COPIES_MAX (2 * VARIANTS)
 
 struct copy {
   const struct function_list *original;
@@ -22,20 +17,25 @@ struct copy {
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static any_function variants[FUNCTIONS_OF_3_2][VARIANTS];
 static struct copy copies[COPIES_MAX];
 
-static CK_RV enter(enum position position, unsigned variant, const CK_ULONG *words);
+/* The entry points are many, so each does as little as it can. */
+__attribute__((noinline)) static CK_RV enter(WORDS, unsigned number);
 
+#define EACH_VARIANT(F, name) \
+  F(name, 0) \
+  F(name, 1) \
+  F(name, 2) F(name, 3) F(name, 4) F(name, 5) F(name, 6) F(name, 7) F(name, 8) F(name, 9) \
+      F(name, 10) F(name, 11) F(name, 12) F(name, 13) F(name, 14) F(name, 15)
 #define ENTRY_POINT(name, variant) \
   static CK_RV name##_##variant(WORDS) { \
-    return enter(AT_##name, variant, (CK_ULONG[]){a, b, c, d, e, f, g, h, i, j}); \
+    return enter(a, b, c, d, e, f, g, h, i, j, AT_##name * VARIANTS + variant); \
   }
-#define DEFINE(name, parameters) \
-  ENTRY_POINT(name, 0) ENTRY_POINT(name, 1) ENTRY_POINT(name, 2) ENTRY_POINT(name, 3)
+#define DEFINE(name, parameters) EACH_VARIANT(ENTRY_POINT, name)
 ALL_FUNCTIONS(DEFINE)
 
-#define ROW(name, parameters) {name##_0, name##_1, name##_2, name##_3},
+#define CELL(name, variant) name##_##variant,
+#define ROW(name, parameters) {EACH_VARIANT(CELL, name)},
 static const any_function ENTRY_POINTS[][VARIANTS] = {ALL_FUNCTIONS(ROW)};
 
 /* Programs choose 3.x if they find C_GetInterface, so the build for 2.40 must not export it. */
@@ -47,26 +47,29 @@ ALL_FUNCTIONS(EXPORT)
 CK_FUNCTIONS(EXPORT)
 #endif
 
-/* The protocol has no number for these functions, so they are not recorded. */
-#define CALL_C_GetFunctionStatus 0
-#define CALL_C_CancelFunction 0
-#define CALL_C_GetFunctionList 0
-#define CALL_C_GetInterfaceList 0
-#define CALL_C_GetInterface 0
-/* It has another number for this form of the label. */
-#define CALL_C_InitToken CALL_C_InitToken2
-#define CALL_ID(name, parameters) CALL_##name,
-static const enum call_id CALL_IDS[] = {ALL_FUNCTIONS(CALL_ID)};
-
-static any_function find_entry_point(enum position position, any_function function) {
-  if (function == NULL) return NULL;
-  if (function == library_functions.at[position]) return ENTRY_POINTS[position][0];
-  for (unsigned i = 1; i < VARIANTS; i++) {
-    if (variants[position][i] == NULL) variants[position][i] = function;
-    if (variants[position][i] == function) return ENTRY_POINTS[position][i];
+/* Returns the variant that leads to a function, or VARIANTS if all are taken. */
+static unsigned assign_variant(enum position position, any_function function) {
+  unsigned variant = 0;
+  while (variant < VARIANTS && find_variant(position, variant) != function) {
+    if (++variant < VARIANTS && variants[variant][position] == NULL) {
+      variants[variant][position] = function;
+    }
   }
-  link_note_unwatched();
-  return function;
+  return variant;
+}
+
+static any_function find_entry_point(const struct function_list *list, enum position position) {
+  any_function function = library_resolve(list, position);
+  if (function == NULL) return NULL;
+  /* an instance is known by its C_Initialize */
+  enum position key = library_has_instances ? AT_C_Initialize : position;
+  unsigned variant = assign_variant(key, library_resolve(list, key));
+  if (variant == VARIANTS) {
+    link_note_unwatched();
+    return function;
+  }
+  if (library_has_instances) variants[variant][position] = function;
+  return ENTRY_POINTS[position][variant];
 }
 
 /* Copies the first functions of a list. Returns NULL if there are too many lists. */
@@ -75,8 +78,7 @@ static struct copy *copy_list(const struct function_list *original, unsigned cou
     if (copy->original == NULL) *copy = (struct copy){original, .list.version = original->version};
     if (copy->original != original) continue;
     for (; copy->filled < count; copy->filled++) {
-      any_function function = library_resolve(original, copy->filled);
-      copy->list.at[copy->filled] = find_entry_point(copy->filled, function);
+      copy->list.at[copy->filled] = find_entry_point(original, copy->filled);
     }
     return copy;
   }
@@ -118,15 +120,19 @@ static void replace_lists(enum position position, const CK_ULONG *words) {
 static void in_child(void) { pthread_mutex_init(&mutex, NULL); }
 __attribute__((constructor)) static void guard_forks(void) { pthread_atfork(NULL, NULL, in_child); }
 
-static CK_RV enter(enum position position, unsigned variant, const CK_ULONG *words) {
+static CK_RV enter(WORDS, unsigned number) {
+  const CK_ULONG words[] = {a, b, c, d, e, f, g, h, i, j};
+  enum position position = number / VARIANTS;
+  unsigned variant = number % VARIANTS;
   if (real.C_GetFunctionList == NULL) {
     library_report();
     return CKR_GENERAL_ERROR;
   }
-  any_function function = variant ? variants[position][variant] : library_functions.at[position];
+  any_function function = find_variant(position, variant);
   if (function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
   if (CALL_IDS[position] != 0) {
-    return forward(&(struct watched_call){CALL_IDS[position], function, words, .slot = NO_SLOT});
+    struct watched_call call = {CALL_IDS[position], function, words, .slot = NO_SLOT};
+    return library_has_instances ? instance_forward(variant, position, &call) : forward(&call);
   }
   CK_RV rv = call_with(function, words);
   if (rv == CKR_OK) replace_lists(position, words);

@@ -14,7 +14,21 @@
 #define NAME(name, parameters) #name,
 static const char *const NAMES[] = {ALL_FUNCTIONS(NAME)};
 
+/* The protocol has no number for these functions, so they are not recorded. */
+#define CALL_C_GetFunctionStatus 0
+#define CALL_C_CancelFunction 0
+#define CALL_C_GetFunctionList 0
+#define CALL_C_GetInterfaceList 0
+#define CALL_C_GetInterface 0
+/* It has another number for this form of the label. */
+#define CALL_C_InitToken CALL_C_InitToken2
+#define CALL_ID(name, parameters) CALL_##name,
+const enum call_id CALL_IDS[] = {ALL_FUNCTIONS(CALL_ID)};
+
 struct function_list library_functions;
+any_function variants[VARIANTS][FUNCTIONS_OF_3_2];
+bool library_has_instances;
+PER_THREAD CK_ULONG current_tag;
 CK_FUNCTION_LIST_3_2 real;
 _Static_assert(sizeof real == sizeof library_functions, "both must have every function");
 static void *library;
@@ -22,14 +36,40 @@ static char failure[256];
 static atomic_ulong inside;
 static atomic_bool is_locked;
 
+static CK_RV route(enum position position, CK_ULONG *words) {
+  bool in_session = CALL_FORMATS[CALL_IDS[position]].in_session;
+  CK_ULONG tag = in_session ? find_tag(words[0]) : current_tag;
+  any_function function =
+      find_variant(position, ((tag >> TAG_SHIFT) ^ UNTAGGED_VARIANT) % VARIANTS);
+  if (function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
+  if (in_session) words[0] ^= tag;
+  CK_RV rv = call_with(function, words);
+  if (rv == CKR_OK && position == AT_C_OpenSession) *(CK_SESSION_HANDLE *)words[4] ^= tag;
+  return rv;
+}
+
+#define ROUTE(name, parameters) \
+  static CK_RV route_##name(WORDS) { \
+    return route(AT_##name, (CK_ULONG[]){a, b, c, d, e, f, g, h, i, j}); \
+  }
+ALL_FUNCTIONS(ROUTE)
+#define ROW(name, parameters) route_##name,
+const struct function_list library_routes = {.at = {ALL_FUNCTIONS(ROW)}};
+
+static const struct function_list *get_list(void) {
+  any_function get = library_functions.at[AT_C_GetFunctionList];
+  const struct function_list *list;
+  return get && call_with(get, (CK_ULONG[WORDS_MAX]){(CK_ULONG)&list}) == CKR_OK ? list : NULL;
+}
+
 static void find_functions(void) {
   any_function *found = library_functions.at;
   for (unsigned i = 0; i < FUNCTIONS_OF_3_2; i++) found[i] = (any_function)dlsym(library, NAMES[i]);
   /* the program must not see the error for a missing name */
   dlerror();
-  const struct function_list *list;
-  if (found[AT_C_GetFunctionList] == NULL) return;
-  if (call_with(found[AT_C_GetFunctionList], (CK_ULONG[WORDS_MAX]){(CK_ULONG)&list})) return;
+  const struct function_list *list = get_list(), *second = list ? get_list() : NULL;
+  if (list == NULL) return;
+  library_has_instances = second && second->at[AT_C_Initialize] != list->at[AT_C_Initialize];
   for (unsigned i = 0; i < FUNCTIONS_OF_2_40; i++) {
     if (found[i] == NULL) found[i] = list->at[i];
   }
@@ -41,8 +81,9 @@ void library_load(const char *path) {
   snprintf(failure, sizeof failure, "%s", library ? "it has no C_GetFunctionList" : dlerror());
   if (before != NULL) dlclose(before);
   library_functions = (struct function_list){0};
+  library_has_instances = false;
   if (library != NULL) find_functions();
-  memcpy(&real, &library_functions, sizeof real);
+  memcpy(&real, library_has_instances ? &library_routes : &library_functions, sizeof real);
 }
 
 void library_report(void) {
@@ -60,6 +101,7 @@ any_function library_resolve(const struct function_list *list, enum position pos
 }
 
 bool library_cancel(CK_SESSION_HANDLE session, CK_FLAGS operations) {
+  if (library_has_instances) return real.C_SessionCancel(session, operations) == CKR_OK;
   CK_INTERFACE *standard;
   if (real.C_GetInterface == NULL) return false;
   if (real.C_GetInterface((CK_UTF8CHAR *)"PKCS 11", NULL, &standard, 0) != CKR_OK) return false;

@@ -34,6 +34,9 @@ enum position { ALL_FUNCTIONS(POSITION) FUNCTIONS_OF_3_2 };
 #define FUNCTIONS_OF_2_40 AT_C_GetInterfaceList
 #define FUNCTIONS_OF_3_0 AT_C_EncapsulateKey
 
+/* The protocol's number for each position, or 0. */
+extern const enum call_id CALL_IDS[];
+
 /* Every parameter of PKCS #11 fits in a word, and no function has more than ten. */
 #define WORDS_MAX 10
 #define WORDS \
@@ -53,8 +56,41 @@ struct function_list {
 
 /* The functions that the library exports, completed from its list of 2.40. Others are NULL. */
 extern struct function_list library_functions;
-/* The same functions with their types, for the module's own calls. */
+/* The library's functions with their types, for the module's own calls. */
 extern CK_FUNCTION_LIST_3_2 real;
+
+/*
+ * A library's lists may differ in a function, as they often do in C_GetInfo. So each function has
+ * several entry points. The first leads to `library_functions`, and the others to `variants`. If
+ * the library has instances, each variant is one of them.
+ */
+#define VARIANTS 16
+extern any_function variants[VARIANTS][FUNCTIONS_OF_3_2];
+
+static inline any_function find_variant(enum position position, unsigned variant) {
+  return variant ? variants[variant][position] : library_functions.at[position];
+}
+
+/* See instances.h. Inside the module, the upper bits of a session handle name its instance. */
+extern bool library_has_instances;
+#define TAG_SHIFT (6 * sizeof(CK_ULONG))
+/* that of the first list that a program gets */
+#define UNTAGGED_VARIANT 1
+/* that of the instance that this thread is calling */
+extern PER_THREAD CK_ULONG current_tag;
+
+static inline CK_ULONG make_tag(CK_ULONG variant) {
+  return (variant ^ UNTAGGED_VARIANT) << TAG_SHIFT;
+}
+static inline CK_ULONG find_tag(CK_SESSION_HANDLE session) {
+  return session >> TAG_SHIFT << TAG_SHIFT;
+}
+static inline bool is_of_current_instance(CK_SESSION_HANDLE session) {
+  return !library_has_instances || find_tag(session) == current_tag;
+}
+
+/* These lead to the instance that has the session, or else to the current one. */
+extern const struct function_list library_routes;
 
 /* Returns the library's function at a position in one of its own lists. */
 any_function library_resolve(const struct function_list *list, enum position position);

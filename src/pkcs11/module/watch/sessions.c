@@ -108,7 +108,9 @@ static void remove_session(struct session *session) {
 /* A token that is initialized again gets another label. */
 static void remove_token(CK_SLOT_ID slot, bool keeps_label) {
   for (size_t i = session_count; i-- > 0;) {
-    if (sessions[i].slot == slot) remove_session(sessions + i);
+    bool ends =
+        sessions[i].slot == slot && (!keeps_label || is_of_current_instance(sessions[i].handle));
+    if (ends) remove_session(sessions + i);
   }
   struct token *token = find_token(slot);
   if (token != NULL && !keeps_label) *token = tokens[--token_count];

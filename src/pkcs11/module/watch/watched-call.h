@@ -36,6 +36,9 @@ static inline bool has_results(const struct watched_call *call) {
          (call->rv == CKR_ATTRIBUTE_SENSITIVE || call->rv == CKR_ATTRIBUTE_TYPE_INVALID);
 }
 
+/* Takes a call through the module: its question, the library, and its record (forward.c). */
+CK_RV forward(struct watched_call *call);
+
 #define NO_SLOT CK_UNAVAILABLE_INFORMATION
 
 #endif
