@@ -75,6 +75,7 @@ package_of() {
     dnf:g++) printf gcc-c++ ;;
     brew:g++ | brew:make) printf gcc ;;
     brew:python3) printf python ;;
+    apt-get:ld-linux.so.2) printf libc6-i386 ;;
     apt-get:musl-gcc) printf musl-tools ;;
     apt-get:etcd) printf etcd-server ;;
     apt-get:etcdctl) printf etcd-client ;;
@@ -138,6 +139,7 @@ missing_tools() {
       p11-kit-client.so) have_library p11-kit-client.so || printf '%s ' "$tool" ;;
       openssl.h) [[ -f /usr/include/openssl/evp.h ]] || printf '%s ' "$tool" ;;
       pkcs11.h) [[ -f /usr/include/p11-kit-1/p11-kit/pkcs11.h ]] || printf '%s ' "$tool" ;;
+      ld-linux.so.2) [[ -f /lib32/libc.so.6 ]] || printf '%s ' "$tool" ;;
       pkcs11-provider) have_library 'ossl-modules/pkcs11.so' || printf '%s ' "$tool" ;;
       pkcs11-engine) have_library 'engines*/pkcs11.so' || printf '%s ' "$tool" ;;
       sshd | nginx | ip | nft | haproxy | apache2 | pkcsslotd)
@@ -157,6 +159,7 @@ missing_tools() {
 is_used_here() {
   case $1 in
     pkcsslotd) have apt-get ;;
+    ld-linux.so.2) have apt-get && [[ $HOSTTYPE == x86_64 ]] ;;
     musl-gcc) [[ $OSTYPE == linux-gnu* ]] ;;
     bwrap | ip | nft | haproxy | apache2 | valgrind) [[ $OSTYPE == linux* ]] ;;
   esac

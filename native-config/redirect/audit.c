@@ -126,14 +126,22 @@ static size_t measure_tls(const char *path) {
   return 0;
 }
 
-/* Returns NULL if the loader was run as a command, since its own arguments are gone. */
-static const char *find_program(char **after_environment) {
-  static const char RUNNING[] = "/proc/self/exe";
-  const char *name = RUNNING;
-  for (ElfW(auxv_t) *entry = (void *)after_environment; entry->a_type != AT_NULL; entry++) {
-    if (entry->a_type == AT_BASE && entry->a_un.a_val == 0) return NULL;
-    if (entry->a_type == AT_EXECFN) name = (const char *)entry->a_un.a_val;
+/* Like getauxval. The vector follows the environment. */
+static uintptr_t read_auxiliary(uintptr_t type) {
+  char **end = environment;
+  while (*end++ != NULL) {
   }
+  for (ElfW(auxv_t) *entry = (void *)end; entry->a_type != AT_NULL; entry++) {
+    if (entry->a_type == type) return entry->a_un.a_val;
+  }
+  return 0;
+}
+
+/* Returns NULL if the loader was run as a command, since its own arguments are gone. */
+static const char *find_program(void) {
+  static const char RUNNING[] = "/proc/self/exe";
+  if (read_auxiliary(AT_BASE) == 0) return NULL;
+  const char *name = (const char *)read_auxiliary(AT_EXECFN);
   /* the same path keeps the process's name, but a script's arguments are its interpreter's now */
   return is_same_file(name, RUNNING) ? name : RUNNING;
 }
@@ -142,7 +150,7 @@ static const char *find_program(char **after_environment) {
 static void restart(size_t new_reserve) {
   size_t count = 0;
   while (environment[count] != NULL) count++;
-  const char *program = find_program(environment + count + 1), *before = TUNABLES;
+  const char *program = find_program(), *before = TUNABLES;
   if (program == NULL) return;
   char *variables[count + 2], **next = variables;
   for (char **entry = environment; *entry != NULL; entry++) {
@@ -158,10 +166,66 @@ static void restart(size_t new_reserve) {
   call_kernel(SYS_execve, (long)program, (long)arguments, (long)variables, 0);
 }
 
+/*
+ * Programs without libc. With LD_AUDIT, glibc aborts a program that has TLS unless one of its
+ * libraries has some too. Go builds such programs with -buildmode=pie. So while the loader maps the
+ * libraries, it is shown a dynamic section that also names libc. LD_PRELOAD would do the same, but
+ * children would inherit it, and it would put libc ahead of sanitizers and allocators.
+ */
+
+#define LIBC "libc.so.6"
+#define NEEDED_MAX 64
+
+/* How glibc's own form of the structure has begun since 2.4. `lend_libc` verifies it. */
+struct private_map {
+  struct link_map map;
+  void *real, *space, *names;
+  /* the entries of the dynamic section, by their tag */
+  ElfW(Dyn) * entries[DT_NUM];
+};
+
+static struct link_map *borrower;
+static ElfW(Dyn) * own_section;
+/* ldd runs no code, and must list only the program's own libraries */
+static bool is_listing;
+
+static bool has_own_tls(void) {
+  const ElfW(Phdr) *segments = (const void *)read_auxiliary(AT_PHDR);
+  for (size_t i = read_auxiliary(AT_PHNUM); i-- > 0;) {
+    if (segments[i].p_type == PT_TLS) return true;
+  }
+  return false;
+}
+
+static void lend_libc(struct link_map *program) {
+  static ElfW(Dyn) section[NEEDED_MAX + 2];
+  ElfW(Dyn) **entries = ((struct private_map *)program)->entries, *strings = NULL, *next = section;
+  for (ElfW(Dyn) *entry = program->l_ld; entry->d_tag != DT_NULL; entry++) {
+    if (entry->d_tag == DT_STRTAB) strings = entry;
+    if (entry->d_tag != DT_NEEDED) continue;
+    if (next == section + NEEDED_MAX) return;
+    *next++ = *entry;
+  }
+  if (strings == NULL || entries[DT_STRTAB] != strings) return;
+  uintptr_t names = strings->d_un.d_ptr;
+  /* the loader has relocated the address, unless the section is read-only */
+  if (names < program->l_addr) names += program->l_addr;
+  for (ElfW(Dyn) *entry = section; entry < next; entry++) {
+    if (skip((char *)(names + entry->d_un.d_val), LIBC) != NULL) return;
+  }
+  *next = (ElfW(Dyn)){DT_NEEDED, {(uintptr_t)LIBC - names}};
+  borrower = program;
+  own_section = program->l_ld;
+  program->l_ld = entries[DT_NEEDED] = section;
+}
+
 EXPORTED unsigned la_objopen(struct link_map *object, Lmid_t space, uintptr_t *cookie) {
   (void)cookie;
-  if (!may_restart || space != LM_ID_BASE) return 0;
+  if (space != LM_ID_BASE) return 0;
+  /* the program comes first */
+  if (!has_begun && !is_listing && has_own_tls()) lend_libc(object);
   has_begun = true;
+  if (!may_restart) return 0;
   /* the program itself has its room, and the kernel's library has no file */
   if (find(object->l_name, "/") == NULL) return 0;
   /* a restarted program would run without valgrind */
@@ -174,7 +238,9 @@ EXPORTED unsigned la_objopen(struct link_map *object, Lmid_t space, uintptr_t *c
 /* Once the first libraries are complete, their code runs. Other audit libraries precede them. */
 EXPORTED void la_activity(uintptr_t *cookie, unsigned flag) {
   (void)cookie;
-  if (flag == LA_ACT_CONSISTENT && has_begun) may_restart = false;
+  if (flag != LA_ACT_CONSISTENT || !has_begun) return;
+  may_restart = false;
+  if (borrower != NULL) borrower->l_ld = own_section;
 }
 
 /* The redirection. These are copies, because some programs overwrite their environment. */
@@ -198,6 +264,7 @@ __attribute__((constructor)) static void read_variables(int count, char **words,
     copy_value(*entry, "KEYSPAN_SOFTHSM_SOCKET=", socket_path);
     copy_value(*entry, "KEYSPAN_SOFTHSM_ROOT=", root);
     if (skip(*entry, TUNABLES) != NULL) read_tunables(*entry);
+    if (skip(*entry, "LD_TRACE_LOADED_OBJECTS=") != NULL) is_listing = true;
   }
 }
 
@@ -270,18 +337,26 @@ static bool is_nss_itself(const char *path, const struct link_map *caller) {
   return find(caller->l_name, "/libnspr4.so") && find((char *)path, "/libsoftokn3.so");
 }
 
+/*
+ * p11-kit's proxy is a link to libp11-kit itself. Whatever searches for that by its own name, as
+ * GnuTLS does, needs functions that are not in PKCS #11.
+ */
+static bool is_p11_kit_itself(const char *path, unsigned flag) {
+  return flag != LA_SER_ORIG && find((char *)path, "/libp11-kit.so");
+}
+
 /* For a name without a slash, the loader calls this again with each path that it tries. */
 EXPORTED char *la_objsearch(const char *name, uintptr_t *cookie, unsigned flag) {
-  (void)flag;
   const struct link_map *caller = (const struct link_map *)*cookie;
   if (module[0] == '\0') return (char *)name;
   if (find((char *)name, "/") == NULL) return find_dependency(name, caller);
   if (skip((char *)name, HIDDEN_LIBRARY) != NULL) return find_real_library();
   const char *path = expand_origin(name, caller);
-  if (is_nss_itself(path, caller)) return (char *)name;
+  if (is_nss_itself(path, caller) || is_p11_kit_itself(path, flag)) return (char *)name;
   struct stat unused;
   /* a shell keeps its variables after the installation has stopped */
   bool is_redirected = (is_same_file(path, library) || is_unpacked_softhsm(path)) &&
                        read_status(socket_path, &unused);
-  return is_redirected ? module : (char *)name;
+  /* p11-kit must recognize its own proxy, which it refuses to load */
+  return is_redirected && !is_same_file(path, caller->l_name) ? module : (char *)name;
 }

@@ -48,6 +48,17 @@ const WATCHING_MODULE = {
   hasStablePath: true,
 } as const;
 
+const AUDIT_LIBRARY = {
+  title: 'the library for LD_AUDIT',
+  sources: ['native-config/redirect/audit.c'],
+  // without these, the compiler would add calls into libc, and the linker would load it
+  flags: ['-ffreestanding', '-fno-stack-protector', '-nostartfiles', '-Wl,--as-needed'],
+  build: compileC,
+  platforms: /-glibc$/,
+  hasStablePath: true,
+} as const;
+const X86_AUDIT_LIBRARY = { ...AUDIT_LIBRARY, platforms: /-x64-glibc$/, isOptional: true } as const;
+
 const TABLE = {
   /** through which the HSMs call SoftHSM2; it uses only Node-API, so it fits every Node.js */
   binding: {
@@ -80,15 +91,16 @@ const TABLE = {
   /** the build of the module that AWS's client layout gets copies of */
   client: { ...MODULE, file: 'libcloudhsm_pkcs11.so', flags: ['-DAS_CLOUDHSM', '-ldl'] },
   /** what LD_AUDIT names */
-  auditLibrary: {
-    file: 'libkeyspan_audit.so',
-    title: 'the library for LD_AUDIT',
-    sources: ['native-config/redirect/audit.c'],
-    // without these, the compiler would add calls into libc, and the linker would load it
-    flags: ['-ffreestanding', '-fno-stack-protector', '-nostartfiles', '-Wl,--as-needed'],
-    build: compileC,
-    platforms: /-glibc$/,
-    hasStablePath: true,
+  auditLibrary: { ...AUDIT_LIBRARY, file: 'libkeyspan_audit.so' },
+  /** where 32-bit programs can run, each program's loader picks one of these by its `$PLATFORM` */
+  auditX64: { ...X86_AUDIT_LIBRARY, file: 'libkeyspan_audit-x86_64.so' },
+  auditHaswell: { ...X86_AUDIT_LIBRARY, file: 'libkeyspan_audit-haswell.so' },
+  audit32: {
+    ...X86_AUDIT_LIBRARY,
+    file: 'libkeyspan_audit-i686.so',
+    sources: ['native-config/redirect/audit-32.c'],
+    flags: ['-m32', '-nostdlib', '-fno-stack-protector'],
+    isForeign: true,
   },
   /** both the engine and the provider of AWS's client layout */
   openSsl: {

@@ -90,8 +90,12 @@ function findProblem(artifact: Artifact, path: string): string | undefined {
   if (artifact.isPortable || artifact.isForeign) return undefined;
   // the archive has checked the system, and the user's program may bring its own OpenSSL
   if (artifact.isOptional && isArchive()) return undefined;
+  return findLoadProblem(path);
+}
+
+/** A library for another processor or a newer libc fails here, and not in the user's program. */
+export function findLoadProblem(path: string): string | undefined {
   try {
-    // a library for another processor or a newer libc fails here, and not in the user's program
     if (path.endsWith('.node')) createRequire(path)(path);
     else process.dlopen({ exports: {} }, path);
     return undefined;

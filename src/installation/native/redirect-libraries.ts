@@ -1,14 +1,38 @@
 // The two small libraries through which programs get Keyspan's module instead of SoftHSM2.
-import { basename, dirname } from 'node:path';
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { ARTIFACTS, MODULE_FOLDER } from './artifacts.js';
 import { buildArtifact } from './build.js';
 import { compileC, defineString } from './compiler.js';
 import { packageFile } from '../../core/package-file.js';
 import { entryPrefix, REGISTRY, type SoftHsmFiles } from '../../core/system/softhsm-library.js';
 import { examineLibrary, type WatchedLibrary } from '../../core/system/watched-library.js';
-import { provideArtifact } from './lookup.js';
+import { findLoadProblem, provideArtifact } from './lookup.js';
 
-export const AUDIT_LIBRARY_NAME = ARTIFACTS.auditLibrary.file;
+const LOADER_FOR_32_BITS = '/lib/ld-linux.so.2';
+const AUDIT_BY_PLATFORM = 'libkeyspan_audit-$PLATFORM.so';
+
+export const isAuditLibrary = (path: string): boolean =>
+  [ARTIFACTS.auditLibrary.file, AUDIT_BY_PLATFORM].includes(basename(path));
+
+/**
+ * Returns the entry for LD_AUDIT. A 32-bit program's loader warns about a 64-bit library, so where
+ * such programs can run, the entry has a token that each loader replaces.
+ */
+export async function provideAuditLibrary(): Promise<string> {
+  const byPlatform = existsSync(LOADER_FOR_32_BITS) && (await provideAuditByPlatform());
+  return byPlatform || (await provideArtifact('auditLibrary'));
+}
+
+async function provideAuditByPlatform(): Promise<string | undefined> {
+  const names = ['auditX64', 'auditHaswell', 'audit32'] as const;
+  const paths = await Promise.all(names.map((name) => provideArtifact(name))).catch(() => []);
+  const [folder, ...others] = new Set(paths.map((path) => dirname(path)));
+  if (folder === undefined || others.length > 0) return undefined;
+  const entry = join(folder, AUDIT_BY_PLATFORM);
+  // an emulator or a rare processor may have another name
+  return findLoadProblem(entry) === undefined ? entry : undefined;
+}
 
 /** Returns the path of the module that stands in front of a library. */
 export const provideWatchingModule = ({ hasInterfaces }: WatchedLibrary): Promise<string> =>

@@ -1,8 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
-import { provideArtifact } from './lookup.js';
 import { packageFile } from '../../core/package-file.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
@@ -10,7 +9,11 @@ import { findCacheInUse } from '../../core/system/module-profile.js';
 import { softHsmSocket } from '../../core/system/softhsm-library.js';
 import { examineLibrary } from '../../core/system/watched-library.js';
 import { line } from '../../core/text/printable-text.js';
-import { AUDIT_LIBRARY_NAME, provideWatchingModule } from './redirect-libraries.js';
+import {
+  isAuditLibrary,
+  provideAuditLibrary,
+  provideWatchingModule,
+} from './redirect-libraries.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { WATCH_SECRET_FILE } from '../../protocol/p11/watch.js';
 
@@ -30,7 +33,7 @@ const SUPPRESSIONS = 'native-config/redirect/valgrind.supp';
 
 /** The variables in which Keyspan's entry stands beside the user's. */
 const LISTS = {
-  LD_AUDIT: { separator: ':', isOwn: (path: string) => basename(path) === AUDIT_LIBRARY_NAME },
+  LD_AUDIT: { separator: ':', isOwn: isAuditLibrary },
   GLIBC_TUNABLES: { separator: ':', isOwn: (tunable: string) => tunable === TUNABLE },
   VALGRIND_OPTS: { separator: ' ', isOwn: (option: string) => option.endsWith(SUPPRESSIONS) },
 };
@@ -121,7 +124,7 @@ async function findUsableAuditLibrary(): Promise<string> {
   if (tryOr(() => readFileSync('/proc/self/maps', 'utf8'), '').includes('/ld-musl-')) {
     throw new KeyspanError('KeyspanConfig', `musl has no LD_AUDIT. ${INSTALL}`);
   }
-  const path = await provideArtifact('auditLibrary');
+  const path = await provideAuditLibrary();
   if (!path.includes(':') && Buffer.byteLength(path) <= AUDIT_PATH_MAX_BYTES) return path;
   const message = line`LD_AUDIT cannot name ${path}, which is too long or contains a colon.`;
   throw new KeyspanError('KeyspanConfig', `${message} ${INSTALL}`);

@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { digest } from '../../../src/cloudhsm-client/installed-files.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+import { provideArtifact } from '../../../src/installation/native/lookup.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { keyspan as cli } from '../../support/daemon/command.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
@@ -190,8 +191,11 @@ describe('with startKeyspan({ softhsm: true })', () => {
     expect(await callers([process.execPath, '-e', clear + NODE, LIBRARY])).toEqual(['node']);
   });
 
-  test('the audit library loads no other library', () => {
-    const section = execFileSync('readelf', ['-d', keyspan.env['LD_AUDIT'] ?? '']).toString();
+  test('the audit library loads no other library', async () => {
+    const section = execFileSync('readelf', [
+      '-d',
+      await provideArtifact('auditLibrary'),
+    ]).toString();
     expect(section).toContain('INIT_ARRAY');
     expect(section).not.toContain('NEEDED');
   });

@@ -7,6 +7,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitForExit } from '../../../src/installation/daemon-process.js';
+import { provideArtifact } from '../../../src/installation/native/lookup.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findHome } from '../../../src/core/system/home.js';
@@ -257,7 +258,8 @@ test("another user's program is checked, if it has the secret", async ({ skip })
     LD_AUDIT: join(folder, 'audit.so'),
   };
   // the checkout may be in root's home
-  for (const [name, copy] of Object.entries(copies)) copyFileSync(watched[name] ?? '', copy);
+  copyFileSync(watched['KEYSPAN_SOFTHSM_MODULE'] ?? '', copies.KEYSPAN_SOFTHSM_MODULE);
+  copyFileSync(await provideArtifact('auditLibrary'), copies.LD_AUDIT);
   const secret = watched['KEYSPAN_SOFTHSM_SECRET'] ?? '';
   expect(await countCalls(copies)).toBeGreaterThan(0);
   expect(await countCalls({ ...copies, KEYSPAN_SOFTHSM_SECRET: `0:${'0'.repeat(32)}` })).toBe(0);
