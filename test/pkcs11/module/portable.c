@@ -113,9 +113,11 @@ static void repeat_operations(void) {
 static void use_interfaces(const char *path) {
   if (dlsym(dlopen(path, RTLD_NOW), "C_GetInterface") == NULL) return;
   CK_FUNCTION_LIST_3_2 *newest = load_default(path);
-  CK_INTERFACE all[8];
+  CK_INTERFACE all[8] = {0};
   CK_ULONG count = 8, size = sizeof output;
   CHECK(CKR_OK, newest->C_GetInterfaceList(all, &count));
+  /* opencryptoki 3.23 has left the count as it was */
+  CHECK(CKR_OK, newest->C_GetInterfaceList(NULL, &count));
   for (CK_INTERFACE *one = all; one < all + count; one++) {
     CK_FUNCTION_LIST *list = one->pFunctionList;
     CK_INFO info = {0};

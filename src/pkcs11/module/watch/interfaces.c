@@ -25,8 +25,9 @@ __attribute__((noinline)) static CK_RV enter(WORDS, unsigned number);
 #define EACH_VARIANT(F, name) \
   F(name, 0) \
   F(name, 1) \
-  F(name, 2) F(name, 3) F(name, 4) F(name, 5) F(name, 6) F(name, 7) F(name, 8) F(name, 9) \
-      F(name, 10) F(name, 11) F(name, 12) F(name, 13) F(name, 14) F(name, 15)
+  F(name, 2) \
+  F(name, 3) F(name, 4) F(name, 5) F(name, 6) F(name, 7) F(name, 8) F(name, 9) F(name, 10) \
+      F(name, 11) F(name, 12) F(name, 13) F(name, 14) F(name, 15)
 #define ENTRY_POINT(name, variant) \
   static CK_RV name##_##variant(WORDS) { \
     return enter(a, b, c, d, e, f, g, h, i, j, AT_##name * VARIANTS + variant); \
@@ -100,8 +101,17 @@ static CK_INTERFACE *copy_interface(CK_INTERFACE *original) {
   return &copy->interface;
 }
 
+/* opencryptoki 3.23 reports the size of the caller's buffer, even if it has filled only a part. */
+static CK_ULONG count_interfaces(any_function get_list, CK_ULONG reported) {
+  CK_ULONG count;
+  CK_RV rv = call_with(get_list, (CK_ULONG[WORDS_MAX]){0, (CK_ULONG)&count});
+  return rv == CKR_OK && count < reported ? count : reported;
+}
+
 /* Replaces the lists that a call has returned with their copies. */
-static void replace_lists(enum position position, const CK_ULONG *words) {
+static void replace_lists(enum position position, any_function function, const CK_ULONG *words) {
+  bool is_list = position == AT_C_GetInterfaceList && words[0] != 0;
+  CK_ULONG count = is_list ? count_interfaces(function, *(CK_ULONG *)words[1]) : 0;
   pthread_mutex_lock(&mutex);
   if (position == AT_C_GetFunctionList) {
     struct function_list **list = (struct function_list **)words[0];
@@ -110,9 +120,9 @@ static void replace_lists(enum position position, const CK_ULONG *words) {
   } else if (position == AT_C_GetInterface) {
     CK_INTERFACE **interface = (CK_INTERFACE **)words[2];
     *interface = copy_interface(*interface);
-  } else if (position == AT_C_GetInterfaceList && words[0] != 0) {
+  } else if (is_list) {
     CK_INTERFACE *all = (CK_INTERFACE *)words[0];
-    for (CK_ULONG i = 0; i < *(CK_ULONG *)words[1]; i++) all[i] = *copy_interface(all + i);
+    for (CK_ULONG i = 0; i < count; i++) all[i] = *copy_interface(all + i);
   }
   pthread_mutex_unlock(&mutex);
 }
@@ -135,6 +145,6 @@ static CK_RV enter(WORDS, unsigned number) {
     return library_has_instances ? instance_forward(variant, position, &call) : forward(&call);
   }
   CK_RV rv = call_with(function, words);
-  if (rv == CKR_OK) replace_lists(position, words);
+  if (rv == CKR_OK) replace_lists(position, function, words);
   return rv;
 }
