@@ -83,7 +83,7 @@ export class WebConsole implements AsyncDisposable {
     return this.#turns.run('', async () => {
       const { bind, port, secret } = await this.#moveTo(wanted);
       this.#parts.events.operatorEvent({
-        action: 'console',
+        action: 'console open',
         target: originAt('http', bind, port),
       });
       const host = isWildcardAddress(bind) ? LOOPBACK : bind;
