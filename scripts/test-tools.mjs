@@ -1,6 +1,6 @@
 // Finds out which tools of scripts/test-tools.txt a test needs. It runs before anything is
-// installed. Usage: test-tools.mjs RUN [ARGUMENT…], which prints the tools for the tests that vitest
-// selects with these arguments.
+// installed. Usage: test-tools.mjs RUN [ARGUMENT…], which prints the tools for the tests that
+// vitest selects with these arguments.
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { listTests } from './changed-tests.mjs';

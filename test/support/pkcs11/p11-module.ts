@@ -21,7 +21,7 @@ import {
 import { buildArtifact } from '../../../src/installation/native/build.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
-/** The newest GCC whose warnings the sources are known to pass. Raise it after trying a newer one. */
+/** The newest GCC that is known to have no warnings about the sources. */
 const KNOWN_GCC = 14;
 
 /** Makes warnings errors, unless the compiler may have new ones. */
