@@ -131,7 +131,9 @@ const getWorkspace = (account: string = ACCOUNTS[0]): Workspace =>
 const workspaceFor = ({ script }: CliExample): Workspace =>
   getWorkspace(ACCOUNTS.find((account) => script.includes(account)));
 
-const examples = cliExamples('kms');
+/** Newer versions of the CLI have this example, whose public key is cut short and of a wrong type. */
+const BROKEN = 'derive-shared-secret 1';
+const examples = cliExamples('kms').filter(({ name }) => name !== BROKEN);
 const named = (name: string): CliExample => {
   const found = examples.find((example) => example.name === name);
   if (!found) throw new Error(`the manual has no example ${name}`);
@@ -163,6 +165,8 @@ const SCRIPT_FIXES: Readonly<Record<string, (script: string) => string>> = {
   // AWS's own pattern for cluster ids does not allow the digit 1
   'create-custom-key-store 1': (script) => script.replace('cluster-1a', 'cluster-2a'),
   'update-custom-key-store 3': (script) => script.replace('cluster-1a', 'cluster-2a'),
+  // newer versions of the CLI also print the policy's name
+  'put-key-policy 2': (script) => `${script} --query Policy`,
   // the first line accidentally assigns an array
   'sign 1': (script) => script.replace(/^msg=.*$/m, ''),
   // a backslash is followed by spaces, so the command ends there instead of continuing
@@ -213,6 +217,8 @@ const BEFORE: Readonly<Record<string, (at: Workspace) => Promise<unknown>>> = {
   'cancel-key-deletion 1': ({ client }) =>
     client.send(new sdk.ScheduleKeyDeletionCommand({ KeyId: KEY })),
   'enable-key 1': ({ client }) => client.send(new sdk.DisableKeyCommand({ KeyId: KEY })),
+  'list-key-rotations 1': ({ client }) =>
+    client.send(new sdk.RotateKeyOnDemandCommand({ KeyId: KEY })),
   'get-key-rotation-status 1': ({ client }) =>
     client.send(new sdk.EnableKeyRotationCommand({ KeyId: KEY })),
 };

@@ -100,6 +100,9 @@ describe('without SoftHSM2', { tags: 'debian' }, () => {
     expect(before.stderr).toContain('SoftHSM2 is not installed. Run: keyspan doctor --fix');
     expect(existsSync(machine.caches)).toBe(false);
 
+    // on Debian 13, apt itself needs the library that this test hides
+    const libraries = join(machine.folder, 'libssl3', dirname(LIBCRYPTO));
+    machine.addProgram('apt-get', `LD_LIBRARY_PATH=${libraries} exec /usr/bin/apt-get "$@"`);
     write(join(machine.folder, 'softhsm2.conf'), `directories.tokendir = ${machine.folder}/t\n`);
     const { status, stdout, stderr } = machine.run(
       `export XDG_CACHE_HOME="$HOME/my caches" SOFTHSM2_CONF=$HOME/softhsm2.conf; mkdir t
@@ -140,7 +143,7 @@ describe('without SoftHSM2', { tags: 'debian' }, () => {
     const file = join(machine.folder, 'archive/libsofthsm2.deb');
     write(file, readFileSync(file).fill(0, 100_000, 100_100));
     const { status, stderr } = machine.run('keyspan doctor --fix');
-    expect(stderr).toMatch(/SoftHSM2 could not be downloaded.*Hash Sum mismatch/);
+    expect(stderr).toMatch(/SoftHSM2 could not be downloaded.*Failed to fetch \S+libsofthsm2\.deb/);
     expect([status, readdirSync(machine.caches)]).toEqual([1, []]);
   });
 
