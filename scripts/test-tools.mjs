@@ -19,7 +19,10 @@ export const TOOL_LINES = read('scripts/test-tools.txt')
     return { kind, tools: kind === 'given' ? [] : tools, programs: [tools[0], ...programs] };
   });
 
-const PROGRAMS = TOOL_LINES.flatMap(({ kind, programs }) => (kind === 'given' ? [] : programs));
+const NAMES = TOOL_LINES.flatMap(({ kind, programs }) => (kind === 'given' ? [] : programs));
+const ANY_NAME = NAMES.join('|').replaceAll(/[.+]/g, '\\$&');
+/** Matches the name of a program as a whole word. */
+const PROGRAM = new RegExp(`(?<![\\w-])(?:${ANY_NAME})(?![\\w-])`, 'g');
 
 /** The files that a test may load or run. Only TypeScript files lead to further ones. */
 const FILES = new Set([
@@ -48,8 +51,7 @@ const scanned = new Map();
 function scan(path) {
   if (!scanned.has(path)) {
     const code = read(path).replaceAll(IGNORED, '');
-    const words = new Set(code.replaceAll(/ from '.+';$/gm, '').match(/[\w+-]+/g));
-    const programs = PROGRAMS.filter((program) => words.has(program));
+    const programs = code.replaceAll(/ from '.+';$|\\n/gm, ' ').match(PROGRAM) ?? [];
     scanned.set(path, { programs, files: path.endsWith('.ts') ? listNamedFiles(path, code) : [] });
   }
   return scanned.get(path);

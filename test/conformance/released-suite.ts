@@ -18,8 +18,6 @@ import { P11Client } from '../support/pkcs11/p11-client.js';
 import { template } from '../support/pkcs11/p11-fixture.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
-
 export const VECTORS = join(import.meta.dirname, '../vectors');
 const ROOT = { accessKeyId: 'test', secretAccessKey: 'test' };
 const run = promisify(execFile);

@@ -9,8 +9,6 @@ import { wire, type AwsResponse } from './aws-request.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';
 import { signedHeaders, type SigningOptions } from './sigv4-signer.js';
 
-process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
-
 export const ACCOUNT = '123456789012';
 export const OTHER_ACCOUNT = '444455556666';
 export const MIB = 1 << 20;

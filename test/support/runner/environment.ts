@@ -21,6 +21,8 @@ export function resetEnvironment(env: NodeJS.ProcessEnv): void {
   env['LANG'] = 'C.UTF-8';
   // at level 0, a bash whose input is a socket would read the user's .bashrc
   env['SHLVL'] = '1';
+  // the SDK would begin to warn about this Node.js on a certain date
+  env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
   // no client may look for credentials on the network
   env['AWS_EC2_METADATA_DISABLED'] = 'true';
 }
