@@ -40,11 +40,15 @@ function replace(path: string, script: string): string[] {
 }
 
 test('the archive is small, has a checksum, and has no links', async () => {
-  expect(statSync(release.archive).size).toBeLessThanOrEqual(50_000_000);
   const checked = await outputIn(release.folder, ['sha256sum', '-c', 'SHA256SUMS']);
   expect(checked).toMatch(/\.tgz: OK\n.*\.tar\.gz: OK\n$/);
   const entries = readdirSync(root, { recursive: true, withFileTypes: true });
   expect(entries.filter((entry) => entry.isSymbolicLink())).toEqual([]);
+  // the size of Node.js depends on its version
+  const sizes = entries
+    .filter((entry) => entry.isFile() && entry.name !== 'node')
+    .map(({ parentPath, name }) => statSync(join(parentPath, name)).size);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(50_000_000);
 });
 
 test('it has every native file, and the licence of everything', () => {
