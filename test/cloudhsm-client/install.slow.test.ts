@@ -29,6 +29,7 @@ async function installFor(fixture: DaemonFixture): Promise<void> {
   daemon = fixture;
   pin = `crypto_user:${(await callOperator(daemon.home, 'Credentials')).cryptoUser?.password}`;
   layout = new Layout(join(temporaryDirectory(), `it's a "préfix"`));
+  using _ = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   await install({ prefix: layout.prefix, home: daemon.home.root });
 }
 

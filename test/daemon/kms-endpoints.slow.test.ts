@@ -411,7 +411,7 @@ describe('the command line', () => {
     ]);
   });
 
-  test('runs the AWS CLI in a role session, and with a profile', async () => {
+  test('runs the AWS CLI in a role session, and with a profile', { tags: 'aws-cli' }, async () => {
     const trust = buildPolicy('sts:AssumeRole').replace('"Resource":"*"', '"Principal":"*"');
     await query('iam', {
       Action: 'CreateRole',

@@ -1,3 +1,4 @@
+// needs: etcdctl ip nft haproxy faketime
 import { describe, expect, test } from 'vitest';
 import { runScenario } from '../../scripts/lab/sandbox.mjs';
 

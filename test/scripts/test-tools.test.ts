@@ -31,6 +31,12 @@ test.each([
   expect(tools).toContain('softhsm2-util');
 });
 
+test('each tool is needed by some test', () => {
+  const needed = listNeededTools(chooseTests('all', []));
+  const listed = TOOL_LINES.flatMap(({ tools }) => tools);
+  expect(listed.filter((tool) => !needed.includes(tool))).toEqual([]);
+});
+
 test('no test reaches an undeclared program by its absolute path', () => {
   const files = readFiles(packageFile('.'), ['test']).filter(({ path }) => path.endsWith('.ts'));
   const undeclared = files.flatMap(({ path, text }) => {

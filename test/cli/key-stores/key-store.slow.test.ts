@@ -76,7 +76,7 @@ test.each([
   ]);
 });
 
-test('commands take a cluster and its key store through life', MANY_STEPS, async () => {
+test('commands take a cluster and its key store through life', { ...MANY_STEPS, tags: 'aws-cli' }, async () => {
   await step('a newcomer is told what is wrong, and nothing is created', async () => {
     for (const [line, message] of MISTAKES) {
       expect(await failure(line), line).toContain(message);
