@@ -6,6 +6,7 @@ import {
   splitElements,
   objectId,
   octetString,
+  readOctetString,
   sequence,
   encodePem,
 } from './cryptography/der.js';
@@ -126,23 +127,30 @@ export function readSubject({ raw }: X509Certificate): Buffer {
   return fields[fields[0]?.[0] === 0xa0 ? 5 : 4] ?? sequence();
 }
 
-type Extensions = Partial<Record<keyof typeof EXTENSION_IDS, { readonly isCritical: boolean }>>;
+export interface Extension {
+  /** a key of `EXTENSION_IDS`, or else the object identifier's content in hex */
+  readonly name: string;
+  readonly isCritical: boolean;
+  /** in DER */
+  readonly value: Buffer;
+}
 
 /**
- * Says which of the common extensions a certificate has, which Node does not.
+ * Lists a certificate's extensions, which Node does not.
  * @returns undefined for X.509 v1, which cannot have any
  */
-export function readExtensions({ raw }: X509Certificate): Extensions | undefined {
+export function readExtensions({ raw }: X509Certificate): Extension[] | undefined {
   const [content = raw] = splitElements(raw);
   const fields = splitElements(content);
   if (fields[0]?.[0] !== 0xa0) return undefined;
   const [list = sequence()] = splitElements(fields.find(([tag]) => tag === 0xa3) ?? sequence());
-  const all = splitElements(list).map(splitElements);
-  const entries = Object.entries(EXTENSION_IDS).flatMap(([name, id]) => {
-    const [, second] = all.find(([first]) => first?.equals(objectId(id))) ?? [];
-    return second ? [[name, { isCritical: second.equals(BOOLEAN_TRUE) }] as const] : [];
+  return splitElements(list).map((element) => {
+    const [id = raw, second = raw, value = second] = splitElements(element);
+    const hex = id.subarray(2).toString('hex');
+    const [name = hex] = Object.entries(EXTENSION_IDS).find(([, one]) => one === hex) ?? [];
+    const isCritical = second.equals(BOOLEAN_TRUE);
+    return { name, isCritical, value: readOctetString(value) ?? Buffer.alloc(0) };
   });
-  return Object.fromEntries(entries);
 }
 
 /** Puts a name from Node on one line. Node has no string for an empty name. */

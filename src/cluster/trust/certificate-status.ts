@@ -2,7 +2,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { LIMITS } from '../../core/limits.js';
 import { readCertificates } from '../../core/text/input-keys.js';
-import { formatName, readExtensions } from '../../core/x509.js';
+import { formatName, KEY_USAGES, readExtensions } from '../../core/x509.js';
 import type { CertificateStatus } from '../../protocol/keyspan/credential-actions.js';
 
 const DAY_MS = 86_400_000;
@@ -35,19 +35,44 @@ function judgeValidity(certificate: X509Certificate, nowMs: number): Certificate
   return leftMs < LIMITS.certificate_expiry_warning_days * DAY_MS ? 'expiring' : 'valid';
 }
 
-/** The extensions that OpenSSL's X509_V_FLAG_X509_STRICT requires, and CloudHSM does not. */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+const SERVER_USAGES =
+  KEY_USAGES.digitalSignature | KEY_USAGES.keyEncipherment | KEY_USAGES.keyAgreement;
+
+/** The extensions that OpenSSL accepts as critical in a TLS server's chain. */
+const MAY_BE_CRITICAL = new Set([
+  'keyUsage',
+  'basicConstraints',
+  // alternative names, name constraints, CRL distribution points and extended key usage
+  ...['551d11', '551d1e', '551d1f', '551d25'],
+  // certificate policies, with their mappings and constraints
+  ...['551d20', '551d21', '551d24', '551d36'],
+]);
+
+/** What OpenSSL requires of a TLS server's chain with X509_V_FLAG_X509_STRICT. */
 function listStrictProblems(certificate: X509Certificate, role: 'cluster' | 'ca'): string[] {
   const extensions = readExtensions(certificate);
+  const find = (name: string) => extensions?.find((one) => one.name === name);
   const isCa = role === 'ca';
   const isRoot = isCa && certificate.subject === certificate.issuer;
-  const needsIssuerId = extensions !== undefined && !isRoot;
-  const { basicConstraints, keyUsage, subjectKeyId, authorityKeyId } = extensions ?? {};
+  const constraints = find('basicConstraints');
+  // the first byte of the BIT STRING's content counts its unused bits
+  const usages = find('keyUsage')?.value[3];
+  // Node calls the extended key usage `keyUsage`
+  const purposes = certificate.keyUsage as readonly string[] | undefined;
   const problems = {
-    'it has no Basic Constraints': isCa && !basicConstraints,
-    'its Basic Constraints are not critical': isCa && basicConstraints?.isCritical === false,
-    'it has no Key Usage': isCa && !keyUsage,
-    'it has no Subject Key Identifier': isCa && !subjectKeyId,
-    'it has no Authority Key Identifier': needsIssuerId && !authorityKeyId,
+    'it has no Basic Constraints': isCa && !constraints,
+    'its Basic Constraints are not critical': isCa && constraints?.isCritical === false,
+    'it has no Key Usage': isCa && usages === undefined,
+    'it has no Subject Key Identifier': isCa && !find('subjectKeyId'),
+    'it has no Authority Key Identifier': extensions && !isRoot && !find('authorityKeyId'),
+    'its Key Usage does not allow TLS': !isCa && ((usages ?? SERVER_USAGES) & SERVER_USAGES) === 0,
+    'its Key Usage is that of a CA':
+      !certificate.ca && ((usages ?? 0) & KEY_USAGES.keyCertSign) > 0,
+    'its Extended Key Usage lacks serverAuth': purposes && !purposes.includes(SERVER_AUTH),
+    'it has a critical extension that clients do not handle': extensions?.some(
+      ({ name, isCritical }) => isCritical && !MAY_BE_CRITICAL.has(name),
+    ),
   };
   return Object.entries(problems).flatMap(([problem, applies]) => (applies ? [problem] : []));
 }

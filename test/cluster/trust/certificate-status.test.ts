@@ -32,7 +32,22 @@ const certify = (CN: string, extensions: Buffer[], hasIds: boolean): string =>
 const [CRITICAL, USAGE] = [basicConstraints(true), keyUsages('keyCertSign')];
 const LAX = sequence(objectId('551d13'), octetString(sequence(der(0x01, Buffer.of(0xff)))));
 
+const extension = (id: string, value: Buffer, ...flag: Buffer[]): Buffer =>
+  sequence(objectId(id), ...flag, octetString(value));
+const CLIENT_ONLY = extension('551d25', sequence(objectId('2b06010505070302')));
+const SERVER = extension('551d25', sequence(objectId('2b06010505070301')));
+const UNKNOWN = extension('2a0304', sequence(), der(0x01, Buffer.of(0xff)));
+
 test.each([
+  [[], { ca: [CRITICAL, USAGE, SERVER], own: [keyUsages('digitalSignature'), SERVER] }],
+  [['its Extended Key Usage lacks serverAuth'], { ca: [CRITICAL, USAGE, CLIENT_ONLY] }],
+  [['its Extended Key Usage lacks serverAuth'], { ca: [CRITICAL, USAGE], own: [CLIENT_ONLY] }],
+  [['it has a critical extension that clients do not handle'], { ca: [CRITICAL, USAGE, UNKNOWN] }],
+  [['its Key Usage does not allow TLS'], { ca: [CRITICAL, USAGE], own: [keyUsages('cRLSign')] }],
+  [
+    ['its Key Usage is that of a CA'],
+    { ca: [CRITICAL, USAGE], own: [keyUsages('digitalSignature', 'keyCertSign')] },
+  ],
   [[], { ca: [CRITICAL, USAGE] }],
   [['it has no Key Usage'], { ca: [CRITICAL] }],
   [['its Basic Constraints are not critical'], { ca: [LAX, USAGE] }],
@@ -40,9 +55,13 @@ test.each([
   [['it has no Authority Key Identifier'], { ca: [CRITICAL, USAGE], bare: 'HSM' }],
 ])(
   'finds the problems %j, and OpenSSL agrees',
-  (problems, given: { ca: Buffer[]; bare?: string }) => {
+  (problems, given: { ca: Buffer[]; own?: Buffer[]; bare?: string }) => {
     const ca = certify('CA', given.ca, given.bare !== 'CA');
-    const input = certify('HSM', [basicConstraints(false)], given.bare !== 'HSM');
+    const input = certify(
+      'HSM',
+      [basicConstraints(false), ...(given.own ?? [])],
+      given.bare !== 'HSM',
+    );
     const found = [
       ...describeCertificates('cluster', input, 0),
       ...describeCertificates('ca', ca, 0),
@@ -50,9 +69,8 @@ test.each([
     expect(found.flatMap(({ strictProblems }) => strictProblems)).toEqual(problems);
     const file = join(temporaryDirectory(), 'ca.crt');
     writeFileSync(file, ca);
-    const accepts = (...flags: string[]): boolean =>
-      spawnSync('openssl', ['verify', ...flags, '-CAfile', file], { input }).status === 0;
-    expect([accepts(), accepts('-x509_strict')]).toEqual([true, problems.length === 0]);
+    const args = ['verify', '-x509_strict', '-purpose', 'sslserver', '-CAfile', file];
+    expect(spawnSync('openssl', args, { input }).status === 0).toBe(problems.length === 0);
   },
 );
 
