@@ -1,7 +1,9 @@
 // The environment of a program that acts as a role or a user, and not as the root.
-import { existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import type { RoleObservation, RoleResults } from '../protocol/keyspan/role-actions.js';
@@ -37,6 +39,7 @@ export async function readRoleVariables(
 ): Promise<RoleVariables> {
   const key = await callOperator(home, 'RoleKey', { principal, account });
   const folder = join(home.secrets, key.accessKeyId);
+  if (existsSync(folder) && !isIntact(folder)) rmSync(folder, { recursive: true, force: true });
   if (!existsSync(folder)) await writeCertificate(home, key, folder);
   return {
     AWS_ACCESS_KEY_ID: key.accessKeyId,
@@ -44,6 +47,13 @@ export async function readRoleVariables(
     KEYSPAN_CERTIFICATE: join(folder, 'client.crt'),
     KEYSPAN_PRIVATE_KEY: join(folder, 'client.key'),
   };
+}
+
+function isIntact(folder: string): boolean {
+  const read = (name: string): Buffer => readFileSync(join(folder, name));
+  const matches = (): boolean =>
+    new X509Certificate(read('client.crt')).checkPrivateKey(createPrivateKey(read('client.key')));
+  return tryOr(matches, false);
 }
 
 /** Both files appear at once, because parallel workers may ask for the same role. */

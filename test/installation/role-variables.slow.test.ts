@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { removeHome } from '../../src/installation/home/home-contents.js';
 import { query, type QueryParams } from '../support/aws/query-client.js';
@@ -39,6 +39,20 @@ test.each([
   await expect(connect(old)).rejects.toMatchObject(UNKNOWN);
   await using fresh = await connect(await readVariables());
   await expect(fresh.call('ListKeys', {})).rejects.toMatchObject(DENIED);
+});
+
+test('files that are damaged or missing are issued again', async () => {
+  await callIam('CreateUser', { UserName: 'careless' });
+  const env = await json('env --as careless');
+  const damages = [
+    () => writeFileSync(env.KEYSPAN_CERTIFICATE, ''),
+    () => rmSync(env.KEYSPAN_PRIVATE_KEY),
+  ];
+  for (const damage of damages) {
+    damage();
+    await using client = await connect(await json('env --as careless'));
+    await expect(client.call('ListKeys', {})).rejects.toThrow('user/careless');
+  }
 });
 
 test('the certificate works after a restart, and is removed with the home', async () => {
