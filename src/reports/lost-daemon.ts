@@ -11,4 +11,5 @@ export const explainLostDaemon = (error: unknown): string =>
 
 export const UNANSWERED =
   "Keyspan's daemon could not be reached or did not answer in time, " +
+  'or a program fetched too many function lists, ' +
   'so some calls went on without their injected failures';

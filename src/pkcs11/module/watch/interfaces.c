@@ -66,7 +66,7 @@ static any_function find_entry_point(const struct function_list *list, enum posi
   enum position key = library_has_instances ? AT_C_Initialize : position;
   unsigned variant = assign_variant(key, library_resolve(list, key));
   if (variant == VARIANTS) {
-    link_note_unwatched();
+    if (position == key) link_note_unwatched();
     return function;
   }
   if (library_has_instances) variants[variant][position] = function;
