@@ -131,7 +131,7 @@ const getWorkspace = (account: string = ACCOUNTS[0]): Workspace =>
 const workspaceFor = ({ script }: CliExample): Workspace =>
   getWorkspace(ACCOUNTS.find((account) => script.includes(account)));
 
-/** Newer versions of the CLI have this example, whose public key is cut short and of a wrong type. */
+/** Newer versions of the CLI have this example, whose public key is not even valid base64. */
 const BROKEN = 'derive-shared-secret 1';
 const examples = cliExamples('kms').filter(({ name }) => name !== BROKEN);
 const named = (name: string): CliExample => {

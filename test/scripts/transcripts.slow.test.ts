@@ -1,3 +1,4 @@
+// needs: xxd
 import { readdirSync } from 'node:fs';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
