@@ -62,7 +62,9 @@ test('the examples of cloudhsm-cli', async () => {
 const until = (hsm: number, state: string): Promise<true> =>
   eventually(async () => (await hsms())[hsm]?.state === state || undefined, `HSM ${hsm} ${state}`);
 
-test('the README shows what the check, the drill and the loss of an HSM print', async () => {
+const WITH_AWS = { tags: 'aws-cli' };
+
+test('the README shows what a check, a drill and a lost HSM print', WITH_AWS, async () => {
   const folder = temporaryDirectory();
   const lost = (await hsms()).findIndex(({ az }) => az.endsWith('a'));
   try {
@@ -75,4 +77,4 @@ test('the README shows what the check, the drill and the loss of an HSM print', 
     await installation.keyspan('hsm', 'start', 'a');
     await until(lost, 'ACTIVE');
   }
-}, 180_000);
+});
