@@ -28,7 +28,9 @@ const PROGRAM = new RegExp(`(?<![\\w-])(?:${ANY_NAME})(?![\\w-])`, 'g');
 const FILES = new Set([
   'README.md',
   ...['test', 'docs'].flatMap((folder) =>
-    readdirSync(join(ROOT, folder), { recursive: true }).map((name) => `${folder}/${name}`),
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map(
+      (name) => `${folder}/${name}`,
+    ),
   ),
 ]);
 const FILE_NAME = /(?<![\w./-])[\w./-]+\.(?:[cm]?[jt]s|py|sh|md|txt|java)\b/g;

@@ -43,10 +43,14 @@ const SERVER_USAGES =
 const MAY_BE_CRITICAL = new Set([
   'keyUsage',
   'basicConstraints',
-  // alternative names, name constraints, CRL distribution points and extended key usage
-  ...['551d11', '551d1e', '551d1f', '551d25'],
-  // certificate policies, with their mappings and constraints
-  ...['551d20', '551d21', '551d24', '551d36'],
+  '551d11', // subject alternative name
+  '551d1e', // name constraints
+  '551d1f', // CRL distribution points
+  '551d20', // certificate policies
+  '551d21', // policy mappings
+  '551d24', // policy constraints
+  '551d25', // extended key usage
+  '551d36', // inhibit anyPolicy
 ]);
 
 /** What OpenSSL requires of a TLS server's chain with X509_V_FLAG_X509_STRICT. */
