@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
 import { useCommands } from '../../support/daemon/everyday.js';
+import { testedFile } from '../../support/daemon/tested-copy.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { query } from '../../support/aws/query-client.js';
 
@@ -80,9 +81,10 @@ describe('keyspan aws', () => {
   test("signs as this installation's root, whatever the environment contains", async () => {
     const outcome = await run('/usr/bin/env | /usr/bin/grep ^AWS_ | /usr/bin/sort', ['aws']);
     const { rootAccessKey } = await json('credentials');
-    // the machine's other AWS variables do not affect the caller's identity
-    expect(splitLines(outcome).filter((line) => !/^AWS_(?:CA|SDK)_/.test(line))).toEqual([
+    // the tests' own AWS variables do not affect the caller's identity
+    expect(splitLines(outcome).filter((line) => !/^AWS_(?:EC2|SDK)_/.test(line))).toEqual([
       `AWS_ACCESS_KEY_ID=${rootAccessKey.accessKeyId}`,
+      `AWS_DATA_PATH=${testedFile('native-config/aws-cli')}`,
       'AWS_DEFAULT_REGION=us-east-1',
       `AWS_ENDPOINT_URL=${endpoint}`,
       'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=false',

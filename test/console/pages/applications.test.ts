@@ -34,7 +34,10 @@ beforeAll(async () => {
   await fixture.operate('TokenSeed', { tokens: [{ label: "bob's token", pin: SEEDED_PIN }] });
   tab = await ConsolePage.open(browser, (await fixture.operate('ConsoleOpen')).url);
   tab.page.on('requestfinished', (request) => {
-    received.push(request.response().then((response) => response?.text() ?? ''));
+    const body = request.response().then((response) => response?.text() ?? '');
+    // the last ones fail when the page closes, and no test awaits them
+    body.catch(() => undefined);
+    received.push(body);
   });
 });
 

@@ -141,7 +141,7 @@ describe('initialization', () => {
     await tab.press('Add HSM');
   });
 
-  test('the commands do the same, and the page follows them', async () => {
+  test('the commands do the same, and the page follows them', { tags: 'aws-cli' }, async () => {
     await tab.go('initialization');
     expect(await tab.commandOf('Create the cluster')).toContain(' --mode FIPS ');
     const { ClusterId: cluster } = JSON.parse(await runCommandOf('Create the cluster')).Cluster;

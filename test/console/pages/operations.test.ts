@@ -1,4 +1,5 @@
 // @module-tag chrome
+// @module-tag aws-cli
 // The jobs of someone who prototypes a key store, and of an operator. The test follows one cluster
 // through its life. `scripts/test --follower` runs it on a follower's console.
 import { execFile } from 'node:child_process';

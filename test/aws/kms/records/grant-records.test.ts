@@ -54,7 +54,7 @@ describe('a grant', () => {
   });
 
   test.each<[string, Uint8Array]>([
-    ['a record of another version', encodeValue(3, grant)],
+    ['a record of another version', encodeValue(4, grant)],
     ['a record with an unknown field', encodeValue(1, { ...grant, more: 1 })],
     [
       'a record with an unknown operation',
