@@ -1,4 +1,5 @@
 // @module-tag chrome
+// needs: curl
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Locator } from 'playwright-core';
