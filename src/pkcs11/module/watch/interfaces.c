@@ -22,12 +22,11 @@ static struct copy copies[COPIES_MAX];
 /* The entry points are many, so each does as little as it can. */
 __attribute__((noinline)) static CK_RV enter(WORDS, unsigned number);
 
+/* clang-format off */
 #define EACH_VARIANT(F, name) \
-  F(name, 0) \
-  F(name, 1) \
-  F(name, 2) \
-  F(name, 3) F(name, 4) F(name, 5) F(name, 6) F(name, 7) F(name, 8) F(name, 9) F(name, 10) \
-      F(name, 11) F(name, 12) F(name, 13) F(name, 14) F(name, 15)
+  F(name, 0) F(name, 1) F(name, 2) F(name, 3) F(name, 4) F(name, 5) F(name, 6) F(name, 7) \
+  F(name, 8) F(name, 9) F(name, 10) F(name, 11) F(name, 12) F(name, 13) F(name, 14) F(name, 15)
+/* clang-format on */
 #define ENTRY_POINT(name, variant) \
   static CK_RV name##_##variant(WORDS) { \
     return enter(a, b, c, d, e, f, g, h, i, j, AT_##name * VARIANTS + variant); \
