@@ -99,8 +99,11 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'hsm-users': rule('core protocol auth audit cluster'),
   operator: rule('core protocol auth audit cluster aws/endpoint aws/kms aws/s3 aws/xks/tenants'),
   'faults/server': rule(`core protocol auth audit cluster aws/endpoint ${AWS_SERVICES} operator`),
-  'permissions/server': rule('core protocol auth audit operator'),
   'testing/server': rule('core protocol audit operator'),
+  'verdicts/recorder': rule(
+    'core protocol auth audit cluster operator pkcs11/trace pkcs11/check faults/server ' +
+      'testing/server installation/home',
+  ),
   websocket: rule(
     'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults/server',
     'ws',
@@ -124,7 +127,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
       `aws/endpoint ${AWS_SERVICES} aws/xks/client aws/xks/tenants aws/xks/proxy ` +
       `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch ` +
       'hsm-users operator websocket console/server faults/server testing/server ' +
-      'console seeds snapshots permissions/server machines/forwarding ' +
+      'console seeds snapshots verdicts/recorder machines/forwarding ' +
       'cluster/steps installation/home installation/native',
   ),
   client: rule('core protocol', 'ws'),
@@ -138,15 +141,18 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
     `core protocol client terminal ${INSTALLATION} pkcs11/module`,
     'commander',
   ),
-  reports: rule(`core protocol terminal ${INSTALLATION} aws/codecs`),
-  faults: rule(`core protocol terminal ${INSTALLATION} reports`),
-  permissions: rule(`core protocol terminal ${INSTALLATION} reports faults`),
+  reports: rule(`core protocol terminal ${INSTALLATION}`),
+  faults: rule('core'),
+  'verdicts/runner': rule(
+    `core protocol terminal ${INSTALLATION} cloudhsm-client reports aws/codecs`,
+  ),
+  verdicts: rule(`core protocol terminal ${INSTALLATION} reports verdicts/runner`),
   testing: rule(
     `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults`,
   ),
   cli: rule(
     `core protocol settings client terminal ${INSTALLATION} cloudhsm-client reports faults ` +
-      'permissions testing cluster/steps aws/xks/client aws/xks/check',
+      'verdicts verdicts/runner testing cluster/steps aws/xks/client aws/xks/check',
     'commander',
   ),
 };

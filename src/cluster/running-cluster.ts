@@ -6,7 +6,7 @@ import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import { Condition } from '../core/tasks/condition.js';
 import type { Channel } from '../hsm/supervision/channel.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
-import type { ClusterCheck } from '../protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../protocol/keyspan/repair-actions.js';
 import type { HsmState } from '../protocol/keyspan/operator.js';
 import { RestoreSource, type OpenedBackup } from './backups/restoring.js';
 import { makeClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';

@@ -15,7 +15,7 @@ import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { CallFaults } from '../faults/server/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
-import type { RequestCheck } from './aws/request-check.js';
+import type { RequestCheck } from '../verdicts/recorder/request-log.js';
 import type { RunningTests } from '../testing/server/running-tests.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */

@@ -19,7 +19,7 @@ import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
 import { warnOfSeed } from '../seeds/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
-import { RequestCheck } from './aws/request-check.js';
+import { RequestCheck } from '../verdicts/recorder/request-log.js';
 
 export interface Daemon {
   /** for whoever started it */

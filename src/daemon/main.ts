@@ -94,7 +94,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
 async function check(): Promise<number> {
   const [{ readConfig }, { checkStart }] = await Promise.all([
     import('./config.js'),
-    import('./check-start.js'),
+    import('./trial-start.js'),
   ]);
   await checkStart(await readConfig(argv));
   report({ ready: {} });

@@ -20,14 +20,14 @@ import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
-import { drillHandlers } from '../faults/server/drill-actions.js';
+import { drillHandlers } from '../verdicts/recorder/drill-actions.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { TokenContentAction } from './pkcs11/endpoint.js';
-import { RoleRuns } from '../permissions/server/role-runs.js';
+import { RoleRuns } from '../verdicts/recorder/role-runs.js';
 import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */

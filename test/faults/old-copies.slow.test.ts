@@ -10,7 +10,7 @@ import { CKO } from '../../src/core/pkcs11.js';
 import type { ClusterSession } from '../../src/cluster/sessions/cluster-session.js';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
 import type { Member } from '../../src/cluster/records/member.js';
-import type { ClusterCheck } from '../../src/protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../../src/protocol/keyspan/repair-actions.js';
 import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
 import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
 import { eventually, type FixtureOptions } from '../support/daemon/daemon-fixture.js';

@@ -12,7 +12,7 @@ const tests = listTests();
 test.each([
   ['src/aws/kms/actions/grants.ts', 'aws/kms/actions/grants'],
   ['src/store/move.ts', 'store/move.slow'],
-  ['src/faults/drill/rows.ts', 'faults/drill/verdict'],
+  ['src/verdicts/drill/rows.ts', 'verdicts/drill/verdict'],
   ['src/pkcs11/module/connection/peer.c', 'pkcs11/module/module.slow'],
   ['src/pkcs11/module/connection/port.c', 'pkcs11/module/port'],
   ['jce/keyspan/jce/bridge/Bridge.java', 'jce/provider'],

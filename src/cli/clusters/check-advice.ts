@@ -1,5 +1,5 @@
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterCheck, HsmCheck, LostKey } from '../../protocol/keyspan/check-actions.js';
+import type { ClusterCheck, HsmCheck, LostKey } from '../../protocol/keyspan/repair-actions.js';
 
 /** Names the lost keys of a check that is not clean, and says what to do about each finding. */
 export function advise(check: ClusterCheck, cluster: string | undefined): string[] {

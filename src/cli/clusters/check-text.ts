@@ -1,6 +1,6 @@
 // What `keyspan cluster check` prints.
 import { line } from '../../core/text/printable-text.js';
-import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/check-actions.js';
+import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/repair-actions.js';
 import { table } from '../../terminal/output.js';
 import { advise } from './check-advice.js';
 

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
+import type { DiscardedCopies } from '../../protocol/keyspan/repair-actions.js';
 import { callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';

@@ -65,7 +65,7 @@ export function define(program: Command): void {
 async function refuseSecondInstallation(home: Home): Promise<void> {
   // an ordinary start should not pay for the import
   if (readVariable('KEYSPAN_OUTER_HOME') === undefined) return;
-  const { OuterInstallation } = await import('../run/outer-installation.js');
+  const { OuterInstallation } = await import('../../verdicts/runner/outer-installation.js');
   const outer = await OuterInstallation.find({});
   if (!outer || outer.home.root === home.root) return;
   const message =

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 import type { Command } from '../command.js';
 import { run, type RunOptions } from './execution.js';
-import type { Words } from './launch.js';
+import type { Words } from '../../verdicts/runner/launch.js';
 import { programOption } from './program-option.js';
 import { addRunningCommand, withWatchingOptions } from './running-command.js';
 

@@ -4,8 +4,8 @@ import type { Home } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { findOuterRole, startRole, type StartedRole } from '../../installation/role-variables.js';
-import { explainLostDaemon } from '../../reports/lost-daemon.js';
-import { explainIdleRole, warnOfOtherCallers } from '../../reports/role-report.js';
+import { explainLostDaemon } from '../../verdicts/runner/lost-daemon.js';
+import { explainIdleRole, warnOfOtherCallers } from '../../verdicts/runner/role-report.js';
 import { EXIT, note } from '../../terminal/output.js';
 
 /** @returns undefined without `--as`, or if the surrounding command has already chosen a role */

@@ -2,10 +2,10 @@ import { Option } from 'commander';
 import type { FailureName } from '../../protocol/keyspan/drill.js';
 import type { Command } from '../command.js';
 import { run, type RunOptions } from './execution.js';
-import type { Words } from './launch.js';
+import type { Words } from '../../verdicts/runner/launch.js';
 import { programOption } from './program-option.js';
 import { addRunningCommand, withWatchingOptions } from './running-command.js';
-import type { DrillExtras } from '../../faults/drill/drill-options.js';
+import type { DrillExtras } from '../../verdicts/drill/drill-options.js';
 import { parseNames, parseTimeout } from './drill-options.js';
 
 interface Options extends RunOptions, DrillExtras {

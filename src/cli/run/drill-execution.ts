@@ -1,15 +1,15 @@
 import { join } from 'node:path';
 import type { Home } from '../../core/system/home.js';
 import type { ExitStatus } from '../../installation/child.js';
-import type { DrillOptions } from '../../faults/drill/drill-options.js';
-import type { Venue } from '../../faults/drill/stage.js';
+import type { DrillOptions } from '../../verdicts/drill/drill-options.js';
+import type { Venue } from '../../verdicts/runner/stage.js';
 import {
   EphemeralInstallation,
   type EphemeralOptions,
 } from '../../installation/ephemeral-installation.js';
-import { Interruption, holdSignals } from './signals.js';
-import { directoryFor, copyLogs } from './kept-logs.js';
-import { type Words, type Invocation, prepareLaunch } from './launch.js';
+import { Interruption, holdSignals } from '../../verdicts/runner/signals.js';
+import { directoryFor, copyLogs } from '../../verdicts/runner/kept-logs.js';
+import { type Words, type Invocation, prepareLaunch } from '../../verdicts/runner/launch.js';
 
 /** Starts an installation for the runs of a drill. */
 export async function openVenue(
@@ -56,9 +56,9 @@ export async function runRepeatedly(
   };
   const runs = { as, open, keepLogs, signal: stopping.signal };
   if (permissions) {
-    const { runPermissions } = await import('../../permissions/permissions.js');
+    const { runPermissions } = await import('../../verdicts/permissions/permissions.js');
     return await runPermissions({ ...permissions, ...runs });
   }
-  const { runDrill } = await import('../../faults/drill/drill.js');
+  const { runDrill } = await import('../../verdicts/drill/drill.js');
   return await runDrill({ ...options, ...runs, command });
 }

@@ -2,9 +2,9 @@ import { InvalidArgumentError, Option } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
 import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill.js';
 import type { Command } from '../command.js';
-import { clearReports } from '../../reports/report-file.js';
+import { clearReports } from '../../verdicts/runner/report-file.js';
 import { integer } from '../../terminal/option-values.js';
-import { isSevere, takesDuration, type DrillOptions } from '../../faults/drill/drill-options.js';
+import { isSevere, takesDuration, type DrillOptions } from '../../verdicts/drill/drill-options.js';
 
 export const parseTimeout = integer(1, 86_400);
 

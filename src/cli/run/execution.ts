@@ -11,24 +11,24 @@ import { openSeed } from '../../installation/daemon-process.js';
 import { redirectVariables } from '../../installation/native/redirect-variables.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { note } from '../../terminal/output.js';
-import { startCheck, takeCheckOptions, type CheckOptions } from '../../reports/check/check.js';
-import type { DrillOptions } from '../../faults/drill/drill-options.js';
+import { startCheck, takeCheckOptions, type CheckOptions } from '../../verdicts/check/check.js';
+import type { DrillOptions } from '../../verdicts/drill/drill-options.js';
 import { takeDrillOptions } from './drill-options.js';
 import {
   EphemeralInstallation,
   type EphemeralOptions,
 } from '../../installation/ephemeral-installation.js';
 import type { StartedRole } from '../../installation/role-variables.js';
-import { describeAwsRefusals } from '../../reports/aws-refusals.js';
-import { reportOnCalls } from '../../reports/pkcs11-report.js';
+import { describeAwsRefusals } from '../../verdicts/runner/aws-refusals.js';
+import { reportOnCalls } from '../../verdicts/runner/call-advice.js';
 import { printClosingLine } from '../../reports/closing-line.js';
 import { addProjectSettings } from '../../installation/project-settings.js';
-import { toExitStatus } from './exit-status.js';
-import { holdSignals } from './signals.js';
-import { findProgram } from './program-search.js';
-import { directoryFor, copyLogs } from './kept-logs.js';
-import { RUN_MARK, type Words, type Invocation, prepareLaunch } from './launch.js';
-import { OuterInstallation } from './outer-installation.js';
+import { toExitStatus } from '../../verdicts/runner/exit-status.js';
+import { holdSignals } from '../../verdicts/runner/signals.js';
+import { findProgram } from '../../verdicts/runner/program-search.js';
+import { directoryFor, copyLogs } from '../../verdicts/runner/kept-logs.js';
+import { RUN_MARK, type Words, type Invocation, prepareLaunch } from '../../verdicts/runner/launch.js';
+import { OuterInstallation } from '../../verdicts/runner/outer-installation.js';
 import { openVenue, runRepeatedly, type RoleOptions } from './drill-execution.js';
 import { beginRole, endRole } from './command-role.js';
 

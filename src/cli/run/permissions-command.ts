@@ -1,6 +1,6 @@
 import type { Command } from '../command.js';
 import { run, type RunOptions } from './execution.js';
-import type { Words } from './launch.js';
+import type { Words } from '../../verdicts/runner/launch.js';
 import { addRunningCommand, withInstallationOptions } from './running-command.js';
 
 /** `keyspan permissions` */

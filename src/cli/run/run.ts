@@ -4,7 +4,7 @@ import type { Command } from '../command.js';
 import { SEED_EXAMPLE } from '../start-options.js';
 import { withDrillOptions } from './drill-options.js';
 import { run, type RunOptions } from './execution.js';
-import type { Words } from './launch.js';
+import type { Words } from '../../verdicts/runner/launch.js';
 import { addRunningCommand, withInstallationOptions } from './running-command.js';
 
 /** `keyspan run`: all arguments after its own options belong to the command. */

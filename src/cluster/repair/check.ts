@@ -1,6 +1,6 @@
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/check-actions.js';
+import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/repair-actions.js';
 import { isPartitionPurpose } from '../partitions/catalog.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import { countCopies, type Placed } from '../records/member.js';

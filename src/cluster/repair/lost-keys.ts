@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
-import type { LostKey } from '../../protocol/keyspan/check-actions.js';
+import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { KMS_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import { parsePurpose } from '../partitions/catalog.js';

@@ -9,7 +9,7 @@ import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 
-import type { LostKey } from '../../protocol/keyspan/check-actions.js';
+import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
 import { newSubnetId } from '../records/new-cluster.js';

@@ -2,7 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DiscardedCopies } from '../../protocol/keyspan/check-actions.js';
+import type { DiscardedCopies } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
 import type { KeyCopier } from './key-copier.js';

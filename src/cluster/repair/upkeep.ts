@@ -2,7 +2,7 @@ import { pause } from '../../core/deadline.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BackgroundJob } from '../../core/tasks/background-job.js';
-import type { ClusterCheck } from '../../protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import {
   commonDifferences,

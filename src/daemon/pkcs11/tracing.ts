@@ -2,7 +2,7 @@ import type { ClusterSet } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
-import { countRefusals } from '../../pkcs11/check/refusal-count.js';
+import { countRefusals } from '../../pkcs11/check/breach-count.js';
 import { Tracer, type FinishedCall } from '../../pkcs11/trace/tracer.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RequestReport, WholeReport } from '../../protocol/keyspan/request-check.js';

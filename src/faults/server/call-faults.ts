@@ -13,7 +13,7 @@ import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { FaultRules } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DrillRun } from './drill-run.js';
+import type { DrillRun } from '../../verdicts/recorder/drill-run.js';
 import { describeEffect, inject, type Injection } from './injection.js';
 
 interface CallFaultsOptions {

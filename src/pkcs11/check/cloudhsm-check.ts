@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { describeBreach, type Breach } from '../../protocol/cloudhsm/rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
-import { FindingList } from '../../protocol/keyspan/finding-list.js';
+import { FindingList } from './finding-list.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { nameMechanism } from '../../protocol/p11/names.js';

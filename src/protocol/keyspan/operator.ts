@@ -7,7 +7,7 @@ import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { BACKUP_ACTIONS, type BackupResults } from './backup-actions.js';
-import { CHECK_ACTIONS, type CheckResults } from './check-actions.js';
+import { CHECK_ACTIONS, type CheckResults } from './repair-actions.js';
 import { CREDENTIAL_ACTIONS, type CredentialResults } from './credential-actions.js';
 import { XKS_ACTIONS, type XksResults } from './xks-actions.js';
 import { KEY_ACTIONS, type KeyResults } from './key-actions.js';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/repair-actions.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { useFakeInstallation } from '../../support/daemon/fake-installation.js';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { takeDrillOptions } from '../../../src/cli/run/drill-options.js';
-import { formatRepetition } from '../../../src/faults/drill/drill-options.js';
+import { formatRepetition } from '../../../src/verdicts/drill/drill-options.js';
 
 test.each([
   [{ duration: 3 }, '--duration applies only to kms-hangs and kms-away'],

@@ -6,7 +6,7 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { DrillReport } from '../../../src/faults/drill/rows.js';
+import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';

@@ -18,7 +18,7 @@ import {
   ensureAuthorities,
   prepareHome,
 } from '../../../src/daemon/home/installation.js';
-import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/repair-actions.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
 import { eventually } from '../daemon/daemon-fixture.js';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { DrillReport } from '../../../src/faults/drill/rows.js';
+import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { RunDirectory } from '../daemon/run-directory.js';
 import { prepareToken } from '../pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../temporary-directory.js';

@@ -4,7 +4,7 @@ import type { KeyspanClient } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { monotonic } from '../../../src/core/clock.js';
 import { pause } from '../../../src/core/deadline.js';
-import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/repair-actions.js';
 import type { HsmStatus } from '../../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually, type FixtureOptions } from '../daemon/daemon-fixture.js';
 import { Dice, fuzzSeed } from './mutation.js';

@@ -4,7 +4,7 @@ import { callOperator } from '../../../src/installation/operator-client.js';
 import type { StepName } from '../../../src/cluster/fault-injector.js';
 import type { FaultAction, FaultRule } from '../../../src/core/faults/fault-rules.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import type { ClusterCheck } from '../../../src/protocol/keyspan/check-actions.js';
+import type { ClusterCheck } from '../../../src/protocol/keyspan/repair-actions.js';
 import type {
   OperatorAction,
   OperatorResults,

@@ -1,0 +1,79 @@
+// The report of a check for CI: the summary of a GitHub Actions job, and JUnit's XML.
+import { printable } from '../../core/text/printable-text.js';
+import type { ExitStatus } from '../../installation/child.js';
+import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
+import { formatJunitSuite, type TestCase } from '../runner/junit.js';
+import { nameCurves } from './curve-names.js';
+import {
+  formatBlock,
+  formatGroup,
+  formatHeadline,
+  listCoverage,
+  listSections,
+  nameCaller,
+  nameFunction,
+  nameOutcome,
+} from './report-text.js';
+import { findGap, groupByRule, type Verdict } from './verdict.js';
+
+/** Markdown's punctuation, and what makes GitHub turn an address into a link. */
+const MARKUP = /[\\`*_[\]<>|&#~$]|:(?=\/\/)|(?<=www)\./gi;
+
+/** Labels and the names of programs come from the application, and must not become markup. */
+const escapeMarkdown = (text: string): string =>
+  printable(nameCurves(text)).replaceAll(MARKUP, '\\$&');
+
+const formatRow = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+const formatList = (lines: readonly string[]): string =>
+  lines.map((line) => `- ${escapeMarkdown(line)}`).join('\n');
+
+function formatTable(findings: readonly Finding[]): string {
+  const heading = ['Outcome', 'Finding', 'Times', 'Why', 'Instead', 'First call'];
+  const rows = findings.map((finding) => {
+    const { subject, count, reason, advice, firstCall } = finding;
+    const test = firstCall.test === undefined ? '' : ` in ${firstCall.test}`;
+    const first = `${nameCaller(finding)} ${nameFunction(firstCall.function)}${test}`;
+    return [nameOutcome(finding), subject, String(count), reason, advice, first].map(
+      escapeMarkdown,
+    );
+  });
+  return [heading, heading.map(() => '---'), ...rows].map(formatRow).join('\n');
+}
+
+export function formatJobSummary(verdict: Verdict): string {
+  const blocks = [
+    `### ${escapeMarkdown(formatHeadline(verdict))}`,
+    escapeMarkdown(findGap(verdict) ?? ''),
+    verdict.fresh.length > 0 && formatTable(groupByRule(verdict.fresh).flat()),
+    ...listSections(verdict).flatMap(({ title, lines }) => [`${title}:`, formatList(lines)]),
+    ...listCoverage(verdict).map(escapeMarkdown),
+  ];
+  return `\n${blocks.filter(Boolean).join('\n\n')}\n`;
+}
+
+export const formatLostSummary = (message: string): string => `\n### ${escapeMarkdown(message)}\n`;
+
+export const formatLostJunit = (message: string): string =>
+  formatJunitSuite('check', [{ name: 'command', failure: { message, text: message } }]);
+
+/** Each broken rule is a test case. So is the command, so that a check of nothing does not pass. */
+export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
+  const message = code === 0 ? findGap(verdict) : `The command exited with ${code}.`;
+  const command = {
+    name: 'command',
+    failure: message === undefined ? undefined : { message, text: message },
+    output: formatBlock(listCoverage(verdict)),
+  };
+  const failed = groupByRule(verdict.fresh).map((group): TestCase => {
+    const text = formatBlock(formatGroup(group));
+    return { name: group[0].rule, failure: { message: text.split('\n', 1).join(), text } };
+  });
+  const skipped = listSections(verdict).flatMap(({ title, findings }) =>
+    groupByRule(findings).map((group) => ({
+      name: `${group[0].rule} (not failing)`,
+      skipped: title,
+      output: formatBlock(formatGroup(group)),
+    })),
+  );
+  return formatJunitSuite('check', [command, ...failed, ...skipped]);
+}

@@ -1,0 +1,111 @@
+// Decides which findings of a check fail a job.
+import { LIMITS } from '../../core/limits.js';
+import { describeSilent } from '../../protocol/keyspan/program-filter.js';
+import { int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
+import {
+  isAboutRequest,
+  type AnyFinding as Finding,
+  type WholeReport,
+} from '../../protocol/keyspan/request-check.js';
+import { readReport } from '../runner/report-file.js';
+
+export interface Baseline {
+  /** the subjects of the findings that a team has accepted */
+  readonly subjects: ReadonlySet<string>;
+  readonly hadCalls: boolean;
+  /** false for a report of 0.5.0 or earlier, which checked only PKCS #11 calls */
+  readonly coversRequests: boolean;
+}
+
+const baselineFile = open({
+  version: oneOf(1),
+  calls: optional(int({ min: 0 })),
+  requests: optional(int({ min: 0 })),
+  // as many about calls as about requests
+  findings: list(open({ subject: text({ max: 1_024 }) }), {
+    max: 2 * LIMITS.p11_check_findings_max,
+  }),
+});
+
+/** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
+export function readBaseline(path: string): Baseline {
+  const { findings, calls = 0, requests } = readReport(path, baselineFile, 'check');
+  const subjects = new Set(findings.map(({ subject }) => subject));
+  return { subjects, hadCalls: calls > 0, coversRequests: requests !== undefined };
+}
+
+export interface Verdict extends Omit<WholeReport, 'findings'> {
+  /** the findings that fail the job */
+  readonly fresh: readonly Finding[];
+  readonly accepted: readonly Finding[];
+  /** the findings about setting up a token, which every SoftHSM2 suite has */
+  readonly setup: readonly Finding[];
+  /** the findings about AWS requests, if the baseline does not cover those */
+  readonly uncovered: readonly Finding[];
+  readonly hasBaseline: boolean;
+  /** whether AWS requests alone are not enough to pass */
+  readonly expectsCalls: boolean;
+}
+
+export function judgeReport(
+  report: WholeReport,
+  {
+    baseline,
+    expectsCalls,
+  }: { readonly baseline: Baseline | undefined; readonly expectsCalls: boolean },
+): Verdict {
+  const { findings, ...rest } = report;
+  const setup = findings.filter(({ kind }) => kind === 'token');
+  const isCovered = (one: Finding): boolean =>
+    baseline?.coversRequests !== false || !isAboutRequest(one);
+  const uncovered = findings.filter((one) => !isCovered(one));
+  const others = findings.filter((one) => one.kind !== 'token' && isCovered(one));
+  const accepted = others.filter(({ subject }) => baseline?.subjects.has(subject));
+  const fresh = others.filter(({ subject }) => !baseline?.subjects.has(subject));
+  return {
+    ...rest,
+    fresh,
+    accepted,
+    setup,
+    uncovered,
+    expectsCalls,
+    hasBaseline: baseline !== undefined,
+  };
+}
+
+/** Says why a check cannot pass even without findings. */
+export function findGap(verdict: Verdict): string | undefined {
+  const { calls, requests, omitted, unseen, expectsCalls } = verdict;
+  if (unseen)
+    return `At least ${count(unseen, 'call')} could not be recorded, and may have had findings.`;
+  const silent = describeSilent(verdict.selection);
+  if (silent) return silent;
+  if (calls + requests === 0) return 'No call reached Keyspan, so nothing was checked.';
+  if (calls === 0 && expectsCalls) return 'PKCS #11 calls were expected, so the check fails.';
+  // a finding that did not fit into the list may be a new one
+  if (omitted > 0) return `The list is full, so ${count(omitted, 'more finding')} went unlisted.`;
+  return undefined;
+}
+
+export const isClean = (verdict: Verdict): boolean =>
+  verdict.fresh.length === 0 && findGap(verdict) === undefined;
+
+export const count = (number: number, noun: string): string =>
+  `${number} ${noun}${number === 1 ? '' : 's'}`;
+
+/** The findings of one rule, in the order of their occurrence. */
+export type Group = readonly [Finding, ...Finding[]];
+
+export const countTimes = (group: Group): number => group.reduce((sum, one) => sum + one.count, 0);
+
+/** Refusals come first, and then the rules that were broken most often. */
+export function groupByRule(findings: readonly Finding[]): Group[] {
+  const groups = new Map<string, Group>();
+  for (const one of findings) {
+    const known = groups.get(one.rule);
+    groups.set(one.rule, known ? [...known, one] : [one]);
+  }
+  const rank = ([{ outcome }]: Group): number =>
+    outcome === 'refused' || outcome === 'uncertain' ? 0 : 1;
+  return [...groups.values()].sort((a, b) => rank(a) - rank(b) || countTimes(b) - countTimes(a));
+}

@@ -1,0 +1,192 @@
+// The failures of a drill, and the calls at which they strike (docs/drills.md).
+import { LIMITS } from '../../core/limits.js';
+import { isMutating } from '../../protocol/aws/kms.js';
+import type { FailureName, PlannedFailure, RunObservation } from '../../protocol/keyspan/drill.js';
+import { nameForJava } from '../runner/java-names.js';
+import { takesDuration, type DrillExtras } from './drill-options.js';
+
+type Site = Omit<PlannedFailure, 'name'>;
+
+interface Failure {
+  readonly description: string;
+  /** what a correct application does */
+  readonly advice: string;
+  /** the same for the JCE provider, where `advice` is in the terms of PKCS #11 */
+  readonly jceAdvice?: string;
+  /** how long it lasts, if that is a fixed time */
+  readonly ms?: number;
+  /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
+  readonly findSites: (normal: RunObservation) => readonly (readonly Site[])[];
+}
+
+/** A test of a call's name. */
+type Kind = Pick<RegExp, 'test'>;
+
+/** Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in. */
+function listSites({ calls }: RunObservation, kinds: readonly Kind[]): Site[] {
+  const made = Object.entries(calls).sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
+  const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
+  return [...matching].map(([call, count]) => ({ call, nth: Math.ceil(count / 4) }));
+}
+
+/** The calls that create another object each time. */
+export const PKCS11_CREATIONS =
+  /^C_(?:(?:Generate|Unwrap|Derive|(?:En|De)capsulate)Key|GenerateKeyPair|(?:Create|Copy)Object)$/;
+const PKCS11_OPERATIONS =
+  /^C_(?:Sign|Decrypt|Encrypt|Verify|VerifySignature)(?:Final|Message|MessageNext)?$/;
+const PKCS11_KEY_USES = /^C_(?:(?:Wrap|Unwrap|Extract|(?:En|De)capsulate)Key|Derive\w+)$/;
+const PKCS11_CHANGES = [PKCS11_CREATIONS, /^C_(?:DestroyObject|SetAttributeValue)$/];
+const PKCS11_WORK: readonly Kind[] = [
+  { test: (name) => PKCS11_OPERATIONS.test(name) || PKCS11_KEY_USES.test(name) },
+  ...PKCS11_CHANGES,
+  /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
+  /^C_FindObjectsInit$/,
+];
+const KMS_WORK = [
+  /^kms:(?:Decrypt|Encrypt|ReEncrypt|Generate|Sign|Verify|DeriveSharedSecret)/,
+  /^kms:/,
+];
+const KMS_CHANGES: readonly Kind[] = [
+  /^kms:CreateKey$/,
+  /^kms:Create/,
+  { test: (name) => name.startsWith('kms:') && isMutating(name.slice('kms:'.length)) },
+];
+
+const atPkcs11 = (normal: RunObservation) => [listSites(normal, PKCS11_WORK)];
+const atKms = (normal: RunObservation) => [listSites(normal, KMS_WORK)];
+const atFirst = (call: string | undefined) => (call === undefined ? [] : [[{ call }]]);
+
+const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
+
+const JCE_SESSION_KEYS =
+  'The provider recovers by itself, but its session keys may be gone. Create them again and ' +
+  'repeat the operation, or set KeyAttribute.TOKEN to true.';
+
+export const FAILURES: Readonly<Record<FailureName, Failure>> = {
+  'hsm-dies': {
+    description: 'an HSM dies',
+    advice:
+      'Session keys die with their HSM. Create them again and repeat the operation, or use ' +
+      'token keys, which every HSM has.',
+    findSites: atPkcs11,
+  },
+  'hsm-hangs': {
+    description: 'an HSM hangs',
+    advice:
+      'Allow a call a few seconds. If it fails, create its session keys again and repeat the ' +
+      'operation.',
+    findSites: atPkcs11,
+  },
+  'hsms-away': {
+    description: `all HSMs are away for ${OUTAGE}`,
+    ms: LIMITS.drill_outage_ms,
+    advice:
+      'Keep trying for several seconds, with growing pauses: open a new session, log in, find ' +
+      'the key again, and repeat the operation.',
+    jceAdvice:
+      "After AWS's ProviderException, keep repeating the operation for several seconds, with " +
+      'growing pauses. The provider reconnects by itself, but session keys must be created again.',
+    findSites: atPkcs11,
+  },
+  'session-lost': {
+    description: 'the session is lost',
+    advice:
+      'Discard the session. Open a new one, log in if necessary, find the key again, and ' +
+      'repeat the operation from its Init call.',
+    jceAdvice: JCE_SESSION_KEYS,
+    findSites: atPkcs11,
+  },
+  'login-lost': {
+    description: 'the login is lost',
+    advice: 'Call C_Login again, find the key again, and repeat the operation from its Init call.',
+    jceAdvice: JCE_SESSION_KEYS,
+    findSites: (normal) =>
+      normal.calls.C_Login || normal.calls.C_LoginUser ? atPkcs11(normal) : [],
+  },
+  'cloudhsm-throttles': {
+    description: 'CloudHSM throttles',
+    advice:
+      'After CKR_FUNCTION_FAILED, repeat the operation from its Init call, with growing pauses.',
+    jceAdvice:
+      'After an InternalException that says "could not queue the request", repeat the operation ' +
+      'from its init method, with growing pauses.',
+    findSites: atPkcs11,
+  },
+  'kms-throttles': {
+    description: 'KMS throttles',
+    advice: "Leave the SDK's retries on, with at least three attempts, or retry with backoff.",
+    findSites: atKms,
+  },
+  'kms-internal-error': {
+    description: 'KMS has an internal error',
+    advice: "Leave the SDK's retries on, or repeat a request that fails with status 500.",
+    findSites: atKms,
+  },
+  'response-lost': {
+    description: 'a response is lost',
+    advice:
+      'The change may have been made. Look for its result before repeating it, and accept that ' +
+      'a repetition finds it done.',
+    findSites: (normal) => [listSites(normal, PKCS11_CHANGES), listSites(normal, KMS_CHANGES)],
+  },
+  'key-store-unavailable': {
+    description: `a key store is away for ${OUTAGE}`,
+    ms: LIMITS.drill_outage_ms,
+    advice:
+      'The SDKs do not retry KMSInvalidStateException. For a key in a custom key store, retry ' +
+      'it for several seconds, with growing pauses.',
+    findSites: ({ keyStoreUse }) => atFirst(keyStoreUse),
+  },
+  'not-yet-visible': {
+    description: 'a new resource is not visible yet',
+    advice:
+      'After CreateKey or CreateAlias, retry NotFoundException for several seconds. After ' +
+      'ReplicateKey, wait until the replica is Enabled. After CreateGrant, pass its token in ' +
+      'GrantTokens.',
+    findSites: ({ newResourceUse }) => atFirst(newResourceUse),
+  },
+  'kms-hangs': {
+    description: 'KMS never answers a request',
+    ms: LIMITS.drill_kms_wait_ms,
+    advice:
+      'Give every request a time limit, and repeat one that reaches it. ' +
+      "Go's SDK has no limit unless you pass a context with a deadline.",
+    findSites: atKms,
+  },
+  'kms-away': {
+    description: 'KMS is away for a long time',
+    ms: LIMITS.drill_kms_outage_ms,
+    advice:
+      "When the SDK's retries are used up, fail only the current request. Keep running, do not " +
+      'cache the error, and call KMS again for the next request.',
+    findSites: atKms,
+  },
+  'library-stuck': {
+    description: 'the library is stuck',
+    advice:
+      'If a new session fails too, call C_Finalize and C_Initialize. Then open a session, ' +
+      'log in, find the key again, and repeat the operation.',
+    // the JCE provider is CloudHSM's, which does not fail in this way
+    findSites: (normal) =>
+      atPkcs11(normal).map((sites) => sites.filter(({ call }) => !normal.jceCalls.includes(call))),
+  },
+};
+
+/** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
+export function planFailure(
+  name: FailureName,
+  normal: RunObservation,
+  { eachCall, call: wanted, duration }: DrillExtras,
+): PlannedFailure[] {
+  const isWanted = ({ call }: Site): boolean =>
+    [call, call.replace(/^kms:/, ''), nameForJava(call)].includes(wanted);
+  const select = (sites: readonly Site[]): readonly Site[] => {
+    if (wanted !== undefined) return sites.filter(isWanted);
+    return eachCall ? sites : sites.slice(0, 1);
+  };
+  const { findSites, ms: usual } = FAILURES[name];
+  const ms = duration && takesDuration(name) ? duration * 1_000 : usual;
+  return findSites(normal)
+    .flatMap(select)
+    .map((site) => ({ name, ...site, ms }));
+}

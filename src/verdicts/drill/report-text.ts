@@ -1,0 +1,204 @@
+import { printable, printableLines } from '../../core/text/printable-text.js';
+import type { LaterCalls } from '../../protocol/keyspan/drill.js';
+import { describeIgnored } from '../../protocol/keyspan/program-filter.js';
+import { table } from '../../terminal/output.js';
+import { nameForJava } from '../runner/java-names.js';
+import { formatJunitSuite, type TestCase } from '../runner/junit.js';
+import { listLastLines } from '../runner/output-log.js';
+import {
+  isNewFailure,
+  nameCall,
+  needsAttention,
+  showsNothing,
+  type DrillReport,
+  type DrillRow,
+} from './rows.js';
+
+const LATER_CALLS_SHOWN = 6;
+const NONE_STRUCK = 'No failure struck, so the drill has shown nothing.';
+const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
+const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
+
+const formatCall = ({ injected, java }: DrillRow): string =>
+  nameCall(injected?.call ?? '', { isJava: java });
+const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`;
+
+export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
+  signal ? `killed by ${signal}` : `exit code ${code}`;
+
+function formatPlace(row: DrillRow): string {
+  if (!row.injected) return '-';
+  const { nth, of } = row.injected;
+  // S3 calls KMS on the application's behalf
+  return nth === 0 ? formatCall(row) : `${formatCall(row)}, call ${nth} of ${Math.max(nth, of)}`;
+}
+
+function formatOutcome({ result, run, unfinished, reason }: DrillRow): string {
+  if (!run) return 'not reached: the command makes no such call';
+  if (result === 'hung' && reason) return 'HUNG, kept waiting';
+  if (result === 'hung') return `HUNG, stopped after ${formatSeconds(run.ms)}`;
+  if (unfinished) return result === 'failed' ? 'FAILED, unfinished' : 'passed, but UNFINISHED';
+  if (result === 'passed' || result === 'inconclusive') return result;
+  if (run.code === 0) return result === 'failed' ? 'FAILED' : result;
+  return `${result === 'failed' ? 'FAILED' : 'not reached, and FAILED'}, ${formatExit(run)}`;
+}
+
+function formatRecovery(row: DrillRow): string | undefined {
+  if (!row.recovery || !(needsAttention(row) || row.failure === 'kms-away')) return undefined;
+  const { recovered, restarted, failedCalls } = row.recovery;
+  if (!recovered) return 'never recovered';
+  const calls = `${failedCalls} failed call${failedCalls === 1 ? '' : 's'}`;
+  return `recovered ${restarted ? 'in a new process ' : ''}after ${calls}`;
+}
+
+const formatResult = (row: DrillRow): string =>
+  [
+    formatOutcome(row),
+    formatRecovery(row),
+    row.required && 'which --strict fails',
+    row.accepted && 'as in the baseline',
+  ]
+    .filter(Boolean)
+    .join(', ');
+
+/** Merges the calls of each operation, and leaves out those that the provider makes by itself. */
+function translateForJava(later: readonly LaterCalls[]): LaterCalls[] {
+  const merged = new Map<string, LaterCalls>();
+  for (const { call: own, error, count } of later) {
+    const call = own.startsWith('C_') ? nameForJava(own) : own;
+    const id = `${call} ${error}`;
+    if (call === undefined || count <= (merged.get(id)?.count ?? 0)) continue;
+    merged.set(id, { call, error, count, sameSession: false });
+  }
+  return [...merged.values()];
+}
+
+function formatLater(row: DrillRow): string {
+  const later = row.java ? translateForJava(row.later) : row.later;
+  if (later.length === 0) return 'made no further call';
+  const format = ({ call: own, error, sameSession, count }: LaterCalls): string => {
+    const call = nameCall(own, { isJava: false });
+    return (
+      `${call === formatCall(row) ? 'repeated' : row.java ? 'went on to' : 'called'} ${call}` +
+      (sameSession ? ' with the same session' : '') +
+      (count > 1 ? ` ${count} times` : '') +
+      (error === undefined ? '' : ` (${error})`)
+    );
+  };
+  const more = later.length > LATER_CALLS_SHOWN ? ['and more'] : [];
+  return [...later.slice(0, LATER_CALLS_SHOWN).map(format), ...more].join(', ');
+}
+
+function formatOutput({ output, excerpt, outputFile }: NonNullable<DrillRow['run']>): string[] {
+  if (output.trim() === '') return ['  The command printed nothing.'];
+  const lines = excerpt?.split('\n') ?? listLastLines(output);
+  return [
+    excerpt === undefined ? '  The end of its output:' : '  Its output:',
+    ...lines.map((one) => `    ${printable(one)}`.trimEnd()),
+    ...(outputFile === undefined ? [] : [`  The whole output is in ${printable(outputFile)}`]),
+  ];
+}
+
+function explainMiss({ run, required }: DrillRow): string[] {
+  if (!run) return [];
+  const what = required
+    ? 'made fewer calls than in the normal run'
+    : 'failed before the failure struck';
+  return [`  The command ${what}. Can it run twice in a row?`];
+}
+
+function formatDetails(row: DrillRow): string {
+  const { injected, run, advice, repeat, unfinished, warning, reason, result } = row;
+  const place = injected?.program === undefined ? '' : ` in ${injected.program}`;
+  const explanation = injected
+    ? [
+        `  ${formatCall(row)} ${injected.error ? `got ${injected.error}` : 'succeeded'}${place}.`,
+        `  The application then ${formatLater(row)}.`,
+        ...(unfinished ? [`  ${warning}`] : []),
+        ...(reason ? [`  ${reason}`] : []),
+        ...(result === 'inconclusive' ? [] : [`  What to do: ${advice}`]),
+      ]
+    : explainMiss(row);
+  return [
+    `${row.description}: ${formatResult(row)}`,
+    ...explanation.map(printable),
+    ...(run ? formatOutput(run) : []),
+    `  To repeat: ${printableLines(repeat)}`,
+  ].join('\n');
+}
+
+function formatSummary({ rows }: DrillReport): string {
+  const passed = rows.filter(({ result }) => result === 'passed');
+  const failed = rows.filter(({ result }) => result === 'failed' || result === 'hung');
+  const counts = {
+    passed: passed.filter(({ unfinished }) => !unfinished).length,
+    unfinished: passed.filter(({ unfinished }) => unfinished).length,
+    failed: failed.filter(({ accepted }) => !accepted).length,
+    'accepted by the baseline': failed.filter(({ accepted }) => accepted).length,
+    inconclusive: rows.filter(({ result }) => result === 'inconclusive').length,
+    'not reached': rows.filter(({ result }) => result === 'not reached').length,
+  };
+  const parts = Object.entries(counts).flatMap(([what, n]) => (n > 0 ? `${n} ${what}` : []));
+  const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished rows.' : '';
+  const isBroken = passed.some(({ recovery }) => recovery?.recovered === false);
+  const more = isBroken ? ' --must-recover fails the rows that never recovered.' : '';
+  return `Drill: ${parts.join(', ') || 'no rows'}.${hint}${more}`;
+}
+
+/** Says why a drill does not pass, unless its rows do. */
+function findGap({ stopped, interrupted, passed, rows }: DrillReport): string | undefined {
+  if (interrupted) return INTERRUPTED;
+  if (stopped !== undefined || passed || rows.some(isNewFailure)) return stopped;
+  return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_STRUCK;
+}
+
+const needsDetails = (row: DrillRow): boolean =>
+  !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
+
+export function formatReport(report: DrillReport): string {
+  const { stopped, normal, rows, notApplicable, notHit, leftOut = [], selection } = report;
+  if (stopped !== undefined && rows.length === 0)
+    return [stopped, ...formatOutput(normal)].join('\n');
+  const cells = rows.map((row) => [
+    row.description,
+    row.injected?.program ?? '-',
+    formatPlace(row),
+    formatResult(row),
+  ]);
+  const closing = [
+    notApplicable.length > 0 &&
+      `Not applicable to the command's calls: ${notApplicable.join(', ')}.`,
+    notHit.length > 0 &&
+      `No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`,
+    leftOut.length > 0 &&
+      `Left out: ${leftOut.join(', ')}. keyspan drill --severe adds the failures that last.`,
+    describeIgnored(selection),
+    formatSummary(report),
+  ];
+  return [
+    table(['failure', 'program', 'injected at', 'result'], cells),
+    ...rows.filter(needsDetails).map(formatDetails),
+    ...rows.map(({ warning, unfinished }) => warning && !unfinished && `Warning: ${warning}`),
+    findGap(report),
+    closing.filter(Boolean).join('\n'),
+  ]
+    .filter(Boolean)
+    .join('\n\n');
+}
+
+function toTestCase(row: DrillRow): TestCase {
+  const { failure, injected, run, warning, accepted } = row;
+  const message = formatResult(row);
+  const name = injected ? `${failure} at ${formatCall(row)}` : failure;
+  const common = { name, ms: run?.ms, output: warning };
+  if (isNewFailure(row)) return { ...common, failure: { message, text: formatDetails(row) } };
+  return showsNothing(row) || accepted ? { ...common, skipped: message } : common;
+}
+
+/** The normal run is a test case too, so that a drill that shows nothing does not pass. */
+export function formatJunit(report: DrillReport): string {
+  const message = findGap(report);
+  const failure = message === undefined ? undefined : { message, text: formatReport(report) };
+  const normal = { name: 'normal run', ms: report.normal.ms, failure };
+  return formatJunitSuite('drill', [normal, ...report.rows.map(toTestCase)]);
+}

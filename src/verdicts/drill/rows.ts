@@ -1,0 +1,181 @@
+// Judges the runs of a drill. The result is the JSON report (docs/drills.md).
+import type {
+  FailureName,
+  FiredFailure,
+  LaterCalls,
+  PlannedFailure,
+} from '../../protocol/keyspan/drill.js';
+import type { ProgramSelection } from '../../protocol/keyspan/program-filter.js';
+import { nameForJava } from '../runner/java-names.js';
+import type { DrillExtras } from './drill-options.js';
+import { FAILURES, PKCS11_CREATIONS } from './failures.js';
+import type { ObservedRun } from '../runner/stage.js';
+import { findVerdict, type Verdict } from './verdict.js';
+
+export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
+  /** the signal that killed the command */
+  readonly signal: NodeJS.Signals | null;
+}
+
+export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSummary => ({
+  code,
+  signal: signal ?? null,
+  ms,
+  output,
+});
+
+export interface DrillRow extends Verdict {
+  readonly failure: FailureName;
+  readonly description: string;
+  /** where it struck; `of` is the number of such calls in the normal run */
+  readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
+  /** absent if the failure does not apply to the command's calls, so that there was no run */
+  readonly run?: RunSummary & {
+    /** the lines around the moment of the failure, if the row failed or is unfinished */
+    readonly excerpt?: string | undefined;
+    /** the file with the whole output, if the report shows only a part */
+    readonly outputFile?: string | undefined;
+  };
+  /** set if the command exited with 0, but never made up for the call that failed */
+  readonly unfinished?: true | undefined;
+  /** set if it was not reached or is inconclusive, and `--strict` fails it for that */
+  readonly required?: true | undefined;
+  /** set if it failed, and did so in the baseline too */
+  readonly accepted?: true | undefined;
+  /** set if the JCE provider made the call */
+  readonly java?: true | undefined;
+  /** what the program that got the failure did next */
+  readonly later: readonly LaterCalls[];
+  readonly warning?: string | undefined;
+  readonly advice: string;
+  /** the command line that repeats only this failure */
+  readonly repeat: string;
+}
+
+export interface DrillReport {
+  readonly version: 1;
+  readonly command: readonly string[];
+  readonly passed: boolean;
+  /** why the drill has ended early, unless a signal did that */
+  readonly stopped?: string | undefined;
+  /** set if a signal ended the drill, so that rows are missing */
+  readonly interrupted?: true | undefined;
+  readonly normal: RunSummary & Pick<ObservedRun, 'calls'>;
+  readonly rows: readonly DrillRow[];
+  /** the failures that were left out because they do not apply to the command's calls */
+  readonly notApplicable: readonly FailureName[];
+  /** the failures that apply, but need `--severe` */
+  readonly leftOut?: readonly FailureName[];
+  readonly selection?: ProgramSelection | undefined;
+  /** the kinds of calls that a failure could have hit, but none did */
+  readonly notHit: readonly string[];
+}
+
+const createsObject = (call: string): boolean =>
+  call === 'kms:CreateKey' || PKCS11_CREATIONS.test(call);
+
+/** The row of a failure that has had no run. */
+export function describeFailure(failure: FailureName, repeat: string): DrillRow {
+  const { description, advice } = FAILURES[failure];
+  return { failure, description, result: 'not reached', later: [], advice, repeat };
+}
+
+/** Names a call as the application's author knows it. */
+export const nameCall = (
+  call: string,
+  { isJava }: { readonly isJava: boolean | undefined },
+): string => (isJava ? nameForJava(call) : undefined) ?? call.replace(/^kms:/, '');
+
+interface Runs extends Pick<DrillExtras, 'strict' | 'mustRecover'> {
+  readonly run: ObservedRun;
+  readonly normal: ObservedRun;
+  readonly repeat: string;
+}
+
+/** An operation may be repeated in parts, or at once, so C_SignFinal counts as C_Sign does. */
+function countCompleted({ completed }: ObservedRun, call: string): number {
+  const single = call.replace(/Final$/, '');
+  return (completed[single] ?? 0) + (completed[`${single}Final`] ?? 0);
+}
+
+/** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
+function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
+  const { fired, code, hasContinued } = run;
+  if (code !== 0 || fired?.error === undefined || name === 'kms-away') return undefined;
+  // the change was made, so looking for its result or using it is as good as repeating it
+  if (name === 'response-lost' && hasContinued) return undefined;
+  const [done = 0, needed = 0] = [run, normal].map((one) => countCompleted(one, fired.call));
+  if (done >= needed) return undefined;
+  const call = nameCall(fired.call, { isJava: run.hasStruckJce });
+  const counts = `${done} of the normal run's ${needed} succeeded`;
+  return `The command exited with 0, but never completed the ${call} that failed (${counts}).`;
+}
+
+/** The failures whose advice is about getting back to work, and not only about retrying. */
+const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
+  'hsm-dies',
+  'hsms-away',
+  'session-lost',
+  'login-lost',
+  'kms-hangs',
+  'library-stuck',
+]);
+const ONLY_REPEAT =
+  'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
+  'operation that failed.';
+const DROP_SESSION =
+  'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
+  'when it returns CKR_SESSION_HANDLE_INVALID.';
+
+/** Leaves out what the program already does. */
+function advise(name: FailureName, { recovery, result }: Verdict, run: ObservedRun): string {
+  const { advice, jceAdvice = advice } = FAILURES[name];
+  if (recovery?.keepsDeadSession) return DROP_SESSION;
+  const isWaiting = result === 'hung' || run.unansweredRequest === 'waiting';
+  const hasReconnected = recovery?.recovered && !recovery.restarted && !isWaiting;
+  if (hasReconnected && NEED_REPAIR.has(name)) return ONLY_REPEAT;
+  return run.hasStruckJce ? jceAdvice : advice;
+}
+
+export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
+  const { name, call } = failure;
+  const { run, normal, repeat } = runs;
+  const { fired, later, hasStruckJce: isJava } = run;
+  const missing = findUnfinished(name, runs);
+  const verdict = findVerdict(failure, run, { ...runs, isUnfinished: missing !== undefined });
+  const unfinished = verdict.result === 'inconclusive' ? undefined : missing;
+  const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
+  const hasTwin = name === 'response-lost' && createsObject(call) && isRepeated;
+  const repeated = (isJava && nameForJava(call)) || call;
+  const twin = hasTwin
+    ? `The command repeated ${repeated}, which may have left a second key.`
+    : undefined;
+  return {
+    ...describeFailure(name, repeat),
+    ...verdict,
+    advice: advise(name, verdict, run),
+    injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
+    run: summarizeRun(run),
+    unfinished: unfinished === undefined ? undefined : true,
+    java: isJava || undefined,
+    later,
+    warning: unfinished ?? twin,
+  };
+}
+
+/** A command that fails before the failure strikes has shown nothing, which must not look good. */
+export const hasFailed = ({ run, result, required }: DrillRow): boolean =>
+  result === 'failed' ||
+  result === 'hung' ||
+  required === true ||
+  (result === 'not reached' && run !== undefined && run.code !== 0);
+
+export const showsNothing = ({ result }: DrillRow): boolean =>
+  result === 'not reached' || result === 'inconclusive';
+
+/** Whether the report explains a row, even if it has passed. */
+export const needsAttention = (row: DrillRow): boolean =>
+  hasFailed(row) || row.unfinished === true || row.recovery?.recovered === false;
+
+/** Whether a row fails the drill. */
+export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;

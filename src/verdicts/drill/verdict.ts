@@ -1,0 +1,69 @@
+// Decides what one run of a drill has shown (docs/drills.md).
+import type { PlannedFailure, Recovery } from '../../protocol/keyspan/drill.js';
+import type { DrillExtras } from './drill-options.js';
+import type { ObservedRun } from '../runner/stage.js';
+
+export interface Verdict {
+  readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
+  /** absent if the call that was hit did not fail, or if the run shows nothing about recovery */
+  readonly recovery?: Recovery | undefined;
+  /** what the reader needs to know to understand the result */
+  readonly reason?: string | undefined;
+}
+
+interface Demands extends Pick<DrillExtras, 'strict' | 'mustRecover'> {
+  readonly isUnfinished: boolean;
+}
+
+/** A command that ends just after an outage has had no chance to try again. */
+const RECOVERY_FACTOR = 1.1;
+
+const ENDED_EARLY =
+  'The command ended before the program had time to recover. Let it send requests for longer.';
+const OTHER_CALLS =
+  'Other calls succeeded afterwards, but the program did not repeat the kind that had failed.';
+const STILL_WAITING =
+  'The command ended while the program may still have been waiting for the answer. ' +
+  'Let it send requests for longer than the time limit of that program.';
+
+export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
+  const { name, ms = 0 } = failure;
+  if (!run.fired) return { result: 'not reached' };
+  if (name === 'kms-away') return judgeOutage(failure, run, demands);
+  if (run.unansweredRequest === 'overdue') {
+    const reason = `It was still waiting after ${ms / 1_000} s, so Keyspan closed the connection.`;
+    return { result: 'hung', reason };
+  }
+  if (run.unansweredRequest === 'waiting' && run.code === 0)
+    return { result: 'inconclusive', reason: STILL_WAITING };
+  const recovery = findRecovery(failure, run);
+  if (run.isHung) return { result: 'hung', recovery };
+  const isBroken = recovery?.recovered === false;
+  const isRefused = (demands.strict && demands.isUnfinished) || (demands.mustRecover && isBroken);
+  const isEarly = isBroken && run.code === 0 && name !== 'kms-hangs' && hasEndedEarly(failure, run);
+  const result = run.code === 0 && !isRefused ? 'passed' : 'failed';
+  return { result, recovery, reason: isEarly ? ENDED_EARLY : undefined };
+}
+
+function findRecovery({ name }: PlannedFailure, run: ObservedRun): Recovery | undefined {
+  const { fired, recovery, hasContinued } = run;
+  if (fired?.error === undefined) return undefined;
+  // the change was made, so the program need not repeat it
+  return name === 'response-lost' && hasContinued && !recovery?.recovered ? undefined : recovery;
+}
+
+/** Requests must fail while KMS is away, so the exit code does not count. */
+function judgeOutage(failure: PlannedFailure, run: ObservedRun, { mustRecover }: Demands): Verdict {
+  const { recovery, isHung, later } = run;
+  if (recovery?.recovered) return { result: isHung ? 'hung' : 'passed', recovery };
+  if (hasEndedEarly(failure, run)) return { result: 'inconclusive', reason: ENDED_EARLY };
+  if (isHung) return { result: 'hung', recovery };
+  const usesKms = later.some(({ call, error }) => call.startsWith('kms:') && !error);
+  if (usesKms && !mustRecover) return { result: 'inconclusive', reason: OTHER_CALLS };
+  return { result: 'failed', recovery };
+}
+
+const hasEndedEarly = (
+  { ms }: PlannedFailure,
+  { firedAtMs = 0, endedAtMs }: ObservedRun,
+): boolean => ms !== undefined && endedAtMs - firedAtMs < ms * RECOVERY_FACTOR;

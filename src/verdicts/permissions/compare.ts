@@ -1,0 +1,111 @@
+// `keyspan permissions --as`: compares what a command needs with what a role has.
+import { shortenArn } from '../../core/arn.js';
+import { printable } from '../../core/text/printable-text.js';
+import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
+import { EXIT, note, printResult } from '../../terminal/output.js';
+import { examineDenials, RESTRICTED } from './expected-denials.js';
+import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from './learned-policy.js';
+import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
+import { formatCounts, listOtherPolicies, listUnknowns, reviewPolicy, section } from './remarks.js';
+
+/** What `--json` prints. */
+interface Comparison {
+  readonly principal: string;
+  readonly passed: boolean;
+  /** whether the last run passed; if not, the command may need more than it got to use */
+  readonly isComplete: boolean;
+  readonly lacking: LearnedPolicy['Statement'];
+  readonly unmetConditions: readonly string[];
+  /** the actions whose denial the command needs in order to pass */
+  readonly expectedDenials: readonly string[];
+  readonly held: readonly HeldPermission[];
+}
+
+/** Keyspan cannot see whether the permissions for other services are used. */
+const EMULATED = /^(?:\*|(?:kms|s3|cloudhsm|iam|sts|ec2|logs|cloudtrail):)/i;
+
+/** @returns the exit code */
+export async function compareWithRole(
+  runs: RecordedRuns,
+  options: { readonly json?: boolean | undefined },
+): Promise<number> {
+  const real = await runs.run(RESTRICTED);
+  const { expectedDenials, widened } = await examineDenials(runs, real);
+  const isLacking = widened.length > 0;
+  const [furthest = real, ...more] = widened;
+
+  const all = nameUses([furthest, ...more].map((run) => run.uses));
+  const uses = all.filter(({ holder }) => holder === real.arn);
+  const added = uses.filter(({ source, isOptional }) => source === 'added' && !isOptional);
+  const lacking = added.filter(({ unmetCondition }) => unmetCondition === undefined);
+  const policy = buildPolicy(lacking);
+  const unmet = groupBy(
+    added.filter((use) => use.unmetCondition),
+    (use) => [use.action, use.Resource],
+  );
+  const comparison: Comparison = {
+    principal: real.arn,
+    passed: real.code === 0 && !isLacking,
+    isComplete: furthest.code === 0,
+    lacking: policy.Statement,
+    unmetConditions: unmet.flatMap(([use]) => use.unmetCondition ?? []),
+    expectedDenials,
+    held: joinHeld(real, furthest),
+  };
+  const remarks = [
+    ...formatCounts(furthest.counts, uses),
+    ...listOtherPolicies(all.filter(({ holder }) => holder !== real.arn)),
+    ...(furthest.code !== 0 || furthest.hasOtherDenials ? furthest.refusals : []),
+    ...(isLacking && added.length === 0 ? real.refusals : []),
+    ...reviewPolicy(policy, lacking),
+    ...listUnknowns(uses, furthest),
+    ...furthest.warnings,
+  ];
+  note(remarks.join('\n'));
+  printResult(options, comparison, formatComparison(comparison));
+  return comparison.passed ? EXIT.ok : EXIT.failed;
+}
+
+/** Both runs began with the same policies, so their lists have the same order. */
+const joinHeld = (one: RecordedRun, other: RecordedRun): HeldPermission[] =>
+  one.held.map((held, at) => {
+    const usedFor = new Set([...held.usedFor, ...(other.held[at]?.usedFor ?? [])]);
+    return { ...held, usedFor: [...usedFor].sort() };
+  });
+
+function formatComparison(comparison: Comparison): string {
+  const { principal, passed, isComplete, lacking, unmetConditions, expectedDenials } = comparison;
+  const name = printable(shortenArn(principal));
+  return [
+    ...section(
+      `${name} lacks:`,
+      lacking.map((statement) => JSON.stringify(statement)),
+    ),
+    ...section(`Some requests do not meet the conditions of ${name}:`, unmetConditions),
+    ...section(
+      'The command fails with every permission, so it seems to expect the denial of:',
+      expectedDenials,
+    ),
+    ...(isComplete
+      ? formatHeld(name, comparison.held)
+      : ['The last run did not pass, so more may be lacking.']),
+    ...(passed ? [`The command passed as ${name}.`] : []),
+  ].join('\n');
+}
+
+function formatHeld(name: string, held: readonly HeldPermission[]): string[] {
+  const describe = ({ action, resources }: HeldPermission): string =>
+    `${action} on ${resources.join(', ')}`;
+  const unused = held.filter(({ usedFor }) => usedFor.length === 0);
+  const wildcards = held.filter(({ action, usedFor }) => /[*?]/.test(action) && usedFor.length > 0);
+  return [
+    ...section(`${name} has, but the command did not use:`, [
+      ...unused.filter(({ action }) => EMULATED.test(action)).map(describe),
+      ...wildcards.map((one) => `${describe(one)}, other than ${one.usedFor.join(', ')}`),
+    ]),
+    ...section(
+      'Keyspan cannot see the use of:',
+      unused.filter(({ action }) => !EMULATED.test(action)).map(describe),
+    ),
+  ];
+}

@@ -1,0 +1,260 @@
+import {
+  DroppedResponse,
+  isPkcs11Call,
+  type ApplicationCall,
+} from '../../core/faults/application-faults.js';
+import {
+  TALLY,
+  type CallCounter,
+  type Counting,
+  type CountingDrill,
+  type Tally,
+} from '../../core/faults/counting-drill.js';
+import { LIMITS } from '../../core/limits.js';
+import { startTime } from '../../core/system/process-identity.js';
+import type { Events } from '../../audit/events.js';
+import type {
+  DrillPlan,
+  FiredFailure,
+  LaterCalls,
+  PlannedFailure,
+  RunObservation,
+} from '../../protocol/keyspan/drill.js';
+import { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
+import { DrilledKeys } from './drilled-keys.js';
+import type { HsmTrouble } from './hsm-trouble.js';
+import type { Injection } from '../../faults/server/injection.js';
+import { CLEANS_UP, RecoveryWatch } from './recovery.js';
+import { findSocketOwner } from './socket-owner.js';
+import { ORIGIN, Strikes } from './strikes.js';
+
+const NO_RESPONSE = 'no response';
+/** The actions that change what no snapshot restores. */
+const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
+
+function nameError(call: ApplicationCall, cause: unknown): string {
+  if (cause instanceof DroppedResponse) return NO_RESPONSE;
+  return call.nameError?.(cause) ?? (cause as { code?: string }).code ?? 'InternalFailure';
+}
+
+function add(counts: Map<string, number>, name: string, times: number): void {
+  counts.set(name, (counts.get(name) ?? 0) + times);
+}
+
+type Caller = Pick<ApplicationCall, 'program' | 'programName'>;
+
+/** It must be called while the program is still connected. */
+const findCaller = (call: ApplicationCall): Caller =>
+  (call.socket && findSocketOwner(call.socket)) ?? call;
+
+/** One call during a drill. */
+interface DrillStep {
+  readonly injection: Injection | undefined;
+  /** Runs the call, and notes its result. */
+  observe<T>(run: () => T | Promise<T>): Promise<T>;
+}
+
+/** How a later call's process relates to the one that got the failure. */
+type Relation = 'same process' | 'new process' | 'other';
+
+/** The first call that the failure hit. */
+interface Struck {
+  readonly call: ApplicationCall;
+  readonly caller: Caller;
+  readonly atMs: number;
+  readonly recovery: RecoveryWatch;
+  fired: FiredFailure;
+  hasExited?: boolean;
+}
+
+/** One run of a drill's command: counts its calls, injects one failure, and notes what follows. */
+export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
+  counter: CallCounter | undefined;
+  readonly keys: DrilledKeys;
+  readonly #strikes: Strikes | undefined;
+  readonly #losesLogin: boolean;
+  readonly #programs: ProgramFilter | undefined;
+  readonly #counts = new Map<string, number>();
+  readonly #completed = new Map<string, number>();
+  readonly #jceCalls = new Set<string>();
+  readonly #later = new Map<string, LaterCalls>();
+  /** the calls in progress, because KMS tells `DrilledKeys` only the action */
+  readonly #running = new Set<ApplicationCall>();
+  #struck: Struck | undefined;
+  #hasContinued = false;
+  #hasLastingChange = false;
+
+  constructor(
+    { failure, programs }: DrillPlan,
+    { hsms, events }: { readonly hsms: HsmTrouble; readonly events: Pick<Events, 'faultEvent'> },
+  ) {
+    this.#strikes = failure && new Strikes(failure, hsms);
+    this.#losesLogin = failure?.name === 'login-lost';
+    this.#programs = programs && new ProgramFilter(programs);
+    this.keys = new DrilledKeys(failure?.name, (action) => {
+      const call = this.#findRequest(action);
+      if (!call || !this.#isDrilled(call)) return undefined;
+      return (effect) => {
+        events.faultEvent({ action, origin: ORIGIN, effect });
+        this.#noteStrike(call, { call: action, nth: this.#counts.get(action) ?? 0 });
+      };
+    });
+  }
+
+  get observation(): RunObservation {
+    const { keyStoreUse, newResourceUse } = this.keys;
+    const { call, fired, atMs, recovery } = this.#struck ?? {};
+    const unansweredRequest = this.#strikes?.unanswered;
+    return {
+      calls: Object.fromEntries(this.#counts),
+      completed: Object.fromEntries(this.#completed),
+      jceCalls: [...this.#jceCalls],
+      selection: this.#programs?.selection,
+      hasLastingChange: this.#hasLastingChange,
+      keyStoreUse,
+      newResourceUse,
+      hasStruckJce: call?.isJce,
+      fired: fired && unansweredRequest ? { ...fired, error: NO_RESPONSE } : fired,
+      firedAtMs: atMs,
+      hasContinued: this.#hasContinued,
+      later: [...this.#later.values()],
+      recovery: recovery?.verdict,
+      unansweredRequest,
+    };
+  }
+
+  get due(): PlannedFailure | undefined {
+    return this.#strikes?.due;
+  }
+
+  begin(call: ApplicationCall): DrillStep {
+    this.counter?.collect();
+    this.#hasLastingChange ||= LASTING.test(call.name);
+    const isDrilled = this.#isDrilled(call);
+    const nth = isDrilled ? this.#count(call) : 0;
+    const relation = isDrilled ? this.#relate(call) : undefined;
+    const injection = isDrilled ? this.#strikes?.decide(call, nth) : undefined;
+    if (injection) this.#noteStrike(call, { call: call.name, nth });
+    const note = (error?: string): void => {
+      this.#running.delete(call);
+      if (!error && nth > 0) add(this.#completed, call.name, 1);
+      if (call === this.#struck?.call) this.#struck.fired = { ...this.#struck.fired, error };
+      else if (relation) this.#noteLater(call, relation, error);
+    };
+    const observe = async <T>(run: () => T | Promise<T>): Promise<T> => {
+      if (!isPkcs11Call(call.name)) this.#running.add(call);
+      try {
+        const result = await run();
+        note();
+        return result;
+      } catch (cause) {
+        note(nameError(call, cause));
+        throw cause;
+      }
+    };
+    return { injection, observe };
+  }
+
+  findCounting(call: ApplicationCall): Counting | undefined {
+    if (!this.#isDrilled(call)) return {};
+    if (!this.#struck) return { tally: TALLY.BEFORE_FAILURE };
+    if (this.#strikes?.isLasting(call)) return undefined;
+    const { caller, recovery, call: struck } = this.#struck;
+    const isSampled = call.programName === caller.programName && !recovery.verdict.recovered;
+    if (call.program !== caller.program) return { tally: TALLY.OTHER_PROCESS, isSampled };
+    const isInSession = call.session !== undefined && call.session === struck.session;
+    return { tally: isInSession ? TALLY.STRUCK_SESSION : TALLY.STRUCK_PROCESS, isSampled };
+  }
+
+  noteCounted(name: string, tally: Tally, times: number): void {
+    add(this.#counts, name, times);
+    if (tally === TALLY.FAILED) return;
+    add(this.#completed, name, times);
+    if (tally === TALLY.BEFORE_FAILURE) return;
+    this.#hasContinued ||= !CLEANS_UP.test(name);
+    if (tally === TALLY.OTHER_PROCESS) return;
+    const session = tally === TALLY.STRUCK_SESSION ? this.#struck?.call.session : undefined;
+    this.#struck?.recovery.noteSuccess({ name, session }, 'same process');
+    this.#group({ name, session }, undefined, times);
+  }
+
+  noteFailed(call: ApplicationCall, error: string): void {
+    this.counter?.collect();
+    this.#count(call);
+    const relation = this.#relate(call);
+    if (relation) this.#noteLater(call, relation, error);
+  }
+
+  [Symbol.dispose](): void {
+    this.#strikes?.[Symbol.dispose]();
+  }
+
+  /** Whether `--program` selects the call's program. */
+  #isDrilled(call: ApplicationCall): boolean {
+    return this.#programs?.admits(findCaller(call).programName) ?? true;
+  }
+
+  /** Finds the request behind a KMS action. It has another name if S3 calls KMS for it. */
+  #findRequest(action: string): ApplicationCall | undefined {
+    const running = [...this.#running];
+    return running.findLast(({ name }) => name === action) ?? running.at(-1);
+  }
+
+  /** @returns the call's number, or 0 if it does not count */
+  #count({ name, isLengthQuery, isJce }: ApplicationCall): number {
+    const before = this.#counts.get(name);
+    // callers can invent any number of actions
+    const isFull = before === undefined && this.#counts.size >= LIMITS.drill_call_names_max;
+    if (isLengthQuery || isFull) return 0;
+    this.#counts.set(name, (before ?? 0) + 1);
+    if (isJce) this.#jceCalls.add(name);
+    return (before ?? 0) + 1;
+  }
+
+  #noteStrike(call: ApplicationCall, site: FiredFailure): void {
+    this.counter?.recall();
+    if (this.#struck) {
+      if (this.#relate(call) !== 'other') this.#struck.recovery.noteStrike();
+      return;
+    }
+    const caller = findCaller(call);
+    const fired = { ...site, program: caller.programName };
+    const recovery = new RecoveryWatch(call, { calls: this.#counts, losesLogin: this.#losesLogin });
+    this.#struck = { call, caller, fired, atMs: Date.now(), recovery };
+  }
+
+  /** @returns undefined before the failure */
+  #relate(call: ApplicationCall): Relation | undefined {
+    const struck = this.#struck;
+    if (!struck) return undefined;
+    const { program, programName } = struck.caller;
+    const caller = program === undefined ? {} : findCaller(call);
+    // if either program is unknown, only the interface tells them apart
+    const isSame =
+      caller.program === undefined
+        ? isPkcs11Call(call.name) === isPkcs11Call(struck.call.name)
+        : caller.program === program;
+    if (isSame) return 'same process';
+    if (caller.programName !== programName) return 'other';
+    // a healthy worker says nothing about the one beside it, but may replace one that has exited
+    struck.hasExited ||= typeof program !== 'number' || startTime(program) === undefined;
+    return struck.hasExited ? 'new process' : 'other';
+  }
+
+  #noteLater(call: ApplicationCall, relation: Relation, error: string | undefined): void {
+    this.#strikes?.noteProgress();
+    if (!error && !CLEANS_UP.test(call.name)) this.#hasContinued = true;
+    if (relation === 'other' || (call.isLengthQuery && !error)) return;
+    if (error) this.#struck?.recovery.noteFailure(call, error);
+    else this.#struck?.recovery.noteSuccess(call, relation);
+    if (relation === 'same process') this.#group(call, error);
+  }
+
+  #group({ name: call, session }: ApplicationCall, error: string | undefined, times = 1): void {
+    const sameSession = session !== undefined && session === this.#struck?.call.session;
+    const id = `${call} ${error} ${sameSession}`;
+    const count = (this.#later.get(id)?.count ?? 0) + times;
+    if (count === times && this.#later.size >= LIMITS.drill_call_names_max) return;
+    this.#later.set(id, { call, error, sameSession, count });
+  }
+}

@@ -1,0 +1,126 @@
+// What `keyspan run` says about its command's PKCS #11 calls.
+import { readVariable } from '../../core/system/environment.js';
+import type { Home } from '../../core/system/home.js';
+import { findCacheInUse } from '../../core/system/module-profile.js';
+import { line } from '../../core/text/printable-text.js';
+import { referToTroubleshooting } from '../../core/troubleshooting.js';
+import type { OperatorResults } from '../../protocol/keyspan/operator.js';
+import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
+import { explainDirectory } from '../../protocol/p11/watch.js';
+import { callOperator } from '../../installation/operator-client.js';
+import type { ExitStatus } from '../../installation/child.js';
+import { formatCall, formatCaller, formatOutcome } from '../../reports/trace-text.js';
+import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
+import { note } from '../../terminal/output.js';
+import { UNANSWERED } from './lost-daemon.js';
+import { finishCheck, type PreparedCheck } from '../check/check.js';
+
+interface Installation {
+  readonly home: Home;
+  readonly isRedirecting: boolean;
+  /** the library of `--module` */
+  readonly library?: string | undefined;
+}
+
+const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks for Gradle,
+    --nocache_test_results for Bazel, or --skip-nx-cache for Nx.`;
+const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skipped its tests, or';
+const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
+    If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.
+  - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
+const NO_REQUESTS = `No AWS request reached Keyspan. If the command sent any, they went elsewhere:
+its client may have an endpoint of its own, or be too old to read AWS_ENDPOINT_URL.`;
+const NOT_ANSWERING =
+  'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
+
+/** Lists why a command that succeeded may have made no call. */
+export const listCausesOfSilence = ({ isRedirecting, library }: Installation): string =>
+  [
+    CACHED,
+    isRedirecting ? listWaysPastKeyspan(library) : NOT_LOADED,
+    referToTroubleshooting('No call arrives'),
+  ].join('\n');
+
+const LOST_AUDITOR = '  - it lost LD_AUDIT, as under tox, sudo, docker exec, musl and ssh-agent.';
+const OTHER_USER =
+  "  - it runs as another user, who lost the KEYSPAN_ variables or cannot read Keyspan's files.";
+
+function listWaysPastKeyspan(library?: string): string {
+  if (library !== undefined) {
+    return [line`  - it loads a file other than ${library}.`, LOST_AUDITOR, OTHER_USER].join('\n');
+  }
+  const isCopy = findCacheInUse() !== undefined;
+  const first = isCopy ? 'install SoftHSM2 and a C compiler, and ' : '';
+  const missing = `  - it first looks for SoftHSM2's file, and SoftHSM2 is not installed here.
+    Give it the path of Keyspan's copy, $KEYSPAN_SOFTHSM_LIBRARY.\n`;
+  return `${isCopy ? missing : ''}${LOST_AUDITOR}
+    For these, ${first}run: keyspan softhsm install
+  - it loads another library, or its own build or copy of SoftHSM2. Name that file with --module.
+${OTHER_USER}`;
+}
+
+/** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
+function explainEarlyFailure(): string {
+  const usual = explainDirectory(examineTokenDirectory());
+  return [
+    'The command failed before any PKCS #11 call reached Keyspan.',
+    'If it sets SOFTHSM2_CONF itself, make sure that this file and its token directory exist.',
+    ...(usual === undefined ? [] : [line`If it does not, it needs to, because ${usual}.`]),
+    `Otherwise, it may have failed for a reason of its own, or:\n${listWaysPastKeyspan()}`,
+  ].join('\n');
+}
+
+/**
+ * Prints the last refusals if the command failed, the report of a check, and a warning if calls
+ * were expected and none came.
+ * @returns how the run ends; the command's own failure takes precedence over the check's
+ */
+export async function reportOnCalls(
+  installation: Installation,
+  options: PreparedCheck,
+  { ended, left }: { readonly ended: ExitStatus; readonly left: readonly string[] },
+): Promise<ExitStatus> {
+  const { home, isRedirecting, library } = installation;
+  const expectsCalls = isRedirecting || options.check !== undefined;
+  if (ended.code === 0 && !expectsCalls) return ended;
+  // the command may have stopped the daemon
+  const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
+  if (seen && ended.code !== 0) printRefusals(seen.calls);
+  const hasFailed = isRedirecting && ended.code !== 0;
+  const problems = hasFailed ? findDirectoryProblems(seen, library) : [];
+  for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
+  const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
+  const usesOnlyAws = !options.expectsCalls && Boolean(seen?.requests);
+  const missesCalls = expectsCalls && seen?.total === 0 && !usesOnlyAws;
+  if (missesCalls && problems.length === 0 && !isInterrupted) {
+    if (!options.expectsCalls) note(NO_REQUESTS);
+    note(
+      hasFailed && !library
+        ? explainEarlyFailure()
+        : `${NOT_REACHED}:\n${listCausesOfSilence(installation)}`,
+    );
+  }
+  if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);
+  if (options.check !== undefined) return await finishCheck(home, options, { ended, left });
+  if (isRedirecting && !seen) note(NOT_ANSWERING);
+  return ended;
+}
+
+/** A script may name its own configuration, so the default one is never blamed here. */
+function findDirectoryProblems(
+  seen: OperatorResults['Pkcs11Refusals'] | undefined,
+  library: string | undefined,
+): string[] {
+  const isSuspected = !library && readVariable('SOFTHSM2_CONF') !== undefined;
+  const own = isSuspected ? explainDirectory(examineTokenDirectory()) : undefined;
+  const problems = new Set([...(seen?.directories ?? []), ...(own === undefined ? [] : [own])]);
+  return [...problems].filter((one) => !seen?.calls.some(({ reason }) => reason === one));
+}
+
+function printRefusals(calls: readonly TracedCall[]): void {
+  if (calls.length === 0) return;
+  const lines = new Set(
+    calls.map((call) => `  ${formatCaller(call)} ${formatCall(call)}\n    ${formatOutcome(call)}`),
+  );
+  note(['The command failed. The last PKCS #11 calls that were refused:', ...lines].join('\n'));
+}

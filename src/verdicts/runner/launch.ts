@@ -1,0 +1,95 @@
+// The environment and the descriptors that the command starts with.
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { listInheritedDescriptors } from '../../core/system/inherited-descriptors.js';
+import { environmentWith } from '../../installation/child.js';
+import { installTemporaryClient } from '../../cloudhsm-client/temporary-client.js';
+import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import {
+  keepAwsVariables,
+  keepOwnToken,
+  TOKEN_IS_ELSEWHERE,
+  warnOfAwsVariables,
+} from '../../installation/softhsm/side-effects.js';
+import { warnOnce } from '../../terminal/warn-once.js';
+import type { Launch } from './command-run.js';
+import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
+import { inviteInnerRuns, type OuterInstallation } from './outer-installation.js';
+import { unlessInterrupted } from './signals.js';
+
+/** The command line loads this file before it uses any stream. */
+const INHERITED = listInheritedDescriptors();
+/** In the variable that defeats Go's cache, it also marks the command's processes. */
+export const RUN_MARK = `keyspanrun=${randomUUID()}`;
+
+/** The command with its arguments. */
+export type Words = readonly string[];
+
+export interface Invocation extends RoutingOptions {
+  /** the program that the command's first word names */
+  readonly path: string;
+  readonly command: Words;
+  readonly keepAws: boolean | undefined;
+  /** whether the user has asked for `--softhsm`, and so may expect nothing else to change */
+  readonly isForSoftHsm: boolean;
+  /** whether a `keyspan run` inside the command must join this installation */
+  readonly needsEveryCall: boolean;
+}
+
+/**
+ * Starts the installation.
+ * @returns a function that starts the command with the installation's variables
+ */
+export async function prepareLaunch(
+  installation: EphemeralInstallation | OuterInstallation,
+  {
+    path,
+    command: [argv0, ...args],
+    keepAws,
+    isForSoftHsm,
+    needsEveryCall,
+    ...routing
+  }: Invocation,
+  start: () => Promise<unknown>,
+): Promise<Launch> {
+  const starting = start().then(async () => {
+    const added = await installation.variables();
+    const client = await installTemporaryClient(installation, { ...process.env, ...added });
+    return { ...added, ...client, ...(needsEveryCall && inviteInnerRuns(installation.home)) };
+  });
+  const own = environmentWith(await unlessInterrupted(starting), routing);
+  const routed = keepAws ? keepAwsVariables(own) : own;
+  const { env, warnings: others } = installation.isRedirecting
+    ? keepOwnToken(routed, { hasClient: installation.clientPrefix !== undefined })
+    : { env: routed, warnings: [] };
+  for (const warning of others) warnOnce(warning);
+  if (isForSoftHsm && installation.isRedirecting) {
+    warnOnce(warnOfAwsVariables(env));
+    if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
+  }
+  // the new PATH may start with Keyspan's softhsm2-util
+  const program = argv0 === 'softhsm2-util' ? argv0 : path;
+  return (options, variables) =>
+    spawn(program, args, {
+      ...options,
+      stdio: [...options.stdio, ...passDescriptors()],
+      argv0,
+      env: { ...env, ...defeatGoCache(env), ...variables },
+    });
+}
+
+/** The entries of `stdio` from 3 on, which give each inherited descriptor its own number. */
+const passDescriptors = (): (number | 'ignore')[] =>
+  Array.from({ length: Math.max(2, ...INHERITED) - 2 }, (_, i) =>
+    INHERITED.includes(i + 3) ? i + 3 : 'ignore',
+  );
+
+let launches = 0;
+
+/**
+ * `go test` reuses a result unless GODEBUG has changed, and Go ignores settings that it does not
+ * know. `-count=1` in GOFLAGS would hide those of `go env -w`, and break `go build $(GOFLAGS)`.
+ */
+const defeatGoCache = ({ GODEBUG }: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
+  GODEBUG: [GODEBUG, `${RUN_MARK}-${++launches}`].filter(Boolean).join(),
+});

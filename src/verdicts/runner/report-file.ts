@@ -1,0 +1,46 @@
+import { rmSync, truncateSync } from 'node:fs';
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import { readInputFile } from '../../core/text/input-file.js';
+import { decodeJson } from '../../core/text/input-json.js';
+import { printable } from '../../core/text/printable-text.js';
+import { validate, type Schema } from '../../protocol/schema.js';
+import {
+  findOutput,
+  findTarget,
+  requireWritableOutput,
+  writeOutputFile,
+} from '../../terminal/file-target.js';
+
+/**
+ * Makes sure that reports can be written, and removes earlier ones, which a run that ends without a
+ * result would otherwise seem to have written.
+ * @param baseline stays, even if it is one of them
+ * @throws FileError
+ */
+export function clearReports(paths: readonly (string | undefined)[], baseline?: string): void {
+  const given = paths.filter((path) => path !== undefined);
+  for (const path of given) requireWritableOutput(path);
+  const kept = baseline === undefined ? undefined : tryOr(() => findTarget(baseline), undefined);
+  for (const target of given.map(findOutput)) {
+    if (target.kind !== 'file' || (kept?.kind === 'file' && kept.path === target.path)) continue;
+    try {
+      rmSync(target.path, { force: true });
+    } catch {
+      // it may be mounted into a container, or in a folder of another user
+      truncateSync(target.path);
+    }
+  }
+}
+
+export const writeReport = (path: string, report: object): void =>
+  writeOutputFile(path, `${JSON.stringify(report, null, 2)}\n`);
+
+/** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
+export function readReport<T>(path: string, schema: Schema<T>, of: 'check' | 'drill'): T {
+  const json = readInputFile(path, LIMITS.p11_check_baseline_max_bytes, decodeJson);
+  const toError = (reason: string): Error =>
+    new KeyspanError('KeyspanUsage', `${printable(path)} is not a report of a ${of}: ${reason}`);
+  return validate(schema, json, toError);
+}

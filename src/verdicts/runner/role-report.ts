@@ -1,0 +1,36 @@
+// Says whether a command really ran as the role or user of `--as`.
+import { shortenArn } from '../../core/arn.js';
+import { line } from '../../core/text/printable-text.js';
+import type { RoleObservation } from '../../protocol/keyspan/role-actions.js';
+
+const OWN_CREDENTIALS =
+  "They came from a client with its own access key, such as test/test or a kit's root client.\n" +
+  'That is fine for set-up. The code under test must take its credentials from the environment.';
+
+/** Lists the requests that were made with other credentials. */
+export function warnOfOtherCallers({ arn, others }: RoleObservation): string | undefined {
+  const lines = Object.entries(others).flatMap(([caller, counts]) => [
+    line`Warning: these requests arrived as ${caller}, and not as ${shortenArn(arn)}:`,
+    `  ${Object.entries(counts)
+      .map(([action, count]) => line`${action} (${count})`)
+      .join(', ')}`,
+  ]);
+  return lines.length > 0 ? [...lines, OWN_CREDENTIALS].join('\n') : undefined;
+}
+
+/** Says why a command that has succeeded shows nothing about the role, if that is so. */
+export function explainIdleRole(observation: RoleObservation): string | undefined {
+  const { arn, requests, identityRequests, others } = observation;
+  const hasOthers = Object.keys(others).length > 0;
+  if (hasOthers && requests > 0 && requests === identityRequests) {
+    const name = shortenArn(arn);
+    return line`Only sts:GetCallerIdentity arrived as ${name}, so no permission was tested.`;
+  }
+  if (requests > 0) return undefined;
+  const message = line`No request arrived as ${shortenArn(arn)}, so no permission was tested.`;
+  if (hasOthers) return message;
+  return `${message} Either:
+  - the command sends nothing to $AWS_ENDPOINT_URL, or its runner took the results from a cache.
+  - it uses only keyspan's own commands, which act as the root.
+  - it uses only PKCS #11, to which IAM does not apply.`;
+}

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { formatJobSummary, formatLostSummary } from '../../../src/verdicts/check/report-markup.js';
+import { judgeReport } from '../../../src/verdicts/check/verdict.js';
+
+const TEXT = '<h1>[a](https://www.example.com)|*b*';
+const ESCAPED = String.raw`\<h1\>\[a\](https\://www\.example.com)\|\*b\*`;
+
+test("nothing that a program has named becomes markup in GitHub's summary", () => {
+  const finding = {
+    rule: 'key-policy-principal',
+    outcome: 'refused',
+    count: 1,
+    subject: TEXT,
+    reason: TEXT,
+    advice: TEXT,
+    firstCall: { function: TEXT, caller: TEXT, test: TEXT },
+  };
+  const named = { [TEXT]: 1 };
+  const report = {
+    calls: 1,
+    requests: 1,
+    findings: [finding],
+    notes: [finding, { ...finding, outcome: 'uncertain' }],
+    programs: named,
+    mechanisms: named,
+    actions: named,
+    unchecked: {},
+    running: [TEXT],
+    selection: { silent: [TEXT], ignored: [TEXT] },
+  };
+  const verdict = judgeReport(report as never, { baseline: undefined, expectsCalls: false });
+  for (const summary of [formatJobSummary(verdict), formatLostSummary(TEXT)]) {
+    expect(summary).toContain(ESCAPED);
+    expect(summary.replaceAll(ESCAPED, '')).not.toContain('h1');
+  }
+});

@@ -1,0 +1,24 @@
+import { execFile } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
+import { withoutNpm } from '../../support/manual/manual-examples.js';
+import { expectWalkthrough } from '../../support/manual/walkthrough.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+async function follow(script: string): Promise<string> {
+  const cwd = temporaryDirectory();
+  symlinkSync(packageFile('node_modules'), join(cwd, 'node_modules'));
+  const quiet = { NODE_NO_WARNINGS: '1', AWS_EC2_METADATA_DISABLED: 'true' };
+  const env = { ...process.env, ...withoutNpm(), ...quiet };
+  return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
+}
+
+test('the tutorial works as it says', () =>
+  expectWalkthrough(['docs/tutorial-permissions.md'], follow));
+
+test('the guide works as it says', { tags: 'aws-cli' }, () =>
+  expectWalkthrough(['docs/permissions.md'], follow),
+);
