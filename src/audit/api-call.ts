@@ -247,12 +247,12 @@ function formatError({ code, message }: ApiCallEvent): string {
   return `${formatFields({ errorCode, errorMessage: getLoggedMessage(code, message) })},`;
 }
 
-function listRefusals(breaches: readonly RuleBreach[]): object[] | undefined {
-  const refusals = breaches
+function listCertainBreaches(breaches: readonly RuleBreach[]): object[] | undefined {
+  const certain = breaches
     .filter(({ isUncertain }) => !isUncertain)
     .slice(0, LIMITS.aws_check_audited_breaches_max)
     .map(({ rule, subject }) => ({ rule, subject }));
-  return refusals.length > 0 ? refusals : undefined;
+  return certain.length > 0 ? certain : undefined;
 }
 
 function formatAdditionalData(event: ApiCallEvent): string {
@@ -263,7 +263,7 @@ function formatAdditionalData(event: ApiCallEvent): string {
     reason: reason && cut(reason),
     note: event.note,
     denial: event.denial,
-    awsWouldRefuse: event.breaches && listRefusals(event.breaches),
+    awsWouldRefuse: event.breaches && listCertainBreaches(event.breaches),
     recipient: event.recipient,
     keyMaterialId: answer?.['KeyMaterialId'],
     // both or neither

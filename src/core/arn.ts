@@ -30,34 +30,31 @@ export const isAccount = (text: string): boolean => ACCOUNT.test(text);
 export const isFreeAccount = (text: string): boolean => /^\d{1,20}$/.test(text) && !isAccount(text);
 export const isRegion = (text: string): boolean => REGION.test(text);
 
-export const PARTITIONS = ['aws', 'aws-us-gov', 'aws-cn'] as const;
-export type Partition = (typeof PARTITIONS)[number];
+export const AWS_PARTITIONS = ['aws', 'aws-us-gov', 'aws-cn'] as const;
+export type AwsPartition = (typeof AWS_PARTITIONS)[number];
 
-export function findPartition(region: string): Partition {
+export function findAwsPartition(region: string): AwsPartition {
   if (region.startsWith('us-gov-')) return 'aws-us-gov';
   return region.startsWith('cn-') ? 'aws-cn' : 'aws';
 }
 
 /** An installation is in one AWS partition for life, and a daemon serves one installation. */
-let ownPartition: Partition = 'aws';
-let isOwnEnforced = false;
+let ownAwsPartition: AwsPartition = 'aws';
 
-export const getPartition = (): Partition => ownPartition;
-export const isPartitionEnforced = (): boolean => isOwnEnforced;
+export const getAwsPartition = (): AwsPartition => ownAwsPartition;
 
 /** A daemon calls this once, before it reads a record that has an ARN. */
-export function setPartition(partition: Partition, { enforce = false } = {}): void {
-  ownPartition = partition;
-  isOwnEnforced = enforce;
+export function setAwsPartition(partition: AwsPartition): void {
+  ownAwsPartition = partition;
 }
 
 /** Moves an ARN that begins with `arn:aws:` to the installation's partition. */
 export const localizeArn = (text: string): string =>
-  ownPartition === 'aws' ? text : text.replace(/^arn:aws:/, `arn:${ownPartition}:`);
+  ownAwsPartition === 'aws' ? text : text.replace(/^arn:aws:/, `arn:${ownAwsPartition}:`);
 
 /** Whether an ARN is in another partition than the installation. A wildcard is in all. */
 export const isForeignArn = (text: string): boolean =>
-  (/^arn:([a-z-]+):/.exec(text)?.[1] ?? ownPartition) !== ownPartition;
+  (/^arn:([a-z-]+):/.exec(text)?.[1] ?? ownAwsPartition) !== ownAwsPartition;
 
 /** Formats an ARN in the installation's partition. */
 export const formatArn = (
@@ -65,7 +62,7 @@ export const formatArn = (
   region: string,
   account: string,
   resource: string,
-): string => `arn:${ownPartition}:${service}:${region}:${account}:${resource}`;
+): string => `arn:${ownAwsPartition}:${service}:${region}:${account}:${resource}`;
 
 /** `arn:aws:iam::ACCOUNT:root` */
 export const rootArn = (account: string): string => formatArn('iam', '', account, 'root');

@@ -4,7 +4,7 @@ import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/logs/log.js';
 import { reportRefusedConnections } from '../core/system/refused-connections.js';
-import { setPartition } from '../core/arn.js';
+import { setAwsPartition } from '../core/arn.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, saveLastStart } from '../settings/last-start.js';
@@ -13,7 +13,7 @@ import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { CallFaults } from '../faults/server/call-faults.js';
 import { openAudit } from './home/audit-log.js';
-import { readPartition } from './home/installation.js';
+import { readAwsPartition } from './home/installation.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
@@ -48,7 +48,7 @@ export async function startDaemon(
   try {
     if ('error' in parts) throw parts.error;
     const { key, store, local, seed } = parts;
-    setPartition(await readPartition(store, config.region), config);
+    setAwsPartition(await readAwsPartition(store, config.region));
     const sealer = new Sealer(key);
     const clock = cleanup.use(await OperatorClock.open(store));
     const audit = cleanup.use(await openAudit({ home: config.home, store: local, sealer, log }));

@@ -92,11 +92,11 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
 
 /** For `keyspan restart`: reports whether a start is likely to work, without starting anything. */
 async function check(): Promise<number> {
-  const [{ readConfig }, { checkStart }] = await Promise.all([
+  const [{ readConfig }, { tryStart }] = await Promise.all([
     import('./config.js'),
     import('./trial-start.js'),
   ]);
-  await checkStart(await readConfig(argv));
+  await tryStart(await readConfig(argv));
   report({ ready: {} });
   return 0;
 }

@@ -11,7 +11,7 @@ import { readCaSetting, readIdentity } from './xks/tls.js';
  * running. `keyspan restart` does this before it stops that daemon.
  * @throws KeyspanError KeyspanConfig
  */
-export async function checkStart(config: DaemonConfig): Promise<void> {
+export async function tryStart(config: DaemonConfig): Promise<void> {
   const { installationKey } = config.home;
   // loading a missing key would create another
   if (!existsSync(installationKey)) {

@@ -1,4 +1,4 @@
-import { isPartitionEnforced, localizeArn } from '../../core/arn.js';
+import { localizeArn } from '../../core/arn.js';
 import { OPERATORS, type Test } from './condition-operators.js';
 import type { ConditionContext } from './policy-variables.js';
 
@@ -13,6 +13,8 @@ export interface Condition {
   readonly values: readonly string[];
   /** one test for each valid value; for Null, whether the key must be absent */
   readonly tests: readonly Test[] | 'absent' | 'present' | 'either';
+  /** more tests, for the values with `arn:aws:` once they are in the installation's partition */
+  readonly localizedTests?: readonly Test[];
   /** true for operators such as StringNotEquals, which hold when no value matches */
   readonly negated: boolean;
   readonly ifExists: boolean;
@@ -52,13 +54,13 @@ export function readCondition(
   }
   const known = OPERATORS.get(word);
   if (!known) return undefined;
+  const read = (texts: readonly string[]): Test[] =>
+    texts.flatMap((text) => known.read(text, options.variables) ?? []);
+  const tests = read(values);
   // a value may be an ARN of this installation, or the user's own text
-  const localized = isPartitionEnforced() ? [] : values.map(localizeArn);
-  const spellings = [...new Set([...values, ...localized])];
-  const tests = spellings.map((value) => known.read(value, options.variables));
-  const readable = tests.filter((test) => test !== undefined);
-  const isReadable = readable.length === tests.length;
-  return { ...common, negated: known.negated, tests: readable, isReadable };
+  const localizedTests = read(values.map(localizeArn).filter((text, at) => text !== values[at]));
+  const isReadable = tests.length === values.length;
+  return { ...common, negated: known.negated, tests, localizedTests, isReadable };
 }
 
 function readNull(values: readonly string[]): Pick<Condition, 'tests' | 'isReadable'> {
@@ -71,7 +73,7 @@ function readNull(values: readonly string[]): Pick<Condition, 'tests' | 'isReada
 /** Whether the condition holds for a request, whatever the statement's effect. Pure. */
 export function holds(condition: Condition, context: ConditionContext): boolean {
   const given = context.get(condition.key);
-  const { tests, negated, quantifier } = condition;
+  const { tests, localizedTests = [], negated, quantifier } = condition;
   // a key without values is absent
   const isAbsent = given === undefined || given.length === 0;
   if (typeof tests === 'string') {
@@ -81,7 +83,9 @@ export function holds(condition: Condition, context: ConditionContext): boolean 
   if (isAbsent || (quantifier !== 'one' && isEmpty(given))) {
     return condition.ifExists || quantifier === 'all' || (negated && quantifier === 'one');
   }
-  const meets = (one: string): boolean => matches(tests, one, context) !== negated;
+  const isLocalized = localizedTests.length > 0 && !context.isPartitionEnforced;
+  const all = isLocalized ? [...tests, ...localizedTests] : tests;
+  const meets = (one: string): boolean => matches(all, one, context) !== negated;
   // one matching value is enough, but negated operators require that no value matches
   const isForAll = quantifier === 'all' || (quantifier === 'one' && negated);
   return isForAll ? given.every(meets) : given.some(meets);

@@ -17,7 +17,7 @@ import { failsOnCondition, findIntendedCondition } from './intended-conditions.j
 import { cachedPolicy } from './policy-document.js';
 
 /** One permission that a request needs, with the policies that decide it. */
-export interface PermissionCheck {
+export interface Authorization {
   readonly request: AccessRequest;
   readonly policies: Policies;
   /** what a statement must name instead of a resource whose id is new with each request */
@@ -46,7 +46,7 @@ const hopeless = (reason: string): DenialExplanation => ({ reason: shorten(reaso
  * Pure.
  * @param checks the permissions that the request needs; those that are allowed are skipped
  */
-export function explainDenial(checks: readonly PermissionCheck[]): DenialExplanation {
+export function explainDenial(checks: readonly Authorization[]): DenialExplanation {
   const reasons: string[] = [];
   const fixes: PolicyFix[] = [];
   for (const check of checks) {
@@ -101,7 +101,7 @@ function fillGap(request: AccessRequest, policies: Policies, gap: PolicyType): P
   }
 }
 
-function buildFix(check: PermissionCheck, policy: PolicyType): PolicyFix {
+function buildFix(check: Authorization, policy: PolicyType): PolicyFix {
   const { request, policies } = check;
   const holder = findPolicyHolder(request, policies);
   const Action = request.action;
@@ -125,7 +125,7 @@ function buildFix(check: PermissionCheck, policy: PolicyType): PolicyFix {
   return { policy, where: `the ${name} of ${owner}`, statement };
 }
 
-function locateOwnPolicy(check: PermissionCheck, policy: PolicyType, holder: string): string {
+function locateOwnPolicy(check: Authorization, policy: PolicyType, holder: string): string {
   if (policy === 'permissions boundary') return `the permissions boundary of ${holder}`;
   if (policy === 'session policy') return `the session policy, when you next assume ${holder}`;
   const isUnknown = check.policies.names === undefined;

@@ -1,8 +1,8 @@
 import type { Tags } from '../../protocol/keyspan/role-actions.js';
-import type { PermissionCheck } from './denial-advice.js';
+import type { Authorization } from './denial-advice.js';
 import type { Policies } from './evaluate.js';
 
-export interface ObservedCheck extends PermissionCheck {
+export interface ObservedAuthorization extends Authorization {
   /** links it to the request's audit record: the request's id, or else its origin */
   readonly link: string | object | undefined;
   /** decides it under other policies, where grants count too; by default `evaluate` does */
@@ -20,5 +20,5 @@ export interface ObservedCheck extends PermissionCheck {
  * and simulations call it too.
  */
 export interface PermissionObserver {
-  note(check: ObservedCheck): void;
+  note(check: ObservedAuthorization): void;
 }

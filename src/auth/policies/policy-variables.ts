@@ -5,6 +5,8 @@ import { codeUnits, readPattern, type Pattern } from './wildcard.js';
  * expensive values on demand.
  */
 export interface ConditionContext {
+  /** whether a value that begins with `arn:aws:` matches nothing in another partition, as on AWS */
+  readonly isPartitionEnforced?: boolean | undefined;
   get(key: string): readonly string[] | undefined;
 }
 

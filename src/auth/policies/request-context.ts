@@ -68,6 +68,10 @@ export class RequestContext implements ConditionContext {
     this.#caller = caller;
   }
 
+  get isPartitionEnforced(): boolean | undefined {
+    return this.#caller.identities?.enforced?.includes('partition');
+  }
+
   get(key: string): readonly string[] | undefined {
     if (key.startsWith(PRINCIPAL_TAG)) {
       return tagValues(this.#caller.identity.tags, key.slice(PRINCIPAL_TAG.length));
@@ -137,5 +141,6 @@ export function withConditions(
 ): ConditionContext {
   const own = new Map<string, readonly string[]>();
   for (const [key, values] of conditions) own.set(key, [...(own.get(key) ?? []), ...values]);
-  return { get: (key) => own.get(key) ?? context.get(key) };
+  const { isPartitionEnforced } = context;
+  return { isPartitionEnforced, get: (key) => own.get(key) ?? context.get(key) };
 }

@@ -1,5 +1,5 @@
 // The rules about ARNs that belong to another partition than the installation's.
-import { getPartition, isForeignArn, localizeArn } from '../../core/arn.js';
+import { getAwsPartition, isForeignArn, localizeArn } from '../../core/arn.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import { applyRule, isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
@@ -44,12 +44,12 @@ export function localizeParams<P extends object>(
   params: P,
 ): P {
   const rule = 'parameter-partition';
-  if (getPartition() === 'aws' || isEnforced(identities, rule)) return params;
+  if (getAwsPartition() === 'aws' || isEnforced(identities, rule)) return params;
   let localized = params;
   for (const [name, value] of Object.entries(params)) {
     if (typeof value !== 'string' || !RESOURCE_PARAMETER.test(name)) continue;
     if (localizeArn(value) === value) continue;
-    noteBreach(call, { rule, subject: `${name} has the partition aws, not ${getPartition()}` });
+    noteBreach(call, { rule, subject: `${name} has the partition aws, not ${getAwsPartition()}` });
     localized = { ...localized, [name]: localizeArn(value) };
   }
   return localized;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
-import { getPartition } from '../../core/arn.js';
+import { getAwsPartition } from '../../core/arn.js';
 import type { XmlValue } from '../codecs/xml.js';
 import {
   BOOLEAN,
@@ -57,7 +57,7 @@ export const SWITCH = structure({ Value: required(BOOLEAN) });
 
 /** The ARN of a resource, or with the id `*` of any resource of a kind. */
 export const formatArn = ({ account, region }: Scope, id: string, kind = findKind(id)): string =>
-  `arn:${getPartition()}:ec2:${region}:${account}:${kind}/${id}`;
+  `arn:${getAwsPartition()}:ec2:${region}:${account}:${kind}/${id}`;
 
 /** EC2 omits an empty list of tags. */
 export const describeTags = ({ tags }: Pick<Resource, 'tags'>): XmlValue =>

@@ -21,7 +21,7 @@ const XML_SERVICES: ReadonlySet<string> = new Set(['cloudfront', 'route53']);
 const CODE = 'UnknownOperationException';
 const EMULATED = 'KMS, CloudHSM, IAM, STS, S3 and parts of EC2, CloudWatch Logs and CloudTrail';
 
-interface Refusal {
+interface RefusedAnswer {
   readonly code: string;
   readonly answer: AwsAnswer;
 }
@@ -35,7 +35,7 @@ interface Refusal {
 export function refuseOtherService(
   received: Received,
   services: readonly AwsService[],
-): Refusal | undefined {
+): RefusedAnswer | undefined {
   const { head } = received;
   const target = readTarget(head);
   const prefix = isCborRequest(head)
@@ -53,7 +53,7 @@ export function refuseOtherService(
 }
 
 /** To ask for a signature would mislead a caller whose client never sends one. */
-function refuseUnsignedQuery(received: Received): Refusal | undefined {
+function refuseUnsignedQuery(received: Received): RefusedAnswer | undefined {
   const [action, version] = [findParameter(received, 'Action'), findParameter(received, 'Version')];
   const api = findQueryApi(received);
   if (!action || !version || (api && !api.unsigned?.includes(action))) return undefined;

@@ -1,6 +1,6 @@
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
-import { getPartition } from '../../core/arn.js';
+import { getAwsPartition } from '../../core/arn.js';
 import { INVALID_TOKEN } from '../../auth/callers/credentials.js';
 import { on, type ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { AuditOptions } from '../endpoint/audited-operations.js';
@@ -54,7 +54,7 @@ export function iamService(parts: IamParts, options: AuditOptions): AwsOperation
     simulated: parts.simulated,
     admit: refuseSessionToken,
   });
-  const region = GLOBAL_REGIONS[getPartition()];
+  const region = GLOBAL_REGIONS[getAwsPartition()];
   return {
     perform: (action, params, caller, ...rest) =>
       service.perform(action, params, { ...caller, region }, ...rest),

@@ -1,5 +1,5 @@
 import type { BackupId, ClusterId } from '../../core/ids.js';
-import { getPartition } from '../../core/arn.js';
+import { getAwsPartition } from '../../core/arn.js';
 import type { CloudHsmBackup } from '../../protocol/aws/cloudhsm.js';
 import {
   flag,
@@ -150,7 +150,7 @@ export function excess(
 /** @param partition the caller's partition: `aws`, `aws-us-gov` */
 export const backupArn = (
   { account, region, id }: Pick<BackupRecord, 'account' | 'region' | 'id'>,
-  partition: string = getPartition(),
+  partition: string = getAwsPartition(),
 ): string => `arn:${partition}:cloudhsm:${region}:${account}:backup/${id}`;
 
 /**

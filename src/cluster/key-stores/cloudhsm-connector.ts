@@ -176,9 +176,9 @@ export class CloudHsmConnector
   }
 }
 
-type Refusal = 'InUse' | 'NotActive' | 'NotFound' | 'NotRelated';
+type RefusalReason = 'InUse' | 'NotActive' | 'NotFound' | 'NotRelated';
 
-const refusal = (why: Refusal, message: string): KeyspanError =>
+const refusal = (why: RefusalReason, message: string): KeyspanError =>
   new KeyspanError(`CloudHsmCluster${why}Exception`, message);
 
 /** The certificates' fingerprints, which ignore line wrapping. AWS accepts only PEM here. */

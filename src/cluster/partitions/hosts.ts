@@ -19,7 +19,7 @@ export interface HostsOptions {
 }
 
 /** Why no HSM mounted a partition. */
-interface Refusal {
+interface HostRefusal {
   /** the files that each HSM lacks, for the HSMs that said so */
   readonly lacking: ReadonlyMap<Member, readonly HsmKeyId[]>;
   readonly cause: unknown;
@@ -69,7 +69,7 @@ export class Hosts {
     partition: Pick<StoredPartition, 'serial' | 'files'>,
     lost: readonly HsmKeyId[],
     deadline: Deadline,
-  ): Promise<Mount | Refusal> {
+  ): Promise<Mount | HostRefusal> {
     const { members, repair } = this.#options;
     // by channel, so that an HSM is tried again after a restart
     const tried = new Set<Member['channel']>();
@@ -100,7 +100,7 @@ export class Hosts {
    * Finds the files that no HSM has. If so many HSMs did not answer that all copies of a file could
    * be on them, nothing counts as lost: an application might replace a key that it does not find.
    */
-  #findLost({ lacking }: Refusal): HsmKeyId[] {
+  #findLost({ lacking }: HostRefusal): HsmKeyId[] {
     const { members, needed } = this.#options;
     if (members().filter((member) => !lacking.has(member)).length >= needed()) return [];
     const [first = [], ...others] = [...lacking.values()].map((ids) => new Set(ids));

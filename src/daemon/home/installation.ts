@@ -9,11 +9,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import {
-  findPartition,
-  getPartition,
-  PARTITIONS,
+  findAwsPartition,
+  getAwsPartition,
+  AWS_PARTITIONS,
   rootArn,
-  type Partition,
+  type AwsPartition,
 } from '../../core/arn.js';
 import { joinParts } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -52,7 +52,7 @@ const ports = object({
 });
 const schema = object({
   v: oneOf(VERSION, PARTITION_VERSION),
-  partition: orElse(oneOf(...PARTITIONS), 'aws'),
+  partition: orElse(oneOf(...AWS_PARTITIONS), 'aws'),
   block: (value: unknown): Block => accept(addresses, value) ?? ports(value),
 });
 
@@ -159,9 +159,9 @@ function prepareRuntime(home: Home): void {
 }
 
 /** The region of the first start decides an installation's AWS partition. */
-export async function readPartition(store: Store, region: string): Promise<Partition> {
+export async function readAwsPartition(store: Store, region: string): Promise<AwsPartition> {
   const entry = await store.get(KEYSPACE.installation);
-  return entry ? decodeValue(entry.value, schema).partition : findPartition(region);
+  return entry ? decodeValue(entry.value, schema).partition : findAwsPartition(region);
 }
 
 export async function readAddressBlock(store: Store): Promise<Block | undefined> {
@@ -182,7 +182,7 @@ export async function loadAddressBlock(
   }
   const { home, eniMode: mode, bind, hsms } = config;
   const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
-  const partition = getPartition();
+  const partition = getAwsPartition();
   const value =
     partition === 'aws'
       ? encodeValue(VERSION, { block })

@@ -2,7 +2,7 @@ import type { ClusterSet } from '../../cluster/clusters.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
-import { countRefusals } from '../../pkcs11/check/breach-count.js';
+import { countBreaches } from '../../pkcs11/check/breach-count.js';
 import { Tracer, type FinishedCall } from '../../pkcs11/trace/tracer.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RequestReport, WholeReport } from '../../protocol/keyspan/request-check.js';
@@ -27,7 +27,7 @@ export function createTracing(
     }
   };
   faults?.onArmed.push(() => faults.needsEveryCall && revokeDirectUse());
-  const overhear = leniencies && countRefusals(leniencies);
+  const overhear = leniencies && countBreaches(leniencies);
   const tracer = new Tracer({ revokeDirectUse, overhear, events, log });
   let check: CloudHsmCheck | undefined;
   let unseenBefore = 0;

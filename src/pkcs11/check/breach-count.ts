@@ -5,7 +5,7 @@ import { ApplicationCheck } from './application-check.js';
 import { findAnsweringProfile } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
 
-function isRefusal(breach: Breach): boolean {
+function isCertain(breach: Breach): boolean {
   const { outcome, kind } = describeBreach(breach);
   return outcome === undefined && kind !== 'token';
 }
@@ -14,7 +14,7 @@ function isRefusal(breach: Breach): boolean {
  * Counts the calls that succeed in the default profile, and that CloudHSM would refuse. It misses
  * those that go directly to an HSM, and keeps nothing of an application that has ended.
  */
-export function countRefusals(leniencies: Leniencies): (call: FinishedCall) => void {
+export function countBreaches(leniencies: Leniencies): (call: FinishedCall) => void {
   const checks = new WeakMap<object, ApplicationCheck>();
   return (finished) => {
     const { application, request, result } = finished;
@@ -31,6 +31,6 @@ export function countRefusals(leniencies: Leniencies): (call: FinishedCall) => v
     else checks.set(application, check);
     // only the objects of SoftHSM2 are read asynchronously
     const breaches = check.check(finished).flatMap((one) => (one instanceof Promise ? [] : one));
-    if (breaches.some((one) => check.rules.has(one.rule) && isRefusal(one))) leniencies.calls += 1;
+    if (breaches.some((one) => check.rules.has(one.rule) && isCertain(one))) leniencies.calls += 1;
   };
 }

@@ -7,7 +7,7 @@ import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { BACKUP_ACTIONS, type BackupResults } from './backup-actions.js';
-import { CHECK_ACTIONS, type CheckResults } from './repair-actions.js';
+import { REPAIR_ACTIONS, type RepairResults } from './repair-actions.js';
 import { CREDENTIAL_ACTIONS, type CredentialResults } from './credential-actions.js';
 import { XKS_ACTIONS, type XksResults } from './xks-actions.js';
 import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
@@ -279,7 +279,7 @@ export const OPERATOR_ACTIONS = {
   ...MACHINE_ACTIONS,
   StoreAdopt: object({ cluster }),
   ClusterEndpoints: object({ cluster }),
-  ...CHECK_ACTIONS,
+  ...REPAIR_ACTIONS,
   ...BACKUP_ACTIONS,
   ...KEY_ACTIONS,
   PolicyExplain: POLICY_QUESTION,
@@ -343,7 +343,7 @@ export type OperatorAction = keyof typeof OPERATOR_ACTIONS;
 export interface OperatorResults
   extends
     BackupResults,
-    CheckResults,
+    RepairResults,
     CredentialResults,
     XksResults,
     DrillResults,

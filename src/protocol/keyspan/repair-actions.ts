@@ -67,7 +67,7 @@ export interface DiscardedCopies {
 /** a cluster's id; if absent, the default cluster */
 const cluster = optional(text({ max: 64 }));
 
-export const CHECK_ACTIONS = {
+export const REPAIR_ACTIONS = {
   ClusterCheck: object({ cluster, repair: orElse(flag, false) }),
   /** without `keys`: all copies that are not in the ledger */
   ClusterDiscardUnknown: object({
@@ -77,7 +77,7 @@ export const CHECK_ACTIONS = {
   ClusterDiscardLost: object({ cluster }),
 } as const;
 
-export interface CheckResults {
+export interface RepairResults {
   ClusterCheck: ClusterCheck;
   ClusterDiscardUnknown: DiscardedCopies;
   ClusterDiscardLost: { readonly discarded: readonly LostKey[] };

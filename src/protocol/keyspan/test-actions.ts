@@ -30,7 +30,7 @@ export interface Waiting {
   readonly waitsFor: string;
 }
 
-export interface Refusal {
+export interface TestRefusal {
   /** the audit record, as JSON */
   readonly record: string;
   /** whether a test of another process may have sent the request */
@@ -44,7 +44,7 @@ export interface TestResults {
   TestAccount: Record<string, never>;
   TestRefusals: {
     /** the last requests that failed */
-    readonly records: readonly Refusal[];
+    readonly records: readonly TestRefusal[];
     /** how many failed before those */
     readonly omitted: number;
     /** the other processes that have run tests in the meantime */

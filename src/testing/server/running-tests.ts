@@ -3,7 +3,7 @@ import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { hasEnded, identify, type ProcessIdentity } from '../../core/system/process-identity.js';
 import type { OperatorHandlers } from '../../operator/server.js';
-import type { Refusal, TestResults } from '../../protocol/keyspan/test-actions.js';
+import type { TestRefusal, TestResults } from '../../protocol/keyspan/test-actions.js';
 
 interface RunningTest {
   readonly name: string;
@@ -12,7 +12,7 @@ interface RunningTest {
   readonly isGroup: boolean;
   claim?: 'waiting' | 'granted';
   readonly accounts: Set<string>;
-  readonly records: Refusal[];
+  readonly records: TestRefusal[];
   omitted: number;
   readonly otherPids: Set<number>;
 }

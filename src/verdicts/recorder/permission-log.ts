@@ -2,7 +2,10 @@ import type { ApiCallEvent } from '../../audit/api-call.js';
 import { explainDenial } from '../../auth/policies/denial-advice.js';
 import { findPolicyHolder } from '../../auth/policies/denial-reasons.js';
 import { evaluate } from '../../auth/policies/evaluate.js';
-import type { ObservedCheck, PermissionObserver } from '../../auth/policies/permission-observer.js';
+import type {
+  ObservedAuthorization,
+  PermissionObserver,
+} from '../../auth/policies/permission-observer.js';
 import { cachedPolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -40,19 +43,19 @@ export class Recorder implements PermissionObserver {
     this.#held = new HeldPermissions(role.own);
   }
 
-  note(check: ObservedCheck): void {
-    const { request, policies, link } = check;
+  note(asked: ObservedAuthorization): void {
+    const { request, policies, link } = asked;
     if (request.principal.type === 'Account') return;
     const holder = findPolicyHolder(request, policies);
     const isOfRole = holder === this.#role.arn;
-    if (isAllowedWith(check, policies.identity)) {
+    if (isAllowedWith(asked, policies.identity)) {
       if (isOfRole) this.#held.note(request);
       const uses = this.#pending.get(link) ?? [];
-      uses.push({ holder, ...this.#describe(check), ...this.#findSource(check) });
+      uses.push({ holder, ...this.#describe(asked), ...this.#findSource(asked) });
       this.#pending.set(link, uses);
-    } else if (isOfRole && !check.isOptional) {
+    } else if (isOfRole && !asked.isOptional) {
       const widened = [...policies.identity, cachedPolicy(ALLOW_EVERYTHING, 'identity')];
-      if (isAllowedWith(check, widened)) this.#missed.add(request.action);
+      if (isAllowedWith(asked, widened)) this.#missed.add(request.action);
       else this.#hasOtherDenials = true;
     }
   }
@@ -101,8 +104,8 @@ export class Recorder implements PermissionObserver {
     }
   }
 
-  #describe(check: ObservedCheck): Omit<Use, 'holder' | 'source'> {
-    const { request, resourcePattern, keyTags, requestTags, isOptional } = check;
+  #describe(asked: ObservedAuthorization): Omit<Use, 'holder' | 'source'> {
+    const { request, resourcePattern, keyTags, requestTags, isOptional } = asked;
     const context = request.context();
     return {
       action: request.action,
@@ -121,19 +124,19 @@ export class Recorder implements PermissionObserver {
     };
   }
 
-  #findSource(check: ObservedCheck): Pick<Use, 'source' | 'condition' | 'unmetCondition'> {
-    if (isAllowedWith(check, [])) return { source: 'resource' };
-    const identity = check.policies.identity.filter((one) => one !== this.#role.added);
-    if (isAllowedWith(check, identity)) return { source: 'own' };
+  #findSource(asked: ObservedAuthorization): Pick<Use, 'source' | 'condition' | 'unmetCondition'> {
+    if (isAllowedWith(asked, [])) return { source: 'resource' };
+    const identity = asked.policies.identity.filter((one) => one !== this.#role.added);
+    if (isAllowedWith(asked, identity)) return { source: 'own' };
     if (identity.length === 0) return { source: 'added' };
-    const denial = explainDenial([{ request: check.request, policies: { identity } }]);
+    const denial = explainDenial([{ request: asked.request, policies: { identity } }]);
     if (denial.failsOnCondition) return { source: 'added', unmetCondition: denial.reason };
     return { source: 'added', condition: denial.fixes[0]?.statement.Condition };
   }
 }
 
-/** Decides a check as if the caller had these identity policies. */
-function isAllowedWith(check: ObservedCheck, identity: readonly PolicyDocument[]): boolean {
-  const policies = { ...check.policies, identity };
-  return check.allows ? check.allows(policies) : evaluate(check.request, policies).allowed;
+/** Decides an authorization as if the caller had these identity policies. */
+function isAllowedWith(asked: ObservedAuthorization, identity: readonly PolicyDocument[]): boolean {
+  const policies = { ...asked.policies, identity };
+  return asked.allows ? asked.allows(policies) : evaluate(asked.request, policies).allowed;
 }

@@ -1,11 +1,11 @@
 // The uncertain rules that a request's parameters decide. Only a running check looks for them.
 import { ENABLED_REGIONS, OPT_IN_REGIONS } from '../../protocol/aws/regions.js';
 import type { ApiCallEvent } from '../../audit/api-call.js';
-import { findPartition, getPartition } from '../../core/arn.js';
+import { findAwsPartition, getAwsPartition } from '../../core/arn.js';
 import type { AwsBreach } from '../../protocol/aws/rules.js';
 
 const canReplicate = ({ from, to }: { from: string; to: string }): boolean =>
-  ENABLED_REGIONS.has(to) && findPartition(from) === findPartition(to);
+  ENABLED_REGIONS.has(to) && findAwsPartition(from) === findAwsPartition(to);
 
 export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Iterable<AwsBreach> {
   const { region } = caller;
@@ -13,8 +13,8 @@ export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Itera
   if (!ENABLED_REGIONS.has(region) && !OPT_IN_REGIONS.has(region)) {
     yield { rule: 'unknown-region', subject: `a request to the unknown region ${region}` };
   }
-  if (findPartition(region) !== getPartition()) {
-    const subject = `a request to ${region}, which is not in the partition ${getPartition()}`;
+  if (findAwsPartition(region) !== getAwsPartition()) {
+    const subject = `a request to ${region}, which is not in the partition ${getAwsPartition()}`;
     yield { rule: 'region-partition', subject };
   }
   if (typeof replica === 'string' && !canReplicate({ from: region, to: replica })) {

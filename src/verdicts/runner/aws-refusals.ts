@@ -13,7 +13,7 @@ const SET_UP_ERROR = /^(?:NotFoundException|MalformedPolicy|InvalidArn)/;
 const ALGORITHM_FIELD = /^(?:signing|mac|encryption|keyAgreement|encapsulation)Algorithm$/;
 const MISSING_KEY = /^(?:Key '(\S+)' does not exist|Alias (\S+) is not found)/;
 
-interface RefusedCall extends DeniedEntry {
+interface RefusedEntry extends DeniedEntry {
   readonly eventName?: string;
   readonly requestParameters?: Readonly<Record<string, unknown>> | null;
 }
@@ -24,7 +24,7 @@ export async function describeAwsRefusals(home: Home): Promise<string | undefine
   // a call that S3 makes to KMS fails twice with the same explanation
   const headings = new Map<string, string>();
   for (const record of records) {
-    const entry = JSON.parse(record) as RefusedCall;
+    const entry = JSON.parse(record) as RefusedEntry;
     const missing = findMissingKey(entry);
     if (!missing && !isDenied(entry) && !SET_UP_ERROR.test(String(entry.errorCode))) continue;
     const lines = missing ? await explainMissingKey(home, missing, entry) : explainEntry(entry);
@@ -43,7 +43,7 @@ function findMissingKey({ additionalEventData, errorMessage }: DeniedEntry): Arn
 }
 
 /** The fields that a seeded key needs in order to serve a request. */
-function suggestKeyType({ eventName, requestParameters }: RefusedCall): string[] {
+function suggestKeyType({ eventName, requestParameters }: RefusedEntry): string[] {
   const [, named] =
     Object.entries(requestParameters ?? {}).find(([name]) => ALGORITHM_FIELD.test(name)) ?? [];
   // GetPublicKey names no algorithm, and works with any asymmetric key
@@ -56,7 +56,7 @@ function suggestKeyType({ eventName, requestParameters }: RefusedCall): string[]
 async function explainMissingKey(
   home: Home,
   { account, region, resource }: Arn,
-  call: RefusedCall,
+  call: RefusedEntry,
 ): Promise<string[]> {
   const missing = line`There is no ${resource} in the account ${account} in ${region}.`;
   const { keys } = await callOperator(home, 'KeyList', { search: resource });

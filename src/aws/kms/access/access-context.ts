@@ -83,6 +83,10 @@ export class AccessContext implements ConditionContext {
     this.#access = access;
   }
 
+  get isPartitionEnforced(): boolean | undefined {
+    return (this.#global ??= globalContext(this.#access)).isPartitionEnforced;
+  }
+
   get(key: string): readonly string[] | undefined {
     const known = this.#known.get(key);
     if (known || this.#known.has(key)) return known;

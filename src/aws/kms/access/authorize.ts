@@ -2,7 +2,7 @@ import { keyArn } from '../../../core/arn.js';
 import {
   DeniedError,
   explainDenial,
-  type PermissionCheck,
+  type Authorization,
 } from '../../../auth/policies/denial-advice.js';
 import {
   formatDenial,
@@ -25,7 +25,7 @@ import {
   reliesOnPredecessor,
   selectPolicy,
 } from '../../../auth/rules/recreated-principals.js';
-import type { ObservedCheck } from '../../../auth/policies/permission-observer.js';
+import type { ObservedAuthorization } from '../../../auth/policies/permission-observer.js';
 import type { KmsAction } from '../../../protocol/aws/kms.js';
 import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
@@ -35,7 +35,7 @@ import type { StoredKey } from '../records/records.js';
 import type { KmsContext, KmsRequest } from '../requests/request.js';
 
 /** A permission on a resource, to be decided. */
-export interface AccessCheck {
+export interface KeyAuthorization {
   readonly access: Access;
   /** an ARN, or `*` */
   readonly resource: string;
@@ -48,9 +48,9 @@ export interface AccessCheck {
  * decision depends on, so an explanation uses the same inputs as a real request.
  */
 export class SimulationResult extends Error {
-  readonly questions: readonly AccessCheck[];
+  readonly questions: readonly KeyAuthorization[];
 
-  constructor(questions: readonly AccessCheck[]) {
+  constructor(questions: readonly KeyAuthorization[]) {
     super('simulated request');
     this.questions = questions;
   }
@@ -60,7 +60,7 @@ export class SimulationResult extends Error {
  * Stops the simulation when it reaches the permission being explained. The request's other
  * permissions are skipped.
  */
-function endSimulation(permission: string, questions: readonly AccessCheck[]): void {
+function endSimulation(permission: string, questions: readonly KeyAuthorization[]): void {
   if (questions[0]?.access.action === permission) throw new SimulationResult(questions);
 }
 
@@ -157,7 +157,7 @@ export function authorizeAccount<A extends KmsAction>(
   kms.identities.observer?.note(toObserved(request, { access, resource }));
   const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
   if (decision.allowed) return;
-  const checks: AccessCheck[] = [{ access, resource }];
+  const checks: KeyAuthorization[] = [{ access, resource }];
   if (request.action === 'CreateKey' && details.requestTags?.length) {
     const tagging = { ...access, action: permissionName('TagResource') };
     checks.push({ access: tagging, resource: anyKeyArn(access), isNew: true });
@@ -196,8 +196,8 @@ export function aliasChecks(
   { caller, action }: Pick<KmsRequest, 'caller' | 'action'>,
   alias: string | undefined,
   keys: readonly StoredKey[],
-): AccessCheck[] {
-  const question = (resource: string, key?: StoredKey): AccessCheck => ({
+): KeyAuthorization[] {
+  const question = (resource: string, key?: StoredKey): KeyAuthorization => ({
     access: { kms, caller, action: permissionName(action), key, details: NO_DETAILS },
     resource,
   });
@@ -315,7 +315,7 @@ export const toAccessParts = ({ identities, clock }: KmsContext): AccessParts =>
 const callerPolicies = ({ kms, caller }: Access): Policies =>
   ownPolicies(kms.identities.of(caller.principal));
 
-const denied = (message: string, checks: readonly AccessCheck[]): DeniedError =>
+const denied = (message: string, checks: readonly KeyAuthorization[]): DeniedError =>
   new DeniedError('AccessDeniedException', message, explainChecks(checks));
 
 const anyKeyArn = ({ caller }: Access): string =>
@@ -323,22 +323,25 @@ const anyKeyArn = ({ caller }: Access): string =>
 
 const AWS_MANAGED = 'The policy of an AWS managed key cannot be changed.';
 
-const toPermissionCheck = ({ access, resource, isNew }: AccessCheck): PermissionCheck => ({
+const toAuthorization = ({ access, resource, isNew }: KeyAuthorization): Authorization => ({
   request: toAccessRequest(access, resource),
   policies: policiesOn(access),
   resourcePattern: isNew ? anyKeyArn(access) : undefined,
   unchangeable: access.key?.manager === 'AWS' ? AWS_MANAGED : undefined,
 });
 
-export function toObserved({ call }: Pick<KmsRequest, 'call'>, check: AccessCheck): ObservedCheck {
+export function toObserved(
+  { call }: Pick<KmsRequest, 'call'>,
+  check: KeyAuthorization,
+): ObservedAuthorization {
   const { key, details } = check.access;
   const tags = key ? { keyTags: key.tags } : { requestTags: details.requestTags };
-  return { ...toPermissionCheck(check), ...tags, link: call.requestId };
+  return { ...toAuthorization(check), ...tags, link: call.requestId };
 }
 
 /** Explains the denial of permissions that no grant gives. */
-export const explainChecks = (checks: readonly AccessCheck[]): DenialExplanation =>
-  explainDenial(checks.map(toPermissionCheck));
+export const explainChecks = (checks: readonly KeyAuthorization[]): DenialExplanation =>
+  explainDenial(checks.map(toAuthorization));
 
 /** Explains why the caller's own policies do not allow an access. */
 export const explainIdentityVerdict = (

@@ -15,7 +15,7 @@ import {
   isGranted,
   policiesOn,
   toAccessRequest,
-  type AccessCheck,
+  type KeyAuthorization,
 } from './authorize.js';
 import { findAction, simulatedChecks } from './simulation.js';
 import { getDeclaration } from '../action-table.js';
@@ -46,7 +46,7 @@ export async function explainAccess(
   return shown.allowed ? shown : { ...shown, denial: shown.denial ?? explainChecks(checks) };
 }
 
-function withKeyPolicy(checks: AccessCheck[], policy: string | undefined): AccessCheck[] {
+function withKeyPolicy(checks: KeyAuthorization[], policy: string | undefined): KeyAuthorization[] {
   if (policy === undefined) return checks;
   const document = parsePolicy(policy, 'key');
   return checks.map(({ access, resource }) => ({
@@ -58,7 +58,7 @@ function withKeyPolicy(checks: AccessCheck[], policy: string | undefined): Acces
   }));
 }
 
-function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
+function explainOne({ access, resource }: KeyAuthorization): PolicyExplanation {
   const { caller, action, key } = access;
   const { principal } = caller;
   const request = toAccessRequest(access, resource);

@@ -15,7 +15,7 @@ import type { StoredKey } from '../records/records.js';
 import type { KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 
 /** An operation that a grant may allow. */
-export interface GrantCheck {
+export interface GrantQuery {
   readonly caller: KmsCaller;
   readonly key: StoredKey;
   /** the operation's name in grants */
@@ -36,7 +36,7 @@ export interface GrantCheck {
 }
 
 /** Whether a grant allows the operation. An explicit deny must already have been ruled out. */
-export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
+export function grantAllows(kms: KmsContext, question: GrantQuery): boolean {
   const { caller, key, operation, encryptionContext, tokens } = question;
   const { grants } = kms.records;
   if (!grants.hasGrants(key)) return false;

@@ -9,7 +9,7 @@ import { isKmsAction, type KmsAction } from '../../../protocol/aws/kms.js';
 import type { PolicyQuestion } from '../../../protocol/aws/policy-explanation.js';
 import { getDeclaration } from '../action-table.js';
 import type { AccessDetails } from './access-context.js';
-import { SimulationResult, aliasChecks, type AccessCheck } from './authorize.js';
+import { SimulationResult, aliasChecks, type KeyAuthorization } from './authorize.js';
 import type { FoundKey } from '../keys/key-lookup.js';
 import type { KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 
@@ -29,7 +29,7 @@ export interface Simulation {
 export async function simulatedChecks(
   kms: KmsContext,
   inquiry: Simulation,
-): Promise<AccessCheck[]> {
+): Promise<KeyAuthorization[]> {
   const origin = buildOrigin(inquiry);
   const checks = await runToAuthorization(kms, inquiry);
   return checks.map(({ access, resource }) => ({
@@ -45,7 +45,7 @@ export async function simulatedChecks(
 async function runToAuthorization(
   kms: KmsContext,
   { question, caller, found }: Simulation,
-): Promise<readonly AccessCheck[]> {
+): Promise<readonly KeyAuthorization[]> {
   const action = findAction(question.action);
   if (found && isAliasAction(action)) {
     const { alias, key } = found;
@@ -53,7 +53,7 @@ async function runToAuthorization(
     return aliasChecks(kms, { caller, action }, arn, [key]);
   }
   const { run } = getDeclaration(action);
-  const simulate = async (keyId: string | undefined): Promise<readonly AccessCheck[]> => {
+  const simulate = async (keyId: string | undefined): Promise<readonly KeyAuthorization[]> => {
     const request = buildSimulatedRequest({ question, caller, found }, action, keyId);
     const outcome: unknown = await run(kms, request).catch((error: unknown) => error);
     if (outcome instanceof SimulationResult) return outcome.questions;

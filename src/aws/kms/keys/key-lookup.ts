@@ -1,4 +1,4 @@
-import { aliasArn, getPartition, isAccount, keyArn, parseArn } from '../../../core/arn.js';
+import { aliasArn, getAwsPartition, isAccount, keyArn, parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
@@ -111,7 +111,7 @@ function findByFreeArn(
 function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
   const arn = parseArn(given);
   const isOurs =
-    arn?.partition === getPartition() && arn.service === 'kms' && isAccount(arn.account);
+    arn?.partition === getAwsPartition() && arn.service === 'kms' && isAccount(arn.account);
   if (!isOurs || !/^(key|alias)\//.test(arn.resource)) throw invalidKeyId(given);
   if (arn.region !== caller.region) {
     throw new KeyspanError('NotFoundException', `Invalid arn ${arn.region}`);

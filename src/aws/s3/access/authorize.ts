@@ -1,5 +1,5 @@
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
-import { explainDenial, type PermissionCheck } from '../../../auth/policies/denial-advice.js';
+import { explainDenial, type Authorization } from '../../../auth/policies/denial-advice.js';
 import { formatRefusal } from '../../../auth/policies/denial.js';
 import {
   evaluate,
@@ -60,7 +60,7 @@ export function buildCheck(
   caller: S3Caller,
   permission: Permission,
   implied: () => Conditions,
-): PermissionCheck {
+): Authorization {
   const { principal, origin } = caller;
   const { key, conditions = [] } = permission;
   const action = `s3:${permission.action}`;
@@ -106,7 +106,7 @@ function findPolicy(
   return selectPolicy(identities, { document, principalIds: bucket.principalIds }, principal);
 }
 
-const checkFor = (s3: AccessParts, request: S3Request, permission: Permission): PermissionCheck =>
+const checkFor = (s3: AccessParts, request: S3Request, permission: Permission): Authorization =>
   buildCheck(s3, request.caller, permission, () => describeRequest(request));
 
 export function isAllowed(s3: AccessParts, request: S3Request, permission: Permission): boolean {
@@ -153,7 +153,7 @@ export function authorize(s3: AccessParts, request: S3Request, permission: Permi
 }
 
 /** Unlike other services, S3 puts the resource in quotes. */
-export const formatS3Denial = ({ request }: PermissionCheck, reason: DenyReason): string =>
+export const formatS3Denial = ({ request }: Authorization, reason: DenyReason): string =>
   formatRefusal(request, `on resource: "${request.resource}"`, reason);
 
 /** The denial of an action that a setting of the bucket blocks, whatever the policies allow. */

@@ -14,7 +14,7 @@ import type { S3 } from '../s3.js';
 import { readAddress, type Address } from './address.js';
 import { openBody } from './request-body.js';
 import { verifyVersion2 } from './signature-v2.js';
-import { verifyVersion4, type SignatureCheck, type Signed } from './signature-v4.js';
+import { verifyVersion4, type SignatureVerification, type Signed } from './signature-v4.js';
 
 /**
  * S3's protocol. Bodies are streamed in both directions.
@@ -57,7 +57,7 @@ export const restXmlCodec = (
 function verifyEither(
   head: RequestHead,
   address: Address,
-  check: SignatureCheck,
+  check: SignatureVerification,
 ): Signed | undefined {
   const { unsigned } = check.keys;
   const signed = verifyVersion2(head, address, check) ?? verifyVersion4(head, address, check);

@@ -8,7 +8,7 @@ import {
   findAccessKey,
   requireRecent,
   requireUnexpired,
-  type SignatureCheck,
+  type SignatureVerification,
   type Signed,
 } from './signature-v4.js';
 
@@ -27,7 +27,7 @@ interface Claim {
 export function verifyVersion2(
   head: RequestHead,
   address: Address,
-  { keys, nowMs }: SignatureCheck,
+  { keys, nowMs }: SignatureVerification,
 ): Signed | undefined {
   const claim = readClaim(head);
   if (!claim) return undefined;

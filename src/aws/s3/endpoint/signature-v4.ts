@@ -42,7 +42,7 @@ export interface Signed extends Pick<S3Caller, 'region' | 'madeUpRegion' | 'sign
   readonly chunks?: ChunkSigning;
 }
 
-export interface SignatureCheck {
+export interface SignatureVerification {
   readonly keys: AccessKeys;
   /** real time in milliseconds since 1970 */
   readonly nowMs: number;
@@ -56,7 +56,7 @@ export interface SignatureCheck {
 export function verifyVersion4(
   head: RequestHead,
   address: Address,
-  { keys, nowMs }: SignatureCheck,
+  { keys, nowMs }: SignatureVerification,
 ): Signed | undefined {
   const claim = parseClaim(head);
   if (!claim) return undefined;
