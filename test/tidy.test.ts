@@ -132,7 +132,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   ),
   client: rule('core protocol', 'ws'),
   terminal: rule('core protocol client', 'commander'),
-  'installation/home': rule('core'),
+  'installation/home': rule('core protocol'),
   'installation/native': rule('core protocol installation/home'),
   installation: rule(
     'core protocol settings client terminal installation/home installation/native',

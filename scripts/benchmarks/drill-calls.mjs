@@ -30,10 +30,10 @@ export async function drillCalls({ root, cli }) {
   try {
     const watched = { ...JSON.parse(cli(home, 'env', '--json')), ...bare };
     const drill = async (words) => {
-      await callOperator(findHome(home), 'DrillStart', { failure: FAILURE });
+      await callOperator(findHome(home), 'RecordStart', { id: 'a', drill: { failure: FAILURE } });
       const ms = time(words, watched);
-      const { fired } = await callOperator(findHome(home), 'DrillFinish');
-      if (!fired) throw new Error('The failure was not injected.');
+      const record = await callOperator(findHome(home), 'RecordFinish', { id: 'a' });
+      if (!record.drill.fired) throw new Error('The failure was not injected.');
       return ms;
     };
     const rows = [];

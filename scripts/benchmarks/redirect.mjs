@@ -56,10 +56,10 @@ export async function redirect({ root, cli }) {
       bare: round.bare / IDLE_RUNS,
     }));
     const start = compare('audit library', 'ms', starts, ['keyspan', 'bare']);
-    await callOperator(findHome(home), 'Pkcs11CheckStart');
+    await callOperator(findHome(home), 'RecordStart', { id: 'a', check: 'cloudhsm' });
     const checked = await subjects(', check');
-    const { calls, unseen } = await callOperator(findHome(home), 'Pkcs11CheckReport');
-    if (calls === 0 || unseen > 0) throw new Error('The check has not seen every call.');
+    const { callCount, gaps } = await callOperator(findHome(home), 'RecordFinish', { id: 'a' });
+    if (callCount === 0 || gaps.length > 0) throw new Error('The check has not seen every call.');
     return [...plain, ...checked, { ...start, above: start.value - start.reference }];
   } finally {
     cli(home, 'down');

@@ -132,11 +132,11 @@ export interface BreachEvent {
   readonly requestId: string;
 }
 
-/** Looks for requests that AWS would refuse. It must be quick and not throw. */
-export interface RuleWatcher {
-  noteArrival(requestId: string, socket: ClientSocket): void;
+/** Sees every AWS request. It must be quick and not throw. */
+export interface CallWatcher {
+  noteArrival?(requestId: string, socket: ClientSocket): void;
   noteRequest(event: ApiCallEvent): void;
-  noteBreach(event: BreachEvent): void;
+  noteBreach?(event: BreachEvent): void;
 }
 
 /** A completed request of any endpoint. */
@@ -192,8 +192,7 @@ export class Events {
   readonly #records = new CallRecords();
   #watcher: ((request: WatchedRequest) => void) | undefined;
   readonly #failureWatchers: ((record: string) => void)[] = [];
-  #callWatcher: ((call: ApiCallEvent) => void) | undefined;
-  #ruleWatcher: RuleWatcher | undefined;
+  readonly #callWatchers = new Set<CallWatcher>();
   #calls = 0;
   #timeMs = Number.NaN;
   #time = '';
@@ -228,8 +227,7 @@ export class Events {
     const record = this.#records.format(event, { time: toSecond(time), eventId });
     this.#log.writeLine(record, time);
     if (event.code !== undefined) this.#noteFailure(`${record}}`);
-    this.#ruleWatcher?.noteRequest(event);
-    this.#callWatcher?.(event);
+    for (const watcher of this.#callWatchers) watcher.noteRequest(event);
     return this.#calls;
   }
 
@@ -331,23 +329,20 @@ export class Events {
     this.#failureWatchers.push(watcher);
   }
 
-  /** Sets or removes the one function that sees every AWS request. It must not throw. */
-  watchCalls(watcher: ((call: ApiCallEvent) => void) | undefined): void {
-    this.#callWatcher = watcher;
-  }
-
-  watchRules(watcher: RuleWatcher): void {
-    this.#ruleWatcher = watcher;
+  /** @returns a function that removes the watcher */
+  watchCalls(watcher: CallWatcher): () => void {
+    this.#callWatchers.add(watcher);
+    return () => void this.#callWatchers.delete(watcher);
   }
 
   /** Lets a check find the program behind a request, while it is still connected. */
   arrivalEvent(requestId: string, socket: ClientSocket): void {
-    this.#ruleWatcher?.noteArrival(requestId, socket);
+    for (const watcher of this.#callWatchers) watcher.noteArrival?.(requestId, socket);
   }
 
   /** Only a check mentions it, so it has no audit line. */
   breachEvent(event: BreachEvent): void {
-    this.#ruleWatcher?.noteBreach(event);
+    for (const watcher of this.#callWatchers) watcher.noteBreach?.(event);
   }
 
   daemonEvent(event: DaemonEvent): void {

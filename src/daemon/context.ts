@@ -15,7 +15,6 @@ import type { Cleanup } from '../core/tasks/cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { CallFaults } from '../faults/server/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
-import type { RequestCheck } from '../verdicts/recorder/request-log.js';
 import type { RunningTests } from '../testing/server/running-tests.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
@@ -50,7 +49,6 @@ export interface DaemonContext extends SimulatedTime {
   readonly clock: OperatorClock;
   readonly events: Events;
   readonly tests: RunningTests;
-  readonly requestCheck: RequestCheck;
   /** absent if the closing line is switched off */
   readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */

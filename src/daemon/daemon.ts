@@ -1,5 +1,5 @@
 import { pickSimulatedTime } from '../core/clock.js';
-import { Events } from '../audit/events.js';
+import { Events, type CallWatcher } from '../audit/events.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import { readVersion } from '../core/package-file.js';
 import type { Logger } from '../core/logs/log.js';
@@ -19,7 +19,6 @@ import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
 import { warnOfSeed } from '../seeds/seed-warnings.js';
 import { startJobs, startServices } from './services.js';
-import { RequestCheck } from '../verdicts/recorder/request-log.js';
 
 export interface Daemon {
   /** for whoever started it */
@@ -28,6 +27,13 @@ export interface Daemon {
   status(): Promise<InstallationStatus>;
   stop(): Promise<void>;
 }
+
+/** Counts the requests that AWS would refuse, for the closing line. */
+const countRequestBreaches = (leniencies: Leniencies): CallWatcher => ({
+  noteRequest: ({ breaches }) => {
+    if (breaches?.some(({ isUncertain }) => !isUncertain)) leniencies.requests += 1;
+  },
+});
 
 /**
  * Starts the daemon and returns once it is serving requests.
@@ -56,8 +62,7 @@ export async function startDaemon(
     const tests = new RunningTests();
     events.watchFailures((record) => tests.noteRefusal(record));
     const leniencies = config.closingLine ? { requests: 0, calls: 0 } : undefined;
-    const requestCheck = new RequestCheck(tests, leniencies);
-    events.watchRules(requestCheck);
+    if (leniencies) events.watchCalls(countRequestBreaches(leniencies));
     const context: DaemonContext = {
       config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
@@ -70,7 +75,6 @@ export async function startDaemon(
       ...pickSimulatedTime(clock),
       events,
       tests,
-      requestCheck,
       leniencies,
       faults: new CallFaults({
         events,

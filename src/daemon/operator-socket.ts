@@ -20,14 +20,14 @@ import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
-import { drillHandlers } from '../verdicts/recorder/drill-actions.js';
+import type { Recorder } from '../verdicts/recorder/recorder.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
 import { InstallationSnapshots } from '../snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 import type { TokenContentAction } from './pkcs11/endpoint.js';
-import { RoleRuns } from '../verdicts/recorder/role-runs.js';
+import { Roles } from '../verdicts/recorder/roles.js';
 import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
@@ -48,13 +48,14 @@ interface OperatorParts {
   readonly dataPlane: DataPlane;
   readonly xks: XksEndpoint;
   readonly tracing: Tracing;
+  readonly recorder: Recorder;
   readonly status: () => Promise<InstallationStatus>;
 }
 
 /** Opens the operator socket and the metrics port early, so that they can report on startup. */
 export async function openOperatorSocket(
   context: DaemonContext,
-  { hsms, dataPlane, xks, tracing, status }: OperatorParts,
+  { hsms, dataPlane, xks, tracing, recorder, status }: OperatorParts,
 ): Promise<OperatorServer> {
   const { config, secrets, clock, events, log } = context;
   const { clusters } = hsms;
@@ -66,7 +67,7 @@ export async function openOperatorSocket(
     ...hsmHandlers(hsms, events),
     ...clusterHandlers(clusters, events, status, context.locateEni),
     ...faultHandlers(context.faults, clusters),
-    ...drillHandlers(context, clusters),
+    ...recorder.handlers(),
     ...backupHandlers({ ...context, ...hsms, region: config.region }),
     ...certificateHandlers(config.home, secrets, events),
     ...csrHandlers(hsms.control, secrets, events),
@@ -141,23 +142,19 @@ export async function listenForOperator(
 
 export function serviceHandlers(
   { config, store, clock, simulated, events, cleanup }: DaemonContext,
-  parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget },
+  parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget; recorder: Recorder },
 ): Pick<OperatorHandlers, ServiceAction> {
   const { clusters, control, account, region } = parts.hsms;
   const { kms, callers, s3 } = parts.served;
   const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };
+  const roles = new Roles({ callers, account, events, simulated, isEphemeral: config.ephemeral });
+  parts.recorder.roles = roles;
   let snapshots: InstallationSnapshots | undefined;
   return {
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
     ...keyHandlers({ kms, callers, clusters, account, region }),
     ...credentialHandlers({ callers, account, events }),
-    ...new RoleRuns({
-      callers,
-      account,
-      events,
-      simulated,
-      isEphemeral: config.ephemeral,
-    }).handlers(),
+    ...roles.handlers(),
     ...seedHandlers(parts.seedTarget),
     // nothing is set up until snapshots are first used
     ...snapshotHandlers(() => (snapshots ??= cleanup.use(new InstallationSnapshots(options)))),

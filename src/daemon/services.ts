@@ -24,6 +24,8 @@ import { createTracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from '../seeds/apply-seed.js';
 import type { Seed } from '../seeds/seed-file.js';
 import { collectStatus, type KeyStoreSource, summarizeKeyStores } from './status.js';
+import { HsmTrouble } from '../verdicts/recorder/hsm-trouble.js';
+import { Recorder } from '../verdicts/recorder/recorder.js';
 import { XksEndpoint } from './xks/endpoint.js';
 
 /** The services of a daemon that makes changes: a single one, or the leader of several. */
@@ -59,8 +61,15 @@ export async function startServices(
   const opened: { kms?: KeyStoreSource } = {};
   const status = (): Promise<InstallationStatus> => collectStatus(context, hsms, opened.kms);
   const tracing = createTracing(clusters, context);
+  const recorder = new Recorder({
+    ...context,
+    tracer: tracing.tracer,
+    isFips: () => clusters.own?.record.mode === 'FIPS',
+    injection: context.faults && { faults: context.faults, hsms: new HsmTrouble(clusters) },
+  });
 
-  const operator = await openOperatorSocket(context, { hsms, dataPlane, xks, tracing, status });
+  const early = { hsms, dataPlane, xks, tracing, recorder, status };
+  const operator = await openOperatorSocket(context, early);
   cleanup.use(tracing.tracer);
   const pkcs11 = await openPkcs11(context, hsms, tracing.tracer);
   const served = await openKmsServices(context, hsms);
@@ -73,7 +82,7 @@ export async function startServices(
   const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };
   const acceptClients = (): void => {
     enis.admit(served, pkcs11.endpoint);
-    operator.add(serviceHandlers(context, { hsms, served, seedTarget }));
+    operator.add(serviceHandlers(context, { hsms, served, seedTarget, recorder }));
   };
   // with a seed, clients are accepted only after it has been applied
   if (!seed) acceptClients();

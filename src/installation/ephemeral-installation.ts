@@ -12,6 +12,7 @@ import { removeWatchFolder } from '../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { note } from '../terminal/output.js';
 import { readVariables } from './client-variables.js';
+import type { DaemonFile } from './daemon-file.js';
 import {
   checkEphemeral,
   openSeed,
@@ -82,14 +83,15 @@ export class EphemeralInstallation implements AsyncDisposable {
 
   /**
    * Starts it on a free port, unless one is given.
-   * @param opened the seed, which is disposed of afterwards
+   * @param opened the seed, if the caller has opened it
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
     { cloudhsmClient, projectSettings, ...given }: EphemeralOptions,
-    opened = openSeed(given),
+    opened?: DaemonFile,
   ): Promise<InstallationStatus> {
-    using seed = opened;
+    using own = opened ? undefined : openSeed(given);
+    const seed = opened ?? own;
     if (readVariable(OUTER_HOME) !== undefined) note(UNSEEN);
     const tokens = parseTokens(given);
     const options = {

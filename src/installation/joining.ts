@@ -1,12 +1,12 @@
 // How a kit or an inner `keyspan run` uses the installation of the command around it.
 import { isDeepStrictEqual } from 'node:util';
-import { ServiceError } from '../client/service-error.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
 import type { StartOptions } from './daemon-process.js';
-import { callLongRunning, callOperator } from './operator-client.js';
+import { listOuterCommands } from './home/record-folder.js';
+import { callLongRunning } from './operator-client.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens } from './softhsm/token-option.js';
 
@@ -14,25 +14,10 @@ import { parseTokens } from './softhsm/token-option.js';
 export const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
 
 /** Lists the flags that ask for something other than what the installation was started with. */
-export async function listUnmetFlags(
-  home: Home,
-  status: InstallationStatus,
-  options: StartOptions,
-): Promise<string[]> {
-  const flags = listOtherFlags(status, options);
+export function listUnmetFlags(status: InstallationStatus, options: StartOptions): string[] {
   // `check --fips` reports the rules of FIPS mode, although its cluster is not in that mode
-  const isChecked = flags.includes('--fips') && (await isCheckingFips(home));
-  return isChecked ? flags.filter((flag) => flag !== '--fips') : flags;
-}
-
-async function isCheckingFips(home: Home): Promise<boolean> {
-  try {
-    return (await callOperator(home, 'Pkcs11CheckReport')).target === 'cloudhsm-fips';
-  } catch (error) {
-    // no check has been started
-    if (error instanceof ServiceError && error.code === 'KeyspanRefused') return false;
-    throw error;
-  }
+  const isChecked = listOuterCommands().some(({ plan }) => plan.check === 'cloudhsm-fips');
+  return listOtherFlags(status, options).filter((flag) => !isChecked || flag !== '--fips');
 }
 
 const listOtherFlags = (status: InstallationStatus, options: StartOptions): string[] =>

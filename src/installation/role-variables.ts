@@ -2,17 +2,16 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
-import type { RoleObservation, RoleResults } from '../protocol/keyspan/role-actions.js';
+import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 import { leaveToOwner } from './home/home-owner.js';
 import { OUTER_HOME } from './joining.js';
 import { callOperator } from './operator-client.js';
 
 /** Names the role or user of a surrounding command, so that nothing inside it becomes the root. */
-const OUTER_ROLE = 'KEYSPAN_OUTER_ROLE';
+export const OUTER_ROLE = 'KEYSPAN_OUTER_ROLE';
 
 /** The role or user of the surrounding command, and the home of that command's installation. */
 export function findOuterRole(): { readonly arn: string; readonly home: string } | undefined {
@@ -74,26 +73,4 @@ async function writeCertificate(
     rmSync(draft, { recursive: true, force: true });
     if (!existsSync(folder)) throw error;
   }
-}
-
-/** See `RoleStart`. */
-export interface RoleRequest {
-  readonly principal?: string | undefined;
-  readonly record?: boolean;
-  readonly policy?: string | undefined;
-}
-
-export interface StartedRole {
-  readonly variables: Readonly<Record<string, string>>;
-  readonly finish: () => Promise<RoleObservation>;
-}
-
-/** Has the daemon watch a command that is about to run as a role or a user. */
-export async function startRole(home: Home, request: RoleRequest): Promise<StartedRole> {
-  if (request.principal === '') {
-    throw new KeyspanError('KeyspanUsage', '--as is empty. Give role/NAME, a user or an ARN.');
-  }
-  const { id, arn } = await callOperator(home, 'RoleStart', request);
-  const variables = { ...(await readRoleVariables(home, arn)), [OUTER_ROLE]: arn };
-  return { variables, finish: () => callOperator(home, 'RoleFinish', { id }) };
 }

@@ -87,7 +87,7 @@ export async function joinKeyspan(
   status: InstallationStatus,
   options: EphemeralOptions,
 ): Promise<Keyspan> {
-  const unmet = await listUnmetFlags(home, status, options);
+  const unmet = listUnmetFlags(status, options);
   if (unmet.length > 0) {
     const what = `the tests use the installation of the surrounding keyspan command`;
     const otherwise = findOuterRole() ? '' : ', or add --separate';

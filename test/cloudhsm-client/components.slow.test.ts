@@ -5,7 +5,6 @@ import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { callOperator } from '../../src/installation/operator-client.js';
 import { CURVES } from '../../src/core/cryptography/curves.js';
 import { tryOr } from '../../src/core/fallback.js';
 import { packageFile } from '../../src/core/package-file.js';
@@ -15,6 +14,7 @@ import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { installClient, type InstalledClient } from '../support/pkcs11/client-layout.js';
 import { WERROR } from '../support/pkcs11/p11-module.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { readCheck, startCheck } from '../support/daemon/records.js';
 
 const LIBRARY = 'lib/libcloudhsm_pkcs11.so';
 const daemon = DaemonFixture.prepare();
@@ -143,9 +143,9 @@ function deriveRaw({ library, session }: Application): Buffer {
 
 /** Returns the subjects of what the CloudHSM check finds during `run`. */
 async function check(run: () => void): Promise<string[]> {
-  await callOperator(daemon.home, 'Pkcs11CheckStart');
+  await startCheck(daemon.home);
   run();
-  const { findings } = await callOperator(daemon.home, 'Pkcs11CheckReport');
+  const { findings } = await readCheck(daemon.home);
   return findings.map(({ subject }) => subject);
 }
 

@@ -1,9 +1,16 @@
 import { Option } from 'commander';
 import type { Command } from '../command.js';
-import { run, type RunOptions } from './execution.js';
-import type { Words } from '../../verdicts/runner/launch.js';
+import type { ExitStatus } from '../../installation/child.js';
+import { runCheck } from '../../verdicts/check/check.js';
+import type { Words } from '../../verdicts/runner/plan.js';
 import { programOption } from './program-option.js';
-import { addRunningCommand, withWatchingOptions } from './running-command.js';
+import {
+  addRunningCommand,
+  handleRun,
+  toRunPlan,
+  withWatchingOptions,
+  type RunOptions,
+} from './running-command.js';
 
 interface Options extends RunOptions {
   readonly fips?: boolean;
@@ -27,28 +34,13 @@ export function define(program: Command): void {
     .option('--baseline <file>', 'accept the findings of an earlier --report')
     .addOption(new Option('--fail').hideHelp())
     .option('--no-fail', "exit with the command's code, even if there are findings");
-  withWatchingOptions(command, ['junit']).handle(({ command: words }: { command: Words }) =>
-    run({ ...translate(command.opts<Options>()), command: words }),
-  );
+  handleRun(withWatchingOptions(command, ['junit']), check);
 }
 
-const translate = ({
-  fips,
-  fail = true,
-  all,
-  program,
-  report,
-  junit,
-  baseline,
-  ...rest
-}: Options): RunOptions => ({
-  ...rest,
-  watchesSoftHsm: true,
-  check: fips ? 'cloudhsm-fips' : 'cloudhsm',
-  checkFail: fail,
-  checkAll: all,
-  checkPrograms: program,
-  checkReport: report,
-  checkJunit: junit,
-  checkBaseline: baseline,
-});
+async function check(options: Options, command: Words): Promise<ExitStatus> {
+  const { fips, fail: fails = true, program: programs, ...others } = options;
+  const { all, report, junit, baseline, ...rest } = others;
+  const target = fips ? 'cloudhsm-fips' : 'cloudhsm';
+  const plan = { target, fails, programs, all, report, junit, baseline } as const;
+  return await runCheck(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
+}

@@ -1,18 +1,19 @@
 import { Option } from 'commander';
-import type { FailureName } from '../../protocol/keyspan/drill.js';
+import type { ExitStatus } from '../../installation/child.js';
+import type { DrillPlan } from '../../verdicts/drill/plan.js';
+import type { Words } from '../../verdicts/runner/plan.js';
 import type { Command } from '../command.js';
-import { run, type RunOptions } from './execution.js';
-import type { Words } from '../../verdicts/runner/launch.js';
-import { programOption } from './program-option.js';
-import { addRunningCommand, withWatchingOptions } from './running-command.js';
-import type { DrillExtras } from '../../verdicts/drill/drill-options.js';
 import { parseNames, parseTimeout } from './drill-options.js';
+import { programOption } from './program-option.js';
+import {
+  addRunningCommand,
+  handleRun,
+  toRunPlan,
+  withWatchingOptions,
+  type RunOptions,
+} from './running-command.js';
 
-interface Options extends RunOptions, DrillExtras {
-  readonly only?: readonly FailureName[];
-  readonly report?: string;
-  readonly junit?: string;
-}
+type Options = RunOptions & Omit<DrillPlan, 'programs'> & { readonly program?: readonly string[] };
 
 /** `keyspan drill` */
 export function define(program: Command): void {
@@ -31,22 +32,15 @@ export function define(program: Command): void {
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'accept the rows that failed in an earlier --report')
     .option('--timeout <seconds>', 'the time limit of each run', parseTimeout);
-  withWatchingOptions(command, ['duration', 'call', 'junit', 'baseline', 'timeout']).handle(
-    ({ command: words }: { command: Words }) =>
-      run({ ...translate(command.opts<Options>()), command: words }),
-  );
+  const rare = ['duration', 'call', 'junit', 'baseline', 'timeout'];
+  handleRun(withWatchingOptions(command, rare), drill);
 }
 
-function translate(options: Options): RunOptions {
+async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const { only, report, junit, timeout, eachCall, call, strict, baseline, ...others } = options;
-  const { mustRecover, severe, duration, program, ...rest } = others;
-  return {
-    ...rest,
-    watchesSoftHsm: true,
-    drill: only ?? true,
-    drillReport: report,
-    drillJunit: junit,
-    drillTimeout: timeout,
-    drillExtras: { eachCall, call, strict, baseline, mustRecover, severe, duration, program },
-  };
+  const { mustRecover, severe, duration, program: programs, ...rest } = others;
+  const rows = { only, eachCall, call, severe, duration, programs, timeout };
+  const plan = { ...rows, strict, mustRecover, baseline, report, junit };
+  const { runDrill } = await import('../../verdicts/drill/drill.js');
+  return await runDrill(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }

@@ -1,7 +1,11 @@
 import type { Command } from '../command.js';
-import { run, type RunOptions } from './execution.js';
-import type { Words } from '../../verdicts/runner/launch.js';
-import { addRunningCommand, withInstallationOptions } from './running-command.js';
+import {
+  addRunningCommand,
+  handleRun,
+  toRunPlan,
+  withInstallationOptions,
+  type RunOptions,
+} from './running-command.js';
 
 /** `keyspan permissions` */
 export function define(program: Command): void {
@@ -13,8 +17,10 @@ export function define(program: Command): void {
   withInstallationOptions(command, {
     as: 'compare instead: print what role/NAME or a user lacks, and what it does not use',
     common: 'as json seed account region keep-logs',
-  }).handle(({ command: words, json }: { command: Words; json?: boolean }) => {
-    const { json: _, ...options } = command.opts<RunOptions & { json?: boolean }>();
-    return run({ ...options, permissions: { json }, command: words });
+  });
+  handleRun<RunOptions & { readonly json?: boolean }>(command, async ({ json, ...rest }, words) => {
+    const { runPermissions } = await import('../../verdicts/permissions/permissions.js');
+    const run = toRunPlan(rest, { command: words, watchesSoftHsm: false });
+    return await runPermissions(run, { json });
   });
 }

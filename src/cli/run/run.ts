@@ -1,11 +1,31 @@
 import { Option } from 'commander';
-import { CHECK_TARGETS } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { ExitStatus } from '../../installation/child.js';
+import type { FailureName } from '../../protocol/keyspan/drill.js';
+import { CHECK_TARGETS, type CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
+import { refuse, type Words } from '../../verdicts/runner/plan.js';
+import { runOnce } from '../../verdicts/runner/single-run.js';
 import type { Command } from '../command.js';
 import { SEED_EXAMPLE } from '../start-options.js';
-import { withDrillOptions } from './drill-options.js';
-import { run, type RunOptions } from './execution.js';
-import type { Words } from '../../verdicts/runner/launch.js';
-import { addRunningCommand, withInstallationOptions } from './running-command.js';
+import { parseNames, parseTimeout } from './drill-options.js';
+import {
+  addRunningCommand,
+  handleRun,
+  toRunPlan,
+  withInstallationOptions,
+  type RunOptions,
+} from './running-command.js';
+
+/** With the earlier spellings of `keyspan check` and `keyspan drill`. */
+interface Options extends RunOptions {
+  readonly check?: CheckTarget;
+  readonly checkReport?: string;
+  readonly checkBaseline?: string;
+  readonly checkFail?: boolean;
+  readonly drill?: true | readonly FailureName[];
+  readonly drillReport?: string;
+  readonly drillJunit?: string;
+  readonly drillTimeout?: number;
+}
 
 /** `keyspan run`: all arguments after its own options belong to the command. */
 export function define(program: Command): void {
@@ -14,6 +34,10 @@ export function define(program: Command): void {
     '--check <target>',
     'report the PKCS #11 calls that CloudHSM would refuse',
   );
+  const drill = new Option(
+    '--drill [failures]',
+    'repeat the command with each failure that AWS can have',
+  );
   const command = addRunningCommand(program, 'run', description)
     .addOption(check.choices(CHECK_TARGETS))
     .option('--check-report <file>', 'also write that report as JSON')
@@ -21,12 +45,33 @@ export function define(program: Command): void {
     .option(
       '--check-fail',
       'exit with 1 if that report has new findings, or no call reached Keyspan',
-    );
+    )
+    .addOption(drill.argParser(parseNames).conflicts('check'))
+    .option('--drill-report <file>', "also write the drill's report as JSON")
+    .option('--drill-junit <file>', "also write the drill's report as JUnit XML")
+    .option('--drill-timeout <seconds>', 'the time limit of each run', parseTimeout);
   command.addHelpText('after', 'A keyspan.config.yaml in this folder can hold the settings.');
   command.addHelpText('after', SEED_EXAMPLE);
-  withInstallationOptions(withDrillOptions(command)).handle(
-    ({ command: words }: { command: Words }) =>
-      // the options before `run` name the caller's own installation, which it leaves alone
-      run({ ...command.opts<RunOptions>(), command: words }),
-  );
+  handleRun(withInstallationOptions(command), run);
+}
+
+async function run(options: Options, command: Words): Promise<ExitStatus> {
+  const { check, checkReport, checkBaseline, checkFail, ...others } = options;
+  const { drill, drillReport, drillJunit, drillTimeout, ...rest } = others;
+  const ofDrill = { report: drillReport, junit: drillJunit, timeout: drillTimeout };
+  const ofCheck = { fail: checkFail, report: checkReport, baseline: checkBaseline };
+  if (!drill) refuseAny(ofDrill, (name) => `--drill-${name} needs --drill.`);
+  if (!check) refuseAny(ofCheck, (name) => `--check-${name} needs --check cloudhsm.`);
+  const plan = toRunPlan(rest, { command, watchesSoftHsm: false });
+  if (drill) {
+    const { runDrill } = await import('../../verdicts/drill/drill.js');
+    return await runDrill(plan, { ...ofDrill, only: drill === true ? undefined : drill });
+  }
+  if (!check) return await runOnce(plan);
+  const { runCheck } = await import('../../verdicts/check/check.js');
+  return await runCheck(plan, { ...ofCheck, target: check, fails: checkFail === true });
+}
+
+function refuseAny(given: object, explain: (name: string) => string): void {
+  for (const [name, value] of Object.entries(given)) if (value !== undefined) refuse(explain(name));
 }

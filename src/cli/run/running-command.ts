@@ -1,9 +1,38 @@
 // What `keyspan run`, `check`, `drill` and `permissions` have in common on the command line.
+import type { ExitStatus } from '../../installation/child.js';
+import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
+import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import { exitAs } from '../../verdicts/runner/exit-status.js';
+import type { RunPlan, Words } from '../../verdicts/runner/plan.js';
 import { FLAGS } from '../../settings/flags.js';
 import type { Command } from '../command.js';
 import { shortenHelp } from '../help/layout.js';
 import { withRouting } from '../shared-options.js';
 import { MACHINE_OPTIONS, withStartOptions } from '../start-options.js';
+
+/** The options that all four commands have. */
+export type RunOptions = EphemeralOptions &
+  RoutingOptions &
+  Partial<Pick<RunPlan, 'home' | 'as' | 'keepLogs' | 'keepAws'>>;
+
+/** @param options without those of the command itself */
+export function toRunPlan(
+  { home, as, keepLogs, keepAws, perService, except, with: extras, ...settings }: RunOptions,
+  own: Pick<RunPlan, 'command' | 'watchesSoftHsm'>,
+): RunPlan {
+  const routing = { perService, except, with: extras };
+  return { ...own, home, as, keepLogs, keepAws, settings, routing };
+}
+
+/** Leaves out the options before the command's name, which select the caller's installation. */
+export function handleRun<Options extends RunOptions>(
+  command: Command,
+  run: (options: Options, words: Words) => Promise<ExitStatus>,
+): void {
+  command.handle(({ command: words }: { command: Words }) =>
+    exitAs(() => run(command.opts<Options>(), words)),
+  );
+}
 
 export const addRunningCommand = (program: Command, name: string, description: string): Command =>
   program

@@ -35,10 +35,12 @@ export const IAM_LIMITS = {
   aws_check_subject_max_chars: 400,
   /** the broken rules that one audit record lists */
   aws_check_audited_breaches_max: 5,
-  /** commands that run with `--as` on one installation at the same time */
-  role_runs_max: 256,
-  /** the other callers that such a run reports */
-  role_other_callers_max: 10,
+  /** the records that one daemon keeps at the same time */
+  records_max: 256,
+  /** how often it looks for records whose reader has ended */
+  record_sweep_ms: 5_000,
+  /** the callers, the denials and the gaps that one record lists */
+  record_entries_max: 100,
   /** the combinations of an action and a resource that `keyspan permissions` records in one run */
   recorded_permissions_max: 20_000,
   /** the different failures of AWS requests that are kept for the report of a failed run */

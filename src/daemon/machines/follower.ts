@@ -27,6 +27,7 @@ import { openKms } from '../kms/kms-services.js';
 import { OperatorClock } from '../operator-clock.js';
 import { openPkcs11, type Pkcs11Services } from '../pkcs11/endpoint.js';
 import { openPkcs11Port } from '../pkcs11/port.js';
+import { Recorder } from '../../verdicts/recorder/recorder.js';
 import { createTracing } from '../pkcs11/tracing.js';
 import { collectStatus, type KeyStoreSource } from '../status.js';
 import { XksEndpoint } from '../xks/endpoint.js';
@@ -172,10 +173,14 @@ async function serveApplications(
   operator: OperatorServer,
 ): Promise<Pkcs11Services> {
   const tracing = createTracing(clusters, context);
-  context.cleanup.use(tracing.tracer);
-  const pkcs11 = await openPkcs11(context, { clusters, changes }, tracing.tracer);
+  const { tracer } = tracing;
+  const isFips = (): boolean => clusters.own?.record.mode === 'FIPS';
+  const recorder = new Recorder({ ...context, tracer, isFips, injection: undefined });
+  context.cleanup.use(tracer);
+  const pkcs11 = await openPkcs11(context, { clusters, changes }, tracer);
   operator.add({
     ...tracing.handlers,
+    ...recorder.handlers(),
     TokenList: async () => ({ tokens: listTokens(clusters.all) }),
   });
   // the leader has applied the seed, and remembers its token

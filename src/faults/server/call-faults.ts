@@ -11,9 +11,9 @@ import {
 } from '../../core/faults/application-faults.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import type { CountingDrill } from '../../core/faults/counting-drill.js';
 import { FaultRules } from '../../core/faults/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DrillRun } from '../../verdicts/recorder/drill-run.js';
 import { describeEffect, inject, type Injection } from './injection.js';
 
 interface CallFaultsOptions {
@@ -25,11 +25,24 @@ interface CallFaultsOptions {
   readonly isWatching?: boolean;
 }
 
+/** One call during a drill. */
+export interface DrillStep {
+  readonly injection: Injection | undefined;
+  /** Runs the call, and notes its result. */
+  observe<T>(run: () => T | Promise<T>): Promise<T>;
+}
+
+/** One run of a drill (src/verdicts/recorder/drill-run.ts). */
+export interface Drill extends CountingDrill<ApplicationCall> {
+  readonly keys: KeyConditions;
+  begin(call: ApplicationCall): DrillStep;
+}
+
 /** The faults of `--call` and `--action`, and those of a drill. */
 export class CallFaults implements ApplicationFaults {
   readonly onArmed: (() => void)[] = [];
   readonly isForTests: boolean;
-  #drill: DrillRun | undefined;
+  #drill: Drill | undefined;
   readonly #options: CallFaultsOptions;
   readonly #rules = new FaultRules<ApplicationAction>();
 
@@ -39,11 +52,11 @@ export class CallFaults implements ApplicationFaults {
   }
 
   /** the run of a drill that is in progress */
-  get drill(): DrillRun | undefined {
+  get drill(): Drill | undefined {
     return this.#drill;
   }
 
-  set drill(run: DrillRun | undefined) {
+  set drill(run: Drill | undefined) {
     this.#drill = run;
     this.#announce();
   }

@@ -114,6 +114,11 @@ export class Tracer implements CallObserver, AsyncDisposable {
     return this.#unseen;
   }
 
+  /** how often watched programs have gone on without the answer to a question */
+  get unanswered(): number {
+    return this.source?.unanswered ?? 0;
+  }
+
   get directoryProblems(): string[] {
     return [...this.#directoryProblems.values()];
   }

@@ -1,6 +1,5 @@
 // What `keyspan drill` and the daemon tell each other about one run of the command.
 import { int, object, oneOf, optional, text, type Infer } from '../schema.js';
-import { programNames, type ProgramSelection } from './program-filter.js';
 
 export const FAILURE_NAMES = [
   'hsm-dies',
@@ -30,14 +29,8 @@ const plannedFailure = object({
 });
 export type PlannedFailure = Infer<typeof plannedFailure>;
 
-const drillPlan = object({ failure: optional(plannedFailure), programs: optional(programNames) });
-export type DrillPlan = Infer<typeof drillPlan>;
-
-export const DRILL_ACTIONS = {
-  /** begins a run; the normal one has no failure */
-  DrillStart: drillPlan,
-  DrillFinish: object({}),
-};
+/** The normal run has no failure. */
+export const drillRequest = object({ failure: optional(plannedFailure) });
 
 /** The calls after a failure that have the same name, result and session. */
 export interface LaterCalls {
@@ -71,17 +64,13 @@ export interface Recovery {
   readonly keepsDeadSession?: true | undefined;
 }
 
-export interface RunObservation {
+export interface DrillObservation {
   /** how often each call was made, without queries for a length */
   readonly calls: Readonly<Record<string, number>>;
   /** how many of those succeeded */
   readonly completed: Readonly<Record<string, number>>;
   /** the names of those that the JCE provider made */
   readonly jceCalls: readonly string[];
-  /** present with `--program`, whose calls alone are counted */
-  readonly selection?: ProgramSelection | undefined;
-  /** whether any program has changed something that no snapshot restores */
-  readonly hasLastingChange?: boolean;
   /** the first action that used a key in a custom key store */
   readonly keyStoreUse?: string | undefined;
   /** the first action that depended on a key or grant which the run had created */
@@ -98,9 +87,4 @@ export interface RunObservation {
   readonly recovery?: Recovery | undefined;
   /** what the program did about the request that `kms-hangs` took */
   readonly unansweredRequest?: 'waiting' | 'given up' | 'overdue' | undefined;
-}
-
-export interface DrillResults {
-  DrillStart: Record<string, never>;
-  DrillFinish: RunObservation;
 }

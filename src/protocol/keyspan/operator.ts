@@ -14,13 +14,12 @@ import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
-import { CHECK_TARGETS, type TracedCall, type TracePage } from './pkcs11-trace.js';
-import { programNames } from './program-filter.js';
-import { DRILL_ACTIONS, type DrillResults } from './drill.js';
+import { type TracedCall, type TracePage } from './pkcs11-trace.js';
+import { RECORD_ACTIONS, type RecordResults } from './record.js';
 import { ROLE_ACTIONS, type RoleResults } from './role-actions.js';
 import { TEST_ACTIONS, type TestResults } from './test-actions.js';
 import { MACHINE_ACTIONS, type MachineResults, type MachineStatus } from './machines.js';
-import type { Leniencies, WholeReport } from './request-check.js';
+import type { Leniencies } from './request-check.js';
 
 /**
  * The operator's interface: `POST /v1/<Action>` with a JSON body on the daemon's unix socket.
@@ -273,7 +272,7 @@ export const OPERATOR_ACTIONS = {
   FaultRemove: object({ cluster, hsm: text({ max: 64 }), id: int({ min: 1 }) }),
   /** `test`: only the faults of this test */
   FaultClear: object({ test: optional(int({ min: 1 })) }),
-  ...DRILL_ACTIONS,
+  ...RECORD_ACTIONS,
   ...TEST_ACTIONS,
   ...ROLE_ACTIONS,
   ...MACHINE_ACTIONS,
@@ -318,12 +317,6 @@ export const OPERATOR_ACTIONS = {
     errors: orElse(flag, false),
   }),
   Pkcs11Refusals: empty,
-  /** checks all later calls against CloudHSM's rules, and forgets earlier findings */
-  Pkcs11CheckStart: object({
-    target: orElse(oneOf(...CHECK_TARGETS), 'cloudhsm'),
-    programs: optional(programNames),
-  }),
-  Pkcs11CheckReport: empty,
   LenienciesTake: empty,
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
@@ -346,7 +339,7 @@ export interface OperatorResults
     RepairResults,
     CredentialResults,
     XksResults,
-    DrillResults,
+    RecordResults,
     TestResults,
     RoleResults,
     MachineResults,
@@ -390,8 +383,6 @@ export interface OperatorResults
   Pkcs11Trace: TracePage;
   /** the last refusals that are not routine, oldest first, and the number of all calls */
   Pkcs11Refusals: {
-    /** how many AWS requests a check has seen */
-    readonly requests: number;
     readonly calls: readonly TracedCall[];
     readonly total: number;
     /** what programs under `--softhsm` found wrong with their token directories */
@@ -399,8 +390,6 @@ export interface OperatorResults
     /** how often they have gone on because the daemon did not say whether a call should fail */
     readonly unanswered?: number;
   };
-  Pkcs11CheckStart: Record<string, never>;
-  Pkcs11CheckReport: WholeReport;
   LenienciesTake: Leniencies;
   ClockShow: ClockStatus;
   ClockAdvance: ClockStatus;

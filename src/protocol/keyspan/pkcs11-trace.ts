@@ -1,6 +1,5 @@
 import type { Rule } from '../cloudhsm/rule.js';
 import type { RuleId } from '../cloudhsm/rules.js';
-import type { ProgramSelection } from './program-filter.js';
 
 /** A decoded argument or result. Bytes that may be secret appear only as `{ bytes: LENGTH }`. */
 export type TraceValue = string | number | boolean | null | readonly TraceValue[] | TraceFields;
@@ -101,15 +100,9 @@ export interface CheckReport {
   readonly notes: readonly Finding[];
   /** how many more findings occurred after the list was full */
   readonly omitted: number;
-  /** how many calls could not be recorded */
-  readonly unseen?: number;
-  /** the names of the programs that were still running, whose later calls are missing */
-  readonly running?: readonly string[];
   /** how many calls each program made, by its name */
   readonly programs: Readonly<Record<string, number>>;
   /** how often each mechanism was asked for */
   readonly mechanisms: Readonly<Record<string, number>>;
   readonly unchecked: Unchecked;
-  /** present with `--program` */
-  readonly selection?: ProgramSelection | undefined;
 }

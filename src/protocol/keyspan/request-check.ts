@@ -1,6 +1,6 @@
 // What the daemon tells about the requests and calls that AWS would have refused.
 import type { AwsRuleId, AwsRuleKind } from '../aws/rules.js';
-import type { CheckReport, Finding } from './pkcs11-trace.js';
+import type { Finding } from './pkcs11-trace.js';
 
 export interface CheckedRequest {
   /** ISO 8601 */
@@ -33,13 +33,12 @@ export interface RequestReport {
   readonly failedRequests: number;
   /** how many of them each action had */
   readonly actions: Readonly<Record<string, number>>;
-  readonly findings: readonly AnyFinding[];
-  readonly notes: readonly AnyFinding[];
+  /** the same for each caller, by its ARN */
+  readonly callers: Readonly<Record<string, Readonly<Record<string, number>>>>;
+  readonly findings: readonly RequestFinding[];
+  readonly notes: readonly RequestFinding[];
   readonly omitted: number;
 }
-
-/** The report of `keyspan check`, on both PKCS #11 calls and AWS requests. */
-export type WholeReport = Omit<CheckReport, keyof RequestReport> & RequestReport;
 
 /** How much has succeeded that would have failed on AWS, and has not been reported yet. */
 export interface Leniencies {

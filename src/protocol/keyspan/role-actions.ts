@@ -1,24 +1,24 @@
 // The operator's actions behind `--as` and `keyspan permissions`.
 import { LIMITS } from '../../core/limits.js';
 import type { PolicyCondition } from '../aws/policy-explanation.js';
-import { flag, int, object, optional, orElse, text } from '../schema.js';
+import { flag, object, optional, text, type Infer } from '../schema.js';
 
 /** an ARN, a user name, `user/NAME` or `role/NAME` */
 const principal = text({ max: 2_048 });
 
+export const roleRequest = object({
+  /** if absent, a new role that has no policies */
+  principal: optional(principal),
+  /** whether to record the permissions that are used */
+  record: optional(flag),
+  /** an identity policy that the principal has in addition, until the record is finished */
+  policy: optional(text({ max: LIMITS.iam_document_max_chars })),
+});
+export type RoleRequest = Infer<typeof roleRequest>;
+
 export const ROLE_ACTIONS = {
   /** by default for the root; `account` is where a name is looked up */
   RoleKey: object({ principal: optional(principal), account: optional(text({ max: 12 })) }),
-  /** begins to watch a command that runs as a role or a user */
-  RoleStart: object({
-    /** if absent, a new role that has no policies */
-    principal: optional(principal),
-    /** whether to record the permissions that are used */
-    record: orElse(flag, false),
-    /** an identity policy that the principal has in addition, until `RoleFinish` */
-    policy: optional(text({ max: LIMITS.iam_document_max_chars })),
-  }),
-  RoleFinish: object({ id: int({ min: 1 }) }),
   /** the latest AWS requests that have failed, oldest first */
   AwsRefusals: object({}),
 } as const;
@@ -35,8 +35,6 @@ export interface RoleResults {
     readonly accessKeyId: string;
     readonly secretAccessKey: string;
   };
-  RoleStart: { readonly id: number; readonly arn: string };
-  RoleFinish: RoleObservation;
   /** audit records, as JSON */
   AwsRefusals: { readonly records: readonly string[] };
 }
@@ -51,12 +49,10 @@ export interface RoleObservation {
   readonly requests: number;
   /** how many of them were `GetCallerIdentity`, which needs no permission */
   readonly identityRequests: number;
-  /** the requests that were signed with the access key of a root or another user, by its ARN */
-  readonly others: Readonly<Record<string, ActionCounts>>;
-  readonly recording?: Recording | undefined;
+  readonly permissions?: UsedPermissions | undefined;
 }
 
-export interface Recording {
+export interface UsedPermissions {
   readonly uses: readonly PermissionUse[];
   /** whether there were more different uses than could be kept */
   readonly isTruncated: boolean;

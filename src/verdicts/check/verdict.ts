@@ -1,15 +1,15 @@
 // Decides which findings of a check fail a job.
 import { LIMITS } from '../../core/limits.js';
-import { describeSilent } from '../../protocol/keyspan/program-filter.js';
 import { int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import {
   isAboutRequest,
   type AnyFinding as Finding,
-  type WholeReport,
 } from '../../protocol/keyspan/request-check.js';
 import { readReport } from '../runner/report-file.js';
+import { describeSilent } from '../runner/selection-text.js';
+import type { WholeReport } from './report.js';
 
-export interface Baseline {
+interface Baseline {
   /** the subjects of the findings that a team has accepted */
   readonly subjects: ReadonlySet<string>;
   readonly hadCalls: boolean;
@@ -47,13 +47,11 @@ export interface Verdict extends Omit<WholeReport, 'findings'> {
   readonly expectsCalls: boolean;
 }
 
-export function judgeReport(
-  report: WholeReport,
-  {
-    baseline,
-    expectsCalls,
-  }: { readonly baseline: Baseline | undefined; readonly expectsCalls: boolean },
-): Verdict {
+export interface Demands extends Pick<Verdict, 'expectsCalls'> {
+  readonly baseline: Baseline | undefined;
+}
+
+export function judgeReport(report: WholeReport, { baseline, expectsCalls }: Demands): Verdict {
   const { findings, ...rest } = report;
   const setup = findings.filter(({ kind }) => kind === 'token');
   const isCovered = (one: Finding): boolean =>

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import { readReport } from '../runner/report-file.js';
-import type { DrillExtras } from './drill-options.js';
+import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
 
 const name = text({ max: 128 });
@@ -25,7 +25,7 @@ const reportFile = open({
  */
 export function readDrillBaseline(
   path: string | undefined,
-  { mustRecover }: DrillExtras = {},
+  { mustRecover }: DrillPlan = {},
 ): (row: DrillRow) => boolean {
   const rows = path === undefined ? [] : readReport(path, reportFile, 'drill').rows;
   const failed = rows.filter(

@@ -1,9 +1,13 @@
 // The failures of a drill, and the calls at which they strike (docs/drills.md).
 import { LIMITS } from '../../core/limits.js';
 import { isMutating } from '../../protocol/aws/kms.js';
-import type { FailureName, PlannedFailure, RunObservation } from '../../protocol/keyspan/drill.js';
+import type {
+  FailureName,
+  PlannedFailure,
+  DrillObservation,
+} from '../../protocol/keyspan/drill.js';
 import { nameForJava } from '../runner/java-names.js';
-import { takesDuration, type DrillExtras } from './drill-options.js';
+import { takesDuration, type DrillPlan } from './plan.js';
 
 type Site = Omit<PlannedFailure, 'name'>;
 
@@ -16,14 +20,14 @@ interface Failure {
   /** how long it lasts, if that is a fixed time */
   readonly ms?: number;
   /** Lists where it can strike in a run like the normal one: for each interface, the best first. */
-  readonly findSites: (normal: RunObservation) => readonly (readonly Site[])[];
+  readonly findSites: (normal: DrillObservation) => readonly (readonly Site[])[];
 }
 
 /** A test of a call's name. */
 type Kind = Pick<RegExp, 'test'>;
 
 /** Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in. */
-function listSites({ calls }: RunObservation, kinds: readonly Kind[]): Site[] {
+function listSites({ calls }: DrillObservation, kinds: readonly Kind[]): Site[] {
   const made = Object.entries(calls).sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
   const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
   return [...matching].map(([call, count]) => ({ call, nth: Math.ceil(count / 4) }));
@@ -52,8 +56,8 @@ const KMS_CHANGES: readonly Kind[] = [
   { test: (name) => name.startsWith('kms:') && isMutating(name.slice('kms:'.length)) },
 ];
 
-const atPkcs11 = (normal: RunObservation) => [listSites(normal, PKCS11_WORK)];
-const atKms = (normal: RunObservation) => [listSites(normal, KMS_WORK)];
+const atPkcs11 = (normal: DrillObservation) => [listSites(normal, PKCS11_WORK)];
+const atKms = (normal: DrillObservation) => [listSites(normal, KMS_WORK)];
 const atFirst = (call: string | undefined) => (call === undefined ? [] : [[{ call }]]);
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
@@ -175,8 +179,8 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
 /** Lists the runs that a failure needs; none if it does not apply to the command's calls. */
 export function planFailure(
   name: FailureName,
-  normal: RunObservation,
-  { eachCall, call: wanted, duration }: DrillExtras,
+  normal: DrillObservation,
+  { eachCall, call: wanted, duration }: DrillPlan,
 ): PlannedFailure[] {
   const isWanted = ({ call }: Site): boolean =>
     [call, call.replace(/^kms:/, ''), nameForJava(call)].includes(wanted);

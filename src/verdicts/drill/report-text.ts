@@ -1,6 +1,6 @@
 import { printable, printableLines } from '../../core/text/printable-text.js';
 import type { LaterCalls } from '../../protocol/keyspan/drill.js';
-import { describeIgnored } from '../../protocol/keyspan/program-filter.js';
+import { describeIgnored } from '../runner/selection-text.js';
 import { table } from '../../terminal/output.js';
 import { nameForJava } from '../runner/java-names.js';
 import { formatJunitSuite, type TestCase } from '../runner/junit.js';

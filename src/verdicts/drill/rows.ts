@@ -5,11 +5,11 @@ import type {
   LaterCalls,
   PlannedFailure,
 } from '../../protocol/keyspan/drill.js';
-import type { ProgramSelection } from '../../protocol/keyspan/program-filter.js';
+import type { ProgramSelection } from '../../protocol/keyspan/record.js';
 import { nameForJava } from '../runner/java-names.js';
-import type { DrillExtras } from './drill-options.js';
+import type { DrillPlan } from './plan.js';
 import { FAILURES, PKCS11_CREATIONS } from './failures.js';
-import type { ObservedRun } from '../runner/stage.js';
+import type { ObservedRun } from './observed-run.js';
 import { findVerdict, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
@@ -86,7 +86,7 @@ export const nameCall = (
   { isJava }: { readonly isJava: boolean | undefined },
 ): string => (isJava ? nameForJava(call) : undefined) ?? call.replace(/^kms:/, '');
 
-interface Runs extends Pick<DrillExtras, 'strict' | 'mustRecover'> {
+interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly run: ObservedRun;
   readonly normal: ObservedRun;
   readonly repeat: string;

@@ -1,7 +1,7 @@
 // Decides what one run of a drill has shown (docs/drills.md).
 import type { PlannedFailure, Recovery } from '../../protocol/keyspan/drill.js';
-import type { DrillExtras } from './drill-options.js';
-import type { ObservedRun } from '../runner/stage.js';
+import type { DrillPlan } from './plan.js';
+import type { ObservedRun } from './observed-run.js';
 
 export interface Verdict {
   readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
@@ -11,7 +11,7 @@ export interface Verdict {
   readonly reason?: string | undefined;
 }
 
-interface Demands extends Pick<DrillExtras, 'strict' | 'mustRecover'> {
+interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly isUnfinished: boolean;
 }
 

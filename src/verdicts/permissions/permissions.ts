@@ -1,14 +1,21 @@
 import type { ExitStatus } from '../../installation/child.js';
+import { validatePlan, type RunPlan } from '../runner/plan.js';
+import { Runner } from '../runner/runner.js';
 import { compareWithRole } from './compare.js';
 import { learnPolicy } from './learn.js';
-import { RecordedRuns, type RunsOptions } from './recorded-runs.js';
+import { RecordedRuns } from './recorded-runs.js';
 
 /** `keyspan permissions` */
 export async function runPermissions(
-  options: RunsOptions & { readonly json?: boolean | undefined },
+  run: RunPlan,
+  plan: { readonly json?: boolean | undefined },
 ): Promise<ExitStatus> {
-  await using runs = new RecordedRuns(options);
-  return {
-    code: await (options.as === undefined ? learnPolicy(runs) : compareWithRole(runs, options)),
-  };
+  validatePlan(run, { hasRole: true });
+  await using runner = await Runner.prepare({
+    ...run,
+    settings: { ...run.settings, faults: true },
+  });
+  runner.refuseNesting();
+  const runs = new RecordedRuns(runner);
+  return { code: await (run.as === undefined ? learnPolicy(runs) : compareWithRole(runs, plan)) };
 }

@@ -7,30 +7,26 @@ import {
   TALLY,
   type CallCounter,
   type Counting,
-  type CountingDrill,
   type Tally,
 } from '../../core/faults/counting-drill.js';
 import { LIMITS } from '../../core/limits.js';
 import { startTime } from '../../core/system/process-identity.js';
 import type { Events } from '../../audit/events.js';
 import type {
-  DrillPlan,
   FiredFailure,
   LaterCalls,
   PlannedFailure,
-  RunObservation,
+  DrillObservation,
 } from '../../protocol/keyspan/drill.js';
-import { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
+import type { Drill, DrillStep } from '../../faults/server/call-faults.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
-import type { Injection } from '../../faults/server/injection.js';
+import type { ProgramFilter } from './program-filter.js';
 import { CLEANS_UP, RecoveryWatch } from './recovery.js';
 import { findSocketOwner } from './socket-owner.js';
 import { ORIGIN, Strikes } from './strikes.js';
 
 const NO_RESPONSE = 'no response';
-/** The actions that change what no snapshot restores. */
-const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
 function nameError(call: ApplicationCall, cause: unknown): string {
   if (cause instanceof DroppedResponse) return NO_RESPONSE;
@@ -47,11 +43,10 @@ type Caller = Pick<ApplicationCall, 'program' | 'programName'>;
 const findCaller = (call: ApplicationCall): Caller =>
   (call.socket && findSocketOwner(call.socket)) ?? call;
 
-/** One call during a drill. */
-interface DrillStep {
-  readonly injection: Injection | undefined;
-  /** Runs the call, and notes its result. */
-  observe<T>(run: () => T | Promise<T>): Promise<T>;
+interface DrillParts {
+  readonly hsms: HsmTrouble;
+  readonly events: Pick<Events, 'faultEvent'>;
+  readonly programs: ProgramFilter | undefined;
 }
 
 /** How a later call's process relates to the one that got the failure. */
@@ -68,7 +63,7 @@ interface Struck {
 }
 
 /** One run of a drill's command: counts its calls, injects one failure, and notes what follows. */
-export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
+export class DrillRun implements Drill, Disposable {
   counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
   readonly #strikes: Strikes | undefined;
@@ -82,15 +77,11 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
   readonly #running = new Set<ApplicationCall>();
   #struck: Struck | undefined;
   #hasContinued = false;
-  #hasLastingChange = false;
 
-  constructor(
-    { failure, programs }: DrillPlan,
-    { hsms, events }: { readonly hsms: HsmTrouble; readonly events: Pick<Events, 'faultEvent'> },
-  ) {
+  constructor(failure: PlannedFailure | undefined, { hsms, events, programs }: DrillParts) {
     this.#strikes = failure && new Strikes(failure, hsms);
     this.#losesLogin = failure?.name === 'login-lost';
-    this.#programs = programs && new ProgramFilter(programs);
+    this.#programs = programs;
     this.keys = new DrilledKeys(failure?.name, (action) => {
       const call = this.#findRequest(action);
       if (!call || !this.#isDrilled(call)) return undefined;
@@ -101,7 +92,8 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
     });
   }
 
-  get observation(): RunObservation {
+  get observation(): DrillObservation {
+    this.counter?.collect();
     const { keyStoreUse, newResourceUse } = this.keys;
     const { call, fired, atMs, recovery } = this.#struck ?? {};
     const unansweredRequest = this.#strikes?.unanswered;
@@ -109,8 +101,6 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
       jceCalls: [...this.#jceCalls],
-      selection: this.#programs?.selection,
-      hasLastingChange: this.#hasLastingChange,
       keyStoreUse,
       newResourceUse,
       hasStruckJce: call?.isJce,
@@ -129,7 +119,6 @@ export class DrillRun implements CountingDrill<ApplicationCall>, Disposable {
 
   begin(call: ApplicationCall): DrillStep {
     this.counter?.collect();
-    this.#hasLastingChange ||= LASTING.test(call.name);
     const isDrilled = this.#isDrilled(call);
     const nth = isDrilled ? this.#count(call) : 0;
     const relation = isDrilled ? this.#relate(call) : undefined;

@@ -11,7 +11,7 @@ import { LIMITS } from '../../core/limits.js';
 import {
   ALLOW_EVERYTHING,
   type PermissionUse,
-  type Recording,
+  type UsedPermissions,
 } from '../../protocol/keyspan/role-actions.js';
 import { HeldPermissions } from './held-permissions.js';
 
@@ -24,7 +24,7 @@ interface RecordedRole {
 }
 
 /** Records the permissions that roles and users need during one run of a command. */
-export class Recorder implements PermissionObserver {
+export class PermissionLog implements PermissionObserver {
   readonly #role: RecordedRole;
   readonly #held: HeldPermissions;
   /** by their JSON */
@@ -71,7 +71,7 @@ export class Recorder implements PermissionObserver {
     if (key) this.#newKeys.add((key as { Arn: string }).Arn);
   }
 
-  finish(): Recording {
+  get content(): UsedPermissions {
     // the command may have ended without waiting for its responses
     for (const uses of this.#pending.values()) this.#keep(uses, { hasSucceeded: true });
     return {

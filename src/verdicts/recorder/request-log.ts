@@ -1,58 +1,52 @@
 import type { ApiCallEvent } from '../../audit/api-call.js';
-import type { BreachEvent, RuleWatcher } from '../../audit/events.js';
+import type { BreachEvent, CallWatcher } from '../../audit/events.js';
 import type { RuleBreach } from '../../core/call.js';
+import { sum, sumCounts } from '../../core/counts.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import { findSocketOwner } from './socket-owner.js';
-import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
 import { FindingList } from '../../pkcs11/check/finding-list.js';
-import type { ProgramFilter } from '../../protocol/keyspan/program-filter.js';
+import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
 import type {
   CheckedRequest,
-  Leniencies,
   RequestFinding,
   RequestReport,
 } from '../../protocol/keyspan/request-check.js';
 import type { RunningTests } from '../../testing/server/running-tests.js';
+import { CallerCounter, nameAction } from './caller-counts.js';
+import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
+import { findSocketOwner } from './socket-owner.js';
 
 /** The endpoints through which Keyspan calls KMS itself. */
 const INTERNAL: ReadonlySet<string> = new Set(['seed', 's3', 'load']);
+/** The actions that change what no snapshot restores. */
+const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
 
-/** Counts the requests that AWS would refuse. During `keyspan check`, it also lists them. */
-export class RequestCheck implements RuleWatcher {
+/** The part of a record that is about AWS requests. */
+export class RequestLog implements CallWatcher {
+  hasLastingChange = false;
   readonly #tests: RunningTests;
-  readonly #leniencies: Leniencies | undefined;
+  readonly #programs: ProgramFilter | undefined;
   readonly #findings = new FindingList<RequestFinding>();
-  /** bounded, because all unknown actions of a service share one name */
-  readonly #actions = new Map<string, number>();
+  readonly #callers = new CallerCounter();
   /** the ids of the newest requests of the programs that `--program` leaves out */
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
-  #programs: ProgramFilter | undefined;
-  #isListing = false;
   #failed = 0;
 
-  constructor(tests: RunningTests, leniencies: Leniencies | undefined) {
+  constructor(tests: RunningTests, programs: ProgramFilter | undefined) {
     this.#tests = tests;
-    this.#leniencies = leniencies;
+    this.#programs = programs;
   }
 
   get report(): RequestReport {
-    const requests = [...this.#actions.values()].reduce((sum, count) => sum + count, 0);
-    const actions = Object.fromEntries(this.#actions);
-    return { requests, failedRequests: this.#failed, actions, ...this.#findings.content };
-  }
-
-  startListing(programs?: ProgramFilter): void {
-    this.#programs = programs;
-    this.#findings.clear();
-    this.#actions.clear();
-    this.#failed = 0;
-    this.#isListing = true;
+    const callers = this.#callers.counts;
+    const actions = sumCounts(Object.values(callers));
+    const requests = sum(Object.values(actions));
+    return { requests, failedRequests: this.#failed, actions, callers, ...this.#findings.content };
   }
 
   noteArrival(requestId: string, socket: ClientSocket): void {
@@ -61,13 +55,12 @@ export class RequestCheck implements RuleWatcher {
   }
 
   noteRequest(event: ApiCallEvent): void {
-    const isRefused = event.breaches?.some(({ isUncertain }) => !isUncertain);
-    if (isRefused && this.#leniencies) this.#leniencies.requests += 1;
-    if (this.#isListing && this.#isSelected(event)) this.#list(event);
+    this.hasLastingChange ||= LASTING.test(nameAction(event));
+    if (this.#isSelected(event)) this.#list(event);
   }
 
   noteBreach({ breach, action, ...request }: BreachEvent): void {
-    if (!this.#isListing || this.#ignored.has(request.requestId)) return;
+    if (this.#ignored.has(request.requestId)) return;
     this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
   }
 
@@ -82,9 +75,9 @@ export class RequestCheck implements RuleWatcher {
   #list(event: ApiCallEvent): void {
     const { requestId, resource, breaches = [] } = event;
     const { arn: caller, account } = event.caller.principal;
-    const name = `${event.service}:${event.action}`;
+    const name = nameAction(event);
     if (!INTERNAL.has(event.door)) {
-      this.#actions.set(name, (this.#actions.get(name) ?? 0) + 1);
+      this.#callers.add(event);
       if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
     }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];

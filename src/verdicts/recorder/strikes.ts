@@ -5,7 +5,7 @@ import {
 } from '../../core/faults/application-faults.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
-import type { PlannedFailure, RunObservation } from '../../protocol/keyspan/drill.js';
+import type { PlannedFailure, DrillObservation } from '../../protocol/keyspan/drill.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { Injection } from '../../faults/server/injection.js';
 
@@ -33,7 +33,7 @@ const disturb = (what: string, run: () => Promise<void>): Injection => ({
 
 /** Decides which calls a drill's failure hits, and how. `DrilledKeys` has the failures of keys. */
 export class Strikes implements Disposable {
-  unanswered: RunObservation['unansweredRequest'];
+  unanswered: DrillObservation['unansweredRequest'];
   readonly #failure: PlannedFailure;
   readonly #hsms: HsmTrouble;
   readonly #ended = new AbortController();

@@ -8,12 +8,11 @@ import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
-import type { ExitStatus } from '../../installation/child.js';
 import { formatCall, formatCaller, formatOutcome } from '../../reports/trace-text.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
 import { UNANSWERED } from './lost-daemon.js';
-import { finishCheck, type PreparedCheck } from '../check/check.js';
+import type { AttachedRun } from './runner.js';
 
 interface Installation {
   readonly home: Home;
@@ -70,19 +69,15 @@ function explainEarlyFailure(): string {
   ].join('\n');
 }
 
-/**
- * Prints the last refusals if the command failed, the report of a check, and a warning if calls
- * were expected and none came.
- * @returns how the run ends; the command's own failure takes precedence over the check's
- */
-export async function reportOnCalls(
+/** Prints the last refusals if the command failed, and a warning if expected calls never came. */
+export async function adviseOnCalls(
   installation: Installation,
-  options: PreparedCheck,
-  { ended, left }: { readonly ended: ExitStatus; readonly left: readonly string[] },
-): Promise<ExitStatus> {
+  { ended, record }: AttachedRun,
+  options: { readonly isCheck: boolean; readonly expectsCalls: boolean },
+): Promise<void> {
   const { home, isRedirecting, library } = installation;
-  const expectsCalls = isRedirecting || options.check !== undefined;
-  if (ended.code === 0 && !expectsCalls) return ended;
+  const expectsCalls = isRedirecting || options.isCheck;
+  if (ended.code === 0 && !expectsCalls) return;
   // the command may have stopped the daemon
   const seen = await callOperator(home, 'Pkcs11Refusals').catch(() => undefined);
   if (seen && ended.code !== 0) printRefusals(seen.calls);
@@ -90,8 +85,8 @@ export async function reportOnCalls(
   const problems = hasFailed ? findDirectoryProblems(seen, library) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
   const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
-  const usesOnlyAws = !options.expectsCalls && Boolean(seen?.requests);
-  const missesCalls = expectsCalls && seen?.total === 0 && !usesOnlyAws;
+  const usesOnlyAws = !options.expectsCalls && Boolean(record?.requests.requests);
+  const missesCalls = expectsCalls && (record?.callCount ?? seen?.total) === 0 && !usesOnlyAws;
   if (missesCalls && problems.length === 0 && !isInterrupted) {
     if (!options.expectsCalls) note(NO_REQUESTS);
     note(
@@ -101,9 +96,7 @@ export async function reportOnCalls(
     );
   }
   if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);
-  if (options.check !== undefined) return await finishCheck(home, options, { ended, left });
-  if (isRedirecting && !seen) note(NOT_ANSWERING);
-  return ended;
+  if (isRedirecting && !seen && !options.isCheck) note(NOT_ANSWERING);
 }
 
 /** A script may name its own configuration, so the default one is never blamed here. */

@@ -1,4 +1,4 @@
-import type { ChildProcess, IOType } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { monotonic } from '../../core/clock.js';
@@ -6,13 +6,8 @@ import { pause } from '../../core/deadline.js';
 import { tryOr } from '../../core/fallback.js';
 import { findProcesses } from '../../core/system/marked-processes.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
+import type { Launch } from './launch.js';
 import { OutputLog } from './output-log.js';
-
-/** Starts the command with the installation's variables, and with these options and variables. */
-export type Launch = (
-  options: { readonly detached?: boolean; readonly stdio: readonly [IOType, IOType, IOType] },
-  variables: NodeJS.ProcessEnv,
-) => ChildProcess;
 
 export interface CommandRun extends ExitStatus {
   /** whether it was stopped at its time limit */
@@ -31,13 +26,19 @@ const MARK = 'KEYSPAN_DRILL_RUN';
 /** A process that could not be found may hold the pipes open. */
 const LAST_OUTPUT_MS = 200;
 
+export interface CaptureOptions {
+  readonly limitMs?: number | undefined;
+  /** also copies the output to standard error */
+  readonly echoes?: boolean;
+}
+
 /**
  * Runs the command once, and then ends all its processes, which would disturb the next run.
  * @param signal stops the command
  */
 export async function runCommand(
   launch: Launch,
-  { limitMs, signal }: { readonly limitMs: number | undefined; readonly signal: AbortSignal },
+  { limitMs, echoes, signal }: CaptureOptions & { readonly signal: AbortSignal },
 ): Promise<CommandRun> {
   signal.throwIfAborted();
   const id = randomUUID();
@@ -47,7 +48,11 @@ export async function runCommand(
   const child = launch({ detached: true, stdio: ['ignore', 'pipe', 'pipe'] }, variables);
   const log = new OutputLog();
   const streams = [child.stdout, child.stderr];
-  for (const stream of streams) stream?.on('data', (chunk: Buffer) => log.add(chunk));
+  const take = (chunk: Buffer): void => {
+    log.add(chunk);
+    if (echoes) process.stderr.write(chunk);
+  };
+  for (const stream of streams) stream?.on('data', take);
   const closed = new AbortController();
   const close = (): void => closed.abort();
   once(child, 'close').then(close, close);

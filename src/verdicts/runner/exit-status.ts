@@ -1,4 +1,4 @@
-// How `run`, `check` and `drill` end if the command cannot start.
+// How `run`, `check`, `drill` and `permissions` end.
 import { KeyspanError } from '../../core/errors.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
@@ -13,9 +13,29 @@ const NOT_STARTED = 125;
 export const NOT_EXECUTABLE = 126;
 export const NOT_FOUND = 127;
 
+export class CommandNotFound extends Error {
+  readonly exitCode: number;
+
+  constructor(exitCode: number, message: string) {
+    super(message);
+    this.exitCode = exitCode;
+  }
+}
+
+/** Signals that end a process without a core dump. */
+const WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGKILL']);
+
+/** @returns the exit code; if a signal has killed the command, it also kills this process */
+export async function exitAs(work: () => Promise<ExitStatus>): Promise<number> {
+  const { code, signal } = await work().catch(toExitStatus);
+  if (signal !== undefined && WITHOUT_CORE_DUMP.has(signal)) process.kill(process.pid, signal);
+  return code;
+}
+
 /** Converts an error that kept the command from starting into this process's exit status. */
 export function toExitStatus(error: unknown): ExitStatus {
   if (error instanceof Interruption) return error.ended;
+  if (error instanceof CommandNotFound) return fail(error.exitCode, error.message);
   const { syscall, path, code } = error as NodeJS.ErrnoException;
   if (syscall?.startsWith('spawn')) {
     const reason = code === 'ENOENT' ? 'its interpreter is missing' : code;
@@ -25,7 +45,7 @@ export function toExitStatus(error: unknown): ExitStatus {
   return { code: getExitCode(error) === EXIT.usage ? EXIT.usage : NOT_STARTED };
 }
 
-export function fail(code: number, message: string): ExitStatus {
+function fail(code: number, message: string): ExitStatus {
   printError(new KeyspanError('KeyspanUsage', message));
   return { code };
 }

@@ -1,10 +1,9 @@
 // The environment and the descriptors that the command starts with.
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess, type IOType } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { listInheritedDescriptors } from '../../core/system/inherited-descriptors.js';
 import { environmentWith } from '../../installation/child.js';
 import { installTemporaryClient } from '../../cloudhsm-client/temporary-client.js';
-import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import {
   keepAwsVariables,
   keepOwnToken,
@@ -12,50 +11,35 @@ import {
   warnOfAwsVariables,
 } from '../../installation/softhsm/side-effects.js';
 import { warnOnce } from '../../terminal/warn-once.js';
-import type { Launch } from './command-run.js';
 import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
-import { inviteInnerRuns, type OuterInstallation } from './outer-installation.js';
+import type { OuterInstallation } from './outer-installation.js';
+import type { PreparedCommand } from './prepared-command.js';
 import { unlessInterrupted } from './signals.js';
 
 /** The command line loads this file before it uses any stream. */
 const INHERITED = listInheritedDescriptors();
-/** In the variable that defeats Go's cache, it also marks the command's processes. */
-export const RUN_MARK = `keyspanrun=${randomUUID()}`;
 
-/** The command with its arguments. */
-export type Words = readonly string[];
+export type Installation = EphemeralInstallation | OuterInstallation;
 
-export interface Invocation extends RoutingOptions {
-  /** the program that the command's first word names */
-  readonly path: string;
-  readonly command: Words;
-  readonly keepAws: boolean | undefined;
-  /** whether the user has asked for `--softhsm`, and so may expect nothing else to change */
-  readonly isForSoftHsm: boolean;
-  /** whether a `keyspan run` inside the command must join this installation */
-  readonly needsEveryCall: boolean;
-}
+/** Starts the command with the installation's variables, and with these options and variables. */
+export type Launch = (
+  options: { readonly detached?: boolean; readonly stdio: readonly [IOType, IOType, IOType] },
+  variables: NodeJS.ProcessEnv,
+) => ChildProcess;
 
 /**
  * Starts the installation.
  * @returns a function that starts the command with the installation's variables
  */
 export async function prepareLaunch(
-  installation: EphemeralInstallation | OuterInstallation,
-  {
-    path,
-    command: [argv0, ...args],
-    keepAws,
-    isForSoftHsm,
-    needsEveryCall,
-    ...routing
-  }: Invocation,
+  installation: Installation,
+  { path, command: [argv0, ...args], keepAws, isForSoftHsm, routing }: PreparedCommand,
   start: () => Promise<unknown>,
 ): Promise<Launch> {
   const starting = start().then(async () => {
     const added = await installation.variables();
     const client = await installTemporaryClient(installation, { ...process.env, ...added });
-    return { ...added, ...client, ...(needsEveryCall && inviteInnerRuns(installation.home)) };
+    return { ...added, ...client };
   });
   const own = environmentWith(await unlessInterrupted(starting), routing);
   const routed = keepAws ? keepAwsVariables(own) : own;
@@ -84,6 +68,7 @@ const passDescriptors = (): (number | 'ignore')[] =>
     INHERITED.includes(i + 3) ? i + 3 : 'ignore',
   );
 
+const RUN_ID = randomUUID();
 let launches = 0;
 
 /**
@@ -91,5 +76,5 @@ let launches = 0;
  * know. `-count=1` in GOFLAGS would hide those of `go env -w`, and break `go build $(GOFLAGS)`.
  */
 const defeatGoCache = ({ GODEBUG }: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
-  GODEBUG: [GODEBUG, `${RUN_MARK}-${++launches}`].filter(Boolean).join(),
+  GODEBUG: [GODEBUG, `keyspanrun=${RUN_ID}-${++launches}`].filter(Boolean).join(),
 });

@@ -32,6 +32,7 @@ export class OuterInstallation implements AsyncDisposable {
   readonly home: Home;
   /** AWS's client is in the inherited variables, if the surrounding command has one */
   readonly clientPrefix = undefined;
+  readonly library = undefined;
   hasTokens = false;
   readonly #status: InstallationStatus;
   readonly #inner: InnerOptions;
@@ -94,7 +95,7 @@ export class OuterInstallation implements AsyncDisposable {
     const isApplied = (name: string): boolean =>
       isDeepStrictEqual(JSON.parse(JSON.stringify(projectSettings[name])), applied[name]);
     return [
-      ...(await listUnmetFlags(this.home, this.#status, options)),
+      ...listUnmetFlags(this.#status, options),
       ...(home !== undefined && findHome(home).root !== this.home.root ? ['--home'] : []),
       // the surrounding command has already replaced the job's own variables
       ...(keepAws && readVariable('AWS_ENDPOINT_URL') === endpoints.aws ? ['--keep-aws'] : []),

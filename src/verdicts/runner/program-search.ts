@@ -2,25 +2,25 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { readVariable } from '../../core/system/environment.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ExitStatus } from '../../installation/child.js';
-import { NOT_EXECUTABLE, NOT_FOUND, fail } from './exit-status.js';
+import { CommandNotFound, NOT_EXECUTABLE, NOT_FOUND } from './exit-status.js';
 
 /**
  * Finds the program before the cluster starts. Like a shell, it skips PATH entries that cannot be
  * searched.
- * @returns its path, or how this process ends without it
+ * @throws CommandNotFound
  */
-export function findProgram(program: string): string | ExitStatus {
+export function findProgram(program: string): string {
   const folders = (readVariable('PATH') ?? '/usr/bin:/bin').split(delimiter);
   const isPath = program.includes('/');
   const places = isPath ? [program] : folders.map((folder) => resolve(folder, program));
   const files = places.filter((path) => mayBeFile(path, { ifDenied: isPath }));
   if (program === '' || files.length === 0) {
     const where = isPath ? '' : ' on the PATH';
-    return fail(NOT_FOUND, line`There is no program ${program}${where}.`);
+    throw new CommandNotFound(NOT_FOUND, line`There is no program ${program}${where}.`);
   }
   const found = files.find(isExecutable);
-  return found ?? fail(NOT_EXECUTABLE, line`${files[0] ?? ''} is not executable.`);
+  if (found !== undefined) return found;
+  throw new CommandNotFound(NOT_EXECUTABLE, line`${files[0] ?? ''} is not executable.`);
 }
 
 function mayBeFile(path: string, { ifDenied }: { readonly ifDenied: boolean }): boolean {

@@ -1,27 +1,33 @@
 // Says whether a command really ran as the role or user of `--as`.
 import { shortenArn } from '../../core/arn.js';
 import { line } from '../../core/text/printable-text.js';
-import type { RoleObservation } from '../../protocol/keyspan/role-actions.js';
+import type { Gap, RunRecord } from '../../protocol/keyspan/record.js';
 
 const OWN_CREDENTIALS =
   "They came from a client with its own access key, such as test/test or a kit's root client.\n" +
   'That is fine for set-up. The code under test must take its credentials from the environment.';
 
+const listBypasses = ({ gaps }: RunRecord): Gap[] =>
+  gaps.filter(({ kind }) => kind === 'bypassed-role');
+
 /** Lists the requests that were made with other credentials. */
-export function warnOfOtherCallers({ arn, others }: RoleObservation): string | undefined {
-  const lines = Object.entries(others).flatMap(([caller, counts]) => [
-    line`Warning: these requests arrived as ${caller}, and not as ${shortenArn(arn)}:`,
-    `  ${Object.entries(counts)
-      .map(([action, count]) => line`${action} (${count})`)
+export function warnOfOtherCallers(record: RunRecord): string | undefined {
+  const [gaps, name] = [listBypasses(record), shortenArn(record.role?.arn ?? '')];
+  const lines = [...new Set(gaps.map(({ caller = '' }) => caller))].flatMap((caller) => [
+    line`Warning: these requests arrived as ${caller}, and not as ${name}:`,
+    `  ${gaps
+      .filter((gap) => gap.caller === caller)
+      .map(({ subject, count }) => line`${subject} (${count})`)
       .join(', ')}`,
   ]);
   return lines.length > 0 ? [...lines, OWN_CREDENTIALS].join('\n') : undefined;
 }
 
 /** Says why a command that has succeeded shows nothing about the role, if that is so. */
-export function explainIdleRole(observation: RoleObservation): string | undefined {
-  const { arn, requests, identityRequests, others } = observation;
-  const hasOthers = Object.keys(others).length > 0;
+export function explainIdleRole(record: RunRecord): string | undefined {
+  if (!record.role) return undefined;
+  const { arn, requests, identityRequests } = record.role;
+  const hasOthers = listBypasses(record).length > 0;
   if (hasOthers && requests > 0 && requests === identityRequests) {
     const name = shortenArn(arn);
     return line`Only sts:GetCallerIdentity arrived as ${name}, so no permission was tested.`;

@@ -5,6 +5,7 @@ import { Actor, prepare, RuleScene, settle, type Story } from '../../support/aws
 import { ACCOUNT, allow, policy } from '../../support/aws/s3-scene.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
 import { KeyStoreScene } from '../../support/kms/key-store-scene.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 test('the rules about key stores and HSM users', async () => {
   await using scene = await KeyStoreScene.open();
@@ -32,11 +33,11 @@ test('the rules about key stores and HSM users', async () => {
       KeyStorePassword: 'top-secret!',
     });
 
-  await scene.operate('Pkcs11CheckStart');
+  await startCheck(scene.account.daemon.home);
   await create();
   await scene.loginAsKmsUser();
   await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
-  const report = await scene.operate('Pkcs11CheckReport');
+  const report = await readCheck(scene.account.daemon.home);
   expect(report).toMatchObject({
     findings: [{ rule: 'key-store-permission' }],
     notes: [{ rule: 'kmsuser-password' }, { rule: 'logged-in-user' }],

@@ -1,6 +1,5 @@
 // The engine and the provider on one HSM, with the `openssl` on the PATH.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import { failNextCall } from '../../support/faults/call-fault.js';
 import {
   ENGINE,
@@ -9,6 +8,7 @@ import {
   PROVIDER,
   sign,
 } from '../../support/programs/openssl-scene.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 let scene: OpenSslScene;
 
@@ -79,11 +79,11 @@ test('the engine generates one RSA pair in the cluster, even if its session is l
 test('the provider decrypts with OAEP, and the check calls that uncertain', async () => {
   const oaep = '-inkey rsa.key -pkeyopt rsa_padding_mode:oaep';
   scene.succeed(`openssl pkeyutl -encrypt ${oaep} -in data -out secret`);
-  await callOperator(scene.daemon.home, 'Pkcs11CheckStart');
+  await startCheck(scene.daemon.home);
   expect(scene.succeed(`openssl pkeyutl ${PROVIDER} -decrypt ${oaep} -in secret`)).toBe(
     scene.read('data'),
   );
-  expect(await callOperator(scene.daemon.home, 'Pkcs11CheckReport')).toMatchObject({
+  expect(await readCheck(scene.daemon.home)).toMatchObject({
     findings: [],
     notes: [{ rule: 'openssl-oaep', outcome: 'uncertain' }],
   });

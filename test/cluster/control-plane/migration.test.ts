@@ -9,6 +9,7 @@ import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
 import { step } from '../../support/step.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const [HSM1, HSM2] = ['hsm1.medium', 'hsm2m.medium'];
 const password = 'changeme-please';
@@ -105,7 +106,7 @@ test('a migration limits writes, and its rollback loses the later changes', asyn
   });
 
   await step('PKCS #11 refuses a token key, and the check names the rule', async () => {
-    await callOperator(home(), 'Pkcs11CheckStart');
+    await startCheck(home());
     await using client = await P11Client.connect(home().pkcs11Socket);
     const handle = await client.open((await client.slots())[0] ?? 0);
     await client.login(handle, `app:${password}`);
@@ -113,7 +114,7 @@ test('a migration limits writes, and its rollback loses the later changes', asyn
     expect(await refusal(client.generateKey(handle, { type: CKM.AES_KEY_GEN }, key))).toBe(
       CKR.FUNCTION_FAILED,
     );
-    const { findings } = await callOperator(home(), 'Pkcs11CheckReport');
+    const { findings } = await readCheck(home());
     expect(findings.map(({ rule }) => rule)).toContain('limited-write');
   });
 

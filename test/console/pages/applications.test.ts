@@ -15,6 +15,7 @@ import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import type { OpenedSession } from '../../support/pkcs11/p11-fixture.js';
 import { createAes, SoftHsmFixture } from '../../support/pkcs11/softhsm-fixture.js';
 import { OfflineShell } from '../../support/programs/offline-shell.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const [SECRET_KEY, SEEDED_PIN, PIN] = ['the-secret-key', 'the-seeded-pin', 'the-user-pin'];
 const KEY_BYTES = 'sixteen-key-byte';
@@ -243,12 +244,12 @@ test("a token's objects appear once an HSM is back", async () => {
 });
 
 test('clearing the findings does not clear those of `keyspan run --check`', async () => {
-  await fixture.operate('Pkcs11CheckStart');
+  await startCheck(fixture.daemon.home);
   await tab.go('trace?view=check');
   await tab.sees('calls checked');
   await fixture.openNew();
   await tab.sees('the token label "test"');
   await tab.button('Clear').click();
   await tab.sees('Nothing has been checked yet');
-  expect((await fixture.operate('Pkcs11CheckReport')).findings).not.toEqual([]);
+  expect((await readCheck(fixture.daemon.home)).findings).not.toEqual([]);
 });

@@ -10,7 +10,6 @@ import { readVariables } from '../../../src/installation/client-variables.js';
 import { writeClient } from '../../../src/cloudhsm-client/install.js';
 import { CA_FILE, Layout } from '../../../src/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cloudhsm-client/tools.js';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import type { CheckTarget, Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
@@ -25,6 +24,7 @@ import {
 } from '../../support/pkcs11/random-programs.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 59);
 const PROGRAMS = Number(process.env['FUZZ_PROGRAMS'] ?? 100);
@@ -95,7 +95,7 @@ async function openCloudHsm(target: CheckTarget): Promise<Runner> {
 }
 
 async function listFindings(): Promise<Finding[]> {
-  const { findings, notes } = await callOperator(watching.home, 'Pkcs11CheckReport');
+  const { findings, notes } = await readCheck(watching.home);
   return [...findings, ...notes].filter(
     ({ kind, outcome }) => kind !== 'token' && outcome !== 'uncertain',
   );
@@ -114,7 +114,7 @@ async function compare(
 ): Promise<string[]> {
   const { target, softHsm, cloudHsm } = sides;
   await Promise.all([softHsm, cloudHsm].map((runner) => runner.prepare(preparation)));
-  await callOperator(watching.home, 'Pkcs11CheckStart', { target });
+  await startCheck(watching.home, { target });
   let before: Finding[] = [];
   for (const step of [{ do: 'start' }, ...steps]) {
     // a program that SoftHSM2 refuses proves nothing from there on
@@ -204,7 +204,7 @@ test.for([
   ['token-key detach start init encrypt key init encrypt', ''],
   ['key fork restart key init encrypt', ''],
 ] as const)('the check and the client layout agree on "%s"', async ([steps, rules]) => {
-  await callOperator(watching.home, 'Pkcs11CheckStart');
+  await startCheck(watching.home);
   expect(await runLife(steps, 'softhsm')).toBe('');
   expect(
     (await listFindings())
@@ -221,9 +221,9 @@ test.for([
   ['fork close key', 'fork-login'],
   ['fork login close key init close encrypt', ''],
 ] as const)('the check keeps its state in "%s"', async ([steps, rules]) => {
-  await callOperator(watching.home, 'Pkcs11CheckStart');
+  await startCheck(watching.home);
   expect(await runLife(steps, 'softhsm')).toBe('');
   expect((await listFindings()).map(({ rule }) => rule).join()).toBe(rules);
-  const { unseen, unchecked } = await callOperator(watching.home, 'Pkcs11CheckReport');
+  const { unseen, unchecked } = await readCheck(watching.home);
   expect({ unseen, ...unchecked }).toMatchObject({ unseen: 0, earlierKeys: 0 });
 });

@@ -1,7 +1,6 @@
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { Finding } from '../../../src/protocol/keyspan/pkcs11-trace.js';
@@ -9,6 +8,7 @@ import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11Error } from '../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
 import { ProfileFixture, type UserSession } from '../../support/pkcs11/p11-profile.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const softhsm = new ProfileFixture();
 const cloudhsm = new ProfileFixture();
@@ -21,9 +21,9 @@ type Attributes = Parameters<typeof template>[0];
 async function findWith(scenario: Scenario): Promise<readonly Finding[]> {
   const { home } = softhsm.daemon;
   await using user = await softhsm.logIn();
-  await callOperator(home, 'Pkcs11CheckStart');
+  await startCheck(home);
   await scenario(user);
-  return (await callOperator(home, 'Pkcs11CheckReport')).findings;
+  return (await readCheck(home)).findings;
 }
 
 const generate =

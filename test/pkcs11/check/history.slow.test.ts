@@ -5,12 +5,12 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { CKA, CKM, CKO, CKR, CKU } from '../../../src/core/pkcs11.js';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import type { Profile } from '../../../src/protocol/p11/mechanism-table.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 import { ProfileFixture, type UserSession } from '../../support/pkcs11/p11-profile.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const PROFILES = ['pkcs11', 'cloudhsm', 'softhsm'] as const;
 const fixtures = {
@@ -22,11 +22,11 @@ beforeAll(() => Promise.all(PROFILES.map((profile) => fixtures[profile].start(pr
 afterAll(() => Promise.all(PROFILES.map((profile) => fixtures[profile][Symbol.asyncDispose]())));
 
 /** @returns a function that lists the rules that have been broken so far */
-async function startCheck(profile: Profile): Promise<() => Promise<unknown[]>> {
+async function beginCheck(profile: Profile): Promise<() => Promise<unknown[]>> {
   const { home } = fixtures[profile].daemon;
-  await callOperator(home, 'Pkcs11CheckStart');
+  await startCheck(home);
   return async () => {
-    const { findings, notes } = await callOperator(home, 'Pkcs11CheckReport');
+    const { findings, notes } = await readCheck(home);
     return [...findings, ...notes].map(({ rule }) => rule);
   };
 }
@@ -41,7 +41,7 @@ test.each([
   const words = [process.execPath, script, await programs.module(), pin];
   const run = (...args: string[]) =>
     new RunningProgram([...words, ...args], { KEYSPAN_HOME: daemon.home.root }).ended;
-  const listBroken = await startCheck(profile);
+  const listBroken = await beginCheck(profile);
   const created = await run();
   expect(created).toMatchObject({ code: 0 });
   expect(await listBroken()).not.toContain('saved-handle');
@@ -58,7 +58,7 @@ test('the check reports a login after five wrong PINs in a row', async () => {
     for (let i = 0; i < times; i += 1) await refusal(client.login(session, 'not-the-pin'));
   };
   const logInElsewhere = async (): Promise<void> => (await fixtures.softhsm.logIn()).client.close();
-  const listBroken = await startCheck('softhsm');
+  const listBroken = await beginCheck('softhsm');
   await guess(4).then(logInElsewhere);
   await guess(4).then(logInElsewhere);
   await guess(5);
@@ -87,7 +87,7 @@ test.each([
   ['softhsm', CKR.OK],
 ] as const)('the 61st certificate is a finding in the %s profile', async (profile, code) => {
   await using user = await fixtures[profile].logIn();
-  const listBroken = await startCheck(profile);
+  const listBroken = await beginCheck(profile);
   await user.client.destroy(user.session, await addCertificate(user));
   for (let count = 0; count < 60; count += 1) await addCertificate(user);
   expect(await listBroken()).not.toContain('certificate-count');
@@ -126,7 +126,7 @@ test('an empty OAEP label works, and is mentioned unless its pointer is NULL', a
     ]);
     await client.call('C_Encrypt', [session, Buffer.of(1), 256]);
   };
-  const listBroken = await startCheck('cloudhsm');
+  const listBroken = await beginCheck('cloudhsm');
   await encrypt(null);
   expect(await listBroken()).toEqual([]);
   await encrypt(Buffer.alloc(0));
@@ -148,13 +148,13 @@ test.each(PROFILES)(
       const halves = { publicKey, privateKey: template(names) };
       return client.generateKeyPair(session, { type: CKM.EC_KEY_PAIR_GEN }, halves);
     };
-    const listBroken = await startCheck(profile);
+    const listBroken = await beginCheck(profile);
     for (const key of Object.values(await generate('a', 'gone')))
       await client.destroy(session, key);
     for (const id of ['a', 'b', '', '']) await generate(id, 'first');
     expect(await listBroken()).not.toContain('duplicate-id');
     await generate('a', 'second');
-    const { notes } = await callOperator(fixtures[profile].daemon.home, 'Pkcs11CheckReport');
+    const { notes } = await readCheck(fixtures[profile].daemon.home);
     expect(notes).toContainEqual(
       expect.objectContaining({ rule: 'duplicate-id', outcome: 'uncertain', count: 1 }),
     );

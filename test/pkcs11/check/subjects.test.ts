@@ -1,13 +1,13 @@
 // Baselines match findings by their subjects, so a released subject must keep its spelling.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { CKA, CKK, CKM, CKO } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { aesKey, template } from '../../support/pkcs11/p11-fixture.js';
 import { ProfileFixture, type UserSession } from '../../support/pkcs11/p11-profile.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 type Attributes = Parameters<typeof template>[0];
 type Call = () => Promise<unknown>;
@@ -121,11 +121,11 @@ test('each subject that 0.4.0 gave these calls is still found, with its kind', a
   await fixture.start('pkcs11');
   await using user = await fixture.logIn();
   const { home } = fixture.daemon;
-  await callOperator(home, 'Pkcs11CheckStart', { target: 'cloudhsm-fips' });
+  await startCheck(home, { target: 'cloudhsm-fips' });
   for (const call of [...listCreations(user), ...(await listUses(user))]) {
     await call().catch(() => undefined);
   }
-  const { findings } = await callOperator(home, 'Pkcs11CheckReport');
+  const { findings } = await readCheck(home);
   const found = findings.map(({ outcome, kind, subject }) => `${outcome} ${kind}: ${subject}`);
   const path = packageFile('test/vectors/home-0.4.0/subjects.txt');
   const released = readFileSync(path, 'utf8').trimEnd().split('\n');

@@ -14,6 +14,7 @@ import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { MODULE_SOURCES, ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 import { SECRET } from '../../support/pkcs11/p11-port.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 type Variables = Record<string, string>;
 
@@ -184,7 +185,7 @@ describe('over loopback', () => {
   });
 
   test('a fault reaches the application, and the trace and the check see its calls', async () => {
-    await callOperator(findHome(home), 'Pkcs11CheckStart', { target: 'cloudhsm' });
+    await startCheck(findHome(home), { target: 'cloudhsm' });
     await run('fault add --call C_Sign --error CKR_DEVICE_REMOVED');
     onTestFinished(async () => void (await run('fault clear')));
     expect((await application('fork').ended).output).toContain('is 0x32, not 0x0');
@@ -192,7 +193,7 @@ describe('over loopback', () => {
     expect(calls).toContainEqual(
       expect.objectContaining({ function: 'C_Sign', program: 'driver' }),
     );
-    expect((await callOperator(findHome(home), 'Pkcs11CheckReport')).calls).toBeGreaterThan(0);
+    expect((await readCheck(findHome(home))).calls).toBeGreaterThan(0);
   });
 
   test("the variables for local programs clear another installation's address", async () => {

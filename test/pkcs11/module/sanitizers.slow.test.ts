@@ -4,11 +4,11 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { ARTIFACTS } from '../../../src/installation/native/artifacts.js';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { ModulePrograms, RunningProgram } from '../../support/pkcs11/p11-module.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const programs = new ModulePrograms();
 let own: Keyspan;
@@ -59,9 +59,9 @@ describe.each(['address', 'thread'])('the %s sanitizer finds nothing', (sanitize
     'in the watcher during a check: %s',
     async (habit) => {
       const home = findHome(watching.home);
-      await callOperator(home, 'Pkcs11CheckStart');
+      await startCheck(home);
       await watch(habit);
-      expect((await callOperator(home, 'Pkcs11CheckReport')).calls).toBeGreaterThan(5);
+      expect((await readCheck(home)).calls).toBeGreaterThan(5);
     },
   );
 

@@ -21,6 +21,7 @@ import {
   template,
   type OpenedSession,
 } from '../../support/pkcs11/p11-fixture.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const SEED = Buffer.from(Array.from({ length: 64 }, (_, at) => at));
 const SETS = [
@@ -406,7 +407,7 @@ test("p11-kit's client gets CKA_UNIQUE_ID, and nothing that it cannot decode", a
 test('the trace explains the new calls, and the check reports each', async () => {
   const { home } = fixture.daemon;
   const { next } = await callOperator(home, 'Pkcs11Trace', { errors: false });
-  await callOperator(home, 'Pkcs11CheckStart');
+  await startCheck(home);
   const { publicKey, privateKey } = await kem.generate({ [CKA.ENCAPSULATE]: YES });
   await client.call('C_EncapsulateKey', [session, ML_KEM, publicKey, [], 5]);
   const { ciphertext, secret } = await kem.encapsulate(publicKey);
@@ -421,7 +422,7 @@ test('the trace explains the new calls, and the check reports each', async () =>
   // the module has refused this one itself
   await client.call('C_LocalAnswer', [callNamed('C_VerifySignature').id, CKR.ARGUMENTS_BAD, 0]);
 
-  const { findings, unchecked } = await callOperator(home, 'Pkcs11CheckReport');
+  const { findings, unchecked } = await readCheck(home);
   expect(unchecked.earlierKeys).toBe(0);
   expect(findings.map(({ subject }) => subject)).toEqual([
     'CKM_ML_KEM_KEY_PAIR_GEN',

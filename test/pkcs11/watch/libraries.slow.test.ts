@@ -22,6 +22,7 @@ import {
 } from '../../support/pkcs11/libraries.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const KEYSPAN = `${process.execPath} ${packageFile('dist/cli/keyspan.cjs')}`;
 const LOSSES = ['hsms-away', 'session-lost', 'login-lost'];
@@ -200,9 +201,9 @@ describe('on a library with PKCS #11 3.2', () => {
     const home = findHome(watcher.home);
     const driver = await programs.program('version-3-2', { isSanitized: false });
     const callAll = () => execute(driver, (library, pin) => [library, pin, 'calls']);
-    await callOperator(home, 'Pkcs11CheckStart');
+    await startCheck(home);
     await callAll();
-    const { findings, unseen } = await callOperator(home, 'Pkcs11CheckReport');
+    const { findings, unseen } = await readCheck(home);
     expect(unseen).toBe(0);
     expect(findings.map(({ subject }) => subject)).toEqual(
       expect.arrayContaining(['C_EncapsulateKey', 'C_DecapsulateKey', 'C_VerifySignature']),

@@ -6,8 +6,9 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import type { DrillPlan } from '../../../src/protocol/keyspan/drill.js';
+import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
+import { finishRecord, startRecord } from '../../support/daemon/records.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 
@@ -29,14 +30,17 @@ afterAll(async () => {
 });
 
 /** @returns what the drill has observed, and how many calls have reached the daemon one by one */
-async function drill(plan: DrillPlan, words: string) {
+async function drill(
+  { programs: chosen, ...plan }: { failure?: PlannedFailure; programs?: string[] },
+  words: string,
+) {
   const home = findHome(keyspan.home);
   const countRecords = async () => (await callOperator(home, 'Pkcs11Refusals')).total;
   const before = await countRecords();
-  await callOperator(home, 'DrillStart', plan);
+  await startRecord(home, { drill: plan, programs: chosen });
   const args = [...words.split(' '), findModuleLibrary()];
   const { stdout } = await promisify(execFile)(workload, args, { env });
-  const observed = await callOperator(home, 'DrillFinish');
+  const { drill: observed } = await finishRecord(home);
   return { ...observed, stdout, records: (await countRecords()) - before };
 }
 

@@ -20,6 +20,7 @@ import { PythonApplication } from '../../support/faults/python-application.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const LIBRARY = findModuleLibrary();
 const OK = 'CKR_OK';
@@ -50,9 +51,8 @@ async function run(env: NodeJS.ProcessEnv, program: string, ...words: string[]):
   return (await promisify(execFile)(program, words, { env })).stdout;
 }
 
-const operate = <A extends 'Pkcs11CheckStart' | 'Pkcs11CheckReport' | 'Pkcs11Refusals' | 'Status'>(
-  action: A,
-) => callOperator(findHome(keyspan.home), action);
+const operate = <A extends 'Pkcs11Refusals' | 'Status'>(action: A) =>
+  callOperator(findHome(keyspan.home), action);
 
 async function startSigning(env = watched): Promise<PythonApplication> {
   const application = new PythonApplication(env);
@@ -77,17 +77,17 @@ describe("a program gets SoftHSM2's results", () => {
   test.each(['threads', 'pointers', 'descriptors', 'sessions', 'reload', 'signal', 'seccomp'])(
     'with the habit "%s", during a check',
     async (habit) => {
-      await operate('Pkcs11CheckStart');
+      await startCheck(findHome(keyspan.home));
       expect(await run(watched, habits, habit, LIBRARY)).toBe(
         await run(bare, habits, habit, LIBRARY),
       );
-      const { calls, unseen } = await operate('Pkcs11CheckReport');
+      const { calls, unseen } = await readCheck(findHome(keyspan.home));
       expect({ isSeen: calls > 5, unseen }).toEqual({ isSeen: true, unseen: 0 });
     },
   );
 
   test('and stays clean under valgrind with the habit of leaving fields unset', async () => {
-    await operate('Pkcs11CheckStart');
+    await startCheck(findHome(keyspan.home));
     const words = ['-q', '--error-exitcode=9', habits, 'unset', LIBRARY];
     expect(await run(watched, 'valgrind', ...words)).toMatch(/C_EncryptInit.* 0\n/);
   }, 120_000);
@@ -116,7 +116,7 @@ describe("a program gets SoftHSM2's results", () => {
   });
 
   test('while the daemon is stopped, and the check then says what it has missed', async () => {
-    await operate('Pkcs11CheckStart');
+    await startCheck(findHome(keyspan.home));
     const { pid } = await operate('Status');
     process.kill(pid, 'SIGSTOP');
     const impatient = { ...watched, KEYSPAN_TIMEOUT_FACTOR: '0.01' };
@@ -124,7 +124,7 @@ describe("a program gets SoftHSM2's results", () => {
       process.kill(pid, 'SIGCONT'),
     );
     expect(output).toMatch(/^0,/);
-    const { calls, unseen = 0 } = await operate('Pkcs11CheckReport');
+    const { calls, unseen = 0 } = await readCheck(findHome(keyspan.home));
     expect(unseen).toBeGreaterThan(0);
     expect(calls + unseen).toBe(40_006);
   });
@@ -237,9 +237,9 @@ test('no record has a PIN, a secret key or plaintext', async () => {
 });
 
 test('$ORIGIN in the path leads to Keyspan too', async () => {
-  await operate('Pkcs11CheckStart');
+  await startCheck(findHome(keyspan.home));
   await run(watched, habits, 'none', `$ORIGIN/${'../'.repeat(32)}${LIBRARY}`);
-  expect((await operate('Pkcs11CheckReport')).calls).toBe(6);
+  expect((await readCheck(findHome(keyspan.home))).calls).toBe(6);
 });
 
 test("another user's program is checked, if it has the secret", async ({ skip }) => {
@@ -249,9 +249,9 @@ test("another user's program is checked, if it has the secret", async ({ skip })
   await run(bare, 'chmod', '-R', 'a+rwX', folder);
   const list = `--reuid=65534 --regid=65534 --clear-groups pkcs11-tool --module ${LIBRARY} -L`;
   const countCalls = async (more: NodeJS.ProcessEnv): Promise<number> => {
-    await operate('Pkcs11CheckStart');
+    await startCheck(findHome(keyspan.home));
     await run({ ...watched, ...own, ...more }, 'setpriv', ...list.split(' '));
-    return (await operate('Pkcs11CheckReport')).calls;
+    return (await readCheck(findHome(keyspan.home))).calls;
   };
   const copies = {
     KEYSPAN_SOFTHSM_MODULE: join(folder, 'module.so'),

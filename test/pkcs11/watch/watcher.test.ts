@@ -9,6 +9,7 @@ import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
+import { readCheck, startCheck } from '../../support/daemon/records.js';
 
 const directory = new RunDirectory();
 let keyspan: Keyspan;
@@ -43,9 +44,9 @@ test("a refusal by the program's own SoftHSM2 gets its reason, without a trace",
 test('the check judges a key that existed before it began', async () => {
   const home = findHome(keyspan.home);
   await tool('--pin 1234 --keypairgen --key-type rsa:1024 --id 02');
-  await callOperator(home, 'Pkcs11CheckStart');
+  await startCheck(home);
   await tool('--pin 1234 --sign -m SHA256-RSA-PKCS --id 02 -i /proc/self/comm');
-  const { findings, unseen } = await callOperator(home, 'Pkcs11CheckReport');
+  const { findings, unseen } = await readCheck(home);
   expect(findings.map(({ subject }) => subject).join()).toContain('1024');
   expect(unseen).toBe(0);
 });

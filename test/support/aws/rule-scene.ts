@@ -1,10 +1,10 @@
-import { callOperator } from '../../../src/installation/operator-client.js';
-import type { WholeReport } from '../../../src/protocol/keyspan/request-check.js';
+import type { WholeReport } from '../../../src/verdicts/check/report.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';
 import { awsRequest, wire } from './aws-request.js';
 import { query, QueryAnswer, QueryError, type QueryParams } from './query-client.js';
 import { allow, policy } from './s3-scene.js';
 import { signedHeaders, type SigningOptions } from './sigv4-signer.js';
+import { readCheck, startCheck } from '../daemon/records.js';
 
 /** In GovCloud, requests can also break the rules about partitions. */
 const REGION = 'us-gov-west-1';
@@ -23,13 +23,13 @@ export class RuleScene implements AsyncDisposable {
 
   /** Starts a new check, and returns the root of a new account. */
   async begin(): Promise<Actor> {
-    await callOperator(this.daemon.home, 'Pkcs11CheckStart', {});
+    await startCheck(this.daemon.home);
     const account = String((this.#lastAccount += 1));
     return new Actor(this, account, { accessKeyId: account, region: REGION });
   }
 
   report(): Promise<WholeReport> {
-    return callOperator(this.daemon.home, 'Pkcs11CheckReport');
+    return readCheck(this.daemon.home);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import type { WholeReport } from '../../../src/protocol/keyspan/request-check.js';
+import type { WholeReport } from '../../../src/verdicts/check/report.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { RunDirectory, RunningCommand } from '../../support/daemon/run-directory.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';

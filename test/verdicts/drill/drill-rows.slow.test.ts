@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readDrillBaseline } from '../../../src/verdicts/drill/baseline.js';
-import { formatRepetition } from '../../../src/verdicts/drill/drill-options.js';
+import { formatRepetition } from '../../../src/verdicts/drill/plan.js';
 import { formatReport } from '../../../src/verdicts/drill/report-text.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { findModuleLibrary } from '../../../src/core/system/module-profile.js';

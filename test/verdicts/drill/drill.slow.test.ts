@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { formatRepetition } from '../../../src/verdicts/drill/drill-options.js';
+import { formatRepetition } from '../../../src/verdicts/drill/plan.js';
 import { formatReport } from '../../../src/verdicts/drill/report-text.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { packageFile } from '../../../src/core/package-file.js';

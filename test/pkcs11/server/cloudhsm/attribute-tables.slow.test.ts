@@ -1,13 +1,13 @@
 // Tries every cell of the guide's tables. They are written out here a second time, by column.
 import { generateKeyPairSync, randomBytes, verify } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callOperator } from '../../../../src/installation/operator-client.js';
 import { CURVES } from '../../../../src/core/cryptography/curves.js';
 import { CKA, CKK, CKM, CKO, CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { attributeKind, type P11Value } from '../../../../src/protocol/p11/attributes.js';
 import { refusal } from '../../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../../support/pkcs11/p11-fixture.js';
 import { ProfileFixture, type UserSession } from '../../../support/pkcs11/p11-profile.js';
+import { readCheck, startCheck } from '../../../support/daemon/records.js';
 
 type Name = keyof typeof CKA;
 type Values = { readonly [N in Name]?: P11Value };
@@ -223,14 +223,14 @@ function listFaults(column: Column) {
 }
 
 async function listFindings(): Promise<string[]> {
-  const { findings } = await callOperator(fixture.daemon.home, 'Pkcs11CheckReport');
+  const { findings } = await readCheck(fixture.daemon.home);
   return findings.map(({ subject }) => /CKA_(\w+)/.exec(subject)?.[1] ?? subject);
 }
 
 test.for(COLUMNS)('%s, %s: the profile and the check follow every cell', async (column) => {
   const [action, kind] = column;
   const create = await prepare(action, kind);
-  await callOperator(fixture.daemon.home, 'Pkcs11CheckStart');
+  await startCheck(fixture.daemon.home);
   await create(fillAll(action, kind));
   expect(await listFindings()).toEqual([]);
   const faults = listFaults(column);

@@ -1,7 +1,6 @@
 // Repeats what a public probe measured on real clusters (docs/cloudhsm-rules.md), in both modes.
 import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { callOperator } from '../../../../src/installation/operator-client.js';
 import { CURVES, type Curve } from '../../../../src/core/cryptography/curves.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { CKF_MECHANISM } from '../../../../src/protocol/p11/mechanism-table.js';
@@ -12,6 +11,7 @@ import { P11Client } from '../../../support/pkcs11/p11-client.js';
 import { refusal } from '../../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../../support/pkcs11/p11-fixture.js';
 import { ProfileFixture, type UserSession } from '../../../support/pkcs11/p11-profile.js';
+import { readCheck, startCheck } from '../../../support/daemon/records.js';
 
 type Attributes = Parameters<typeof template>[0];
 type Scenario = (user: UserSession) => Promise<unknown>;
@@ -244,9 +244,9 @@ describe.for(['cloudhsm', 'cloudhsm-fips'] as const)('%s', (target) => {
     expect(ckrName(await refusal(scenario(users[target])))).toBe(ckrName(CKR[expected]));
     // the check finds the same on a cluster that is not in FIPS mode
     const { home } = fixture.daemon;
-    await callOperator(home, 'Pkcs11CheckStart', { target });
+    await startCheck(home, { target });
     await refusal(scenario(users.cloudhsm));
-    const { findings } = await callOperator(home, 'Pkcs11CheckReport');
+    const { findings } = await readCheck(home);
     expect(findings.length > 0).toBe(expected !== 'OK');
   });
 

@@ -9,9 +9,8 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { requirePrincipal } from '../../operator/operator-caller.js';
 import type { OperatorHandlers } from '../../operator/server.js';
-import type { ROLE_ACTIONS, RoleResults } from '../../protocol/keyspan/role-actions.js';
-import type { Infer } from '../../protocol/schema.js';
-import type { Recorder } from './permission-log.js';
+import type { RoleRequest, RoleResults } from '../../protocol/keyspan/role-actions.js';
+import type { PermissionLog } from './permission-log.js';
 import { RoleRun } from './role-run.js';
 
 interface RoleParts {
@@ -30,12 +29,11 @@ const LEARNER = 'keyspan-permissions';
 const FAILURE = /"errorCode":.*?,"requestParameters":/;
 
 /** The commands that are running as a role or a user, and the requests that have failed. */
-export class RoleRuns {
+export class Roles {
   readonly #parts: RoleParts;
-  /** there are several if a check's command starts them */
-  readonly #runs = new Map<number, RoleRun>();
+  /** there are several if inner runs have joined this installation */
+  readonly #runs = new Map<RoleRun, () => void>();
   readonly #failures = new BoundedMap<string>(LIMITS.aws_failures_kept_max);
-  #lastId = 0;
 
   constructor(parts: RoleParts) {
     this.#parts = parts;
@@ -51,8 +49,6 @@ export class RoleRuns {
         events.operatorEvent({ action: 'credentials issue', target: caller });
         return { caller, ...callers.roleKeys.issue(principal, id) };
       },
-      RoleStart: (params) => this.#start(params),
-      RoleFinish: async ({ id }) => this.#finish(id),
       AwsRefusals: async () => ({ records: [...this.#failures.values()] }),
     };
   }
@@ -63,12 +59,10 @@ export class RoleRuns {
     throw new KeyspanError('KeyspanUsage', 'Name the role itself, and not one of its sessions.');
   }
 
-  async #start(params: Infer<typeof ROLE_ACTIONS.RoleStart>): Promise<RoleResults['RoleStart']> {
+  /** @throws KeyspanError KeyspanRefused, or KeyspanUsage if there is no such role or user */
+  async start(params: RoleRequest): Promise<RoleRun> {
     if (!this.#parts.isEphemeral) {
       throw new KeyspanError('KeyspanRefused', 'This needs a temporary installation.');
-    }
-    if (this.#runs.size >= LIMITS.role_runs_max) {
-      throw new KeyspanError('KeyspanRefused', 'Too many commands are running with --as.');
     }
     const { principal, id } = this.#find(params.principal ?? (await this.#createLearner()));
     if (principal.type === 'Account') {
@@ -76,11 +70,18 @@ export class RoleRuns {
     }
     const { roleKeys } = this.#parts.callers;
     const caller = roleKeys.find(roleKeys.issue(principal, id).accessKeyId)?.principal;
-    const recorder = params.record ? await this.#record(principal, params.policy) : undefined;
-    this.#lastId += 1;
-    this.#runs.set(this.#lastId, new RoleRun({ arn: principal.arn, caller }, recorder));
-    this.#connect();
-    return { id: this.#lastId, arn: principal.arn };
+    const permissions = params.record ? await this.#record(principal, params.policy) : undefined;
+    const run = new RoleRun({ arn: principal.arn, caller, permissions });
+    this.#runs.set(run, this.#parts.events.watchCalls(run));
+    this.#applyRuns();
+    return run;
+  }
+
+  end(run: RoleRun): void {
+    this.#runs.get(run)?.();
+    this.#runs.delete(run);
+    if (run.permissions) this.#parts.callers.directory.observe(undefined);
+    this.#applyRuns();
   }
 
   async #createLearner(): Promise<string> {
@@ -90,35 +91,21 @@ export class RoleRuns {
     return `role/${LEARNER}`;
   }
 
-  async #record(principal: Principal, policy: string | undefined): Promise<Recorder> {
-    const { Recorder } = await import('./permission-log.js');
+  async #record(principal: Principal, policy: string | undefined): Promise<PermissionLog> {
+    const { PermissionLog } = await import('./permission-log.js');
     const { directory } = this.#parts.callers;
     const added = policy === undefined ? undefined : parsePolicy(policy, 'identity');
     const { arn } = principal;
-    const recorder = new Recorder({ arn, own: directory.of(principal).policies, added });
-    directory.observe(recorder, added && { arn, document: added });
+    const log = new PermissionLog({ arn, own: directory.of(principal).policies, added });
+    directory.observe(log, added && { arn, document: added });
     this.#failures.clear();
-    return recorder;
+    return log;
   }
 
-  #finish(id: number): RoleResults['RoleFinish'] {
-    const run = this.#runs.get(id);
-    if (!run) throw new KeyspanError('KeyspanRefused', 'Keyspan was restarted during the run.');
-    this.#runs.delete(id);
-    if (run.recorder) this.#parts.callers.directory.observe(undefined);
-    this.#connect();
-    return run.finish();
-  }
-
-  /** Without a run, nothing watches the requests. */
-  #connect(): void {
-    const runs = [...this.#runs.values()];
-    const { callers, events } = this.#parts;
-    callers.roleKeys.fallback = runs.at(-1)?.caller;
-    callers.directory.isUnderTest = runs.length > 0;
-    events.watchCalls(
-      runs.length > 0 ? (call) => runs.forEach((run) => run.note(call)) : undefined,
-    );
+  #applyRuns(): void {
+    const { roleKeys, directory } = this.#parts.callers;
+    roleKeys.fallback = [...this.#runs.keys()].at(-1)?.caller;
+    directory.isUnderTest = this.#runs.size > 0;
   }
 
   #noteFailure(record: string): void {

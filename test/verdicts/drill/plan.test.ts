@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest';
-import { takeDrillOptions } from '../../../src/cli/run/drill-options.js';
-import { formatRepetition } from '../../../src/verdicts/drill/drill-options.js';
+import { formatRepetition, validateDrillPlan } from '../../../src/verdicts/drill/plan.js';
 
 test.each([
   [{ duration: 3 }, '--duration applies only to kms-hangs and kms-away'],
   [{ severe: true }, '--severe adds nothing to --only'],
-])('a drill refuses %o if it would have no effect', (drillExtras, message) => {
-  expect(() => takeDrillOptions({ drill: ['login-lost'], drillExtras })).toThrow(message);
+])('a drill refuses %o if it would have no effect', (options, message) => {
+  expect(() => validateDrillPlan({ only: ['login-lost'], ...options })).toThrow(message);
 });
 
 test.each([

@@ -1,18 +1,14 @@
 import type { FailureName } from '../../protocol/keyspan/drill.js';
+import { refuse } from '../runner/plan.js';
 
-export interface DrillOptions {
-  /** `true` for all failures that apply */
-  readonly drill?: true | readonly FailureName[] | undefined;
+export interface DrillPlan {
+  /** by default all failures that apply */
+  readonly only?: readonly FailureName[] | undefined;
   /** the files for the report in JSON and in JUnit's XML */
-  readonly drillReport?: string | undefined;
-  readonly drillJunit?: string | undefined;
-  /** seconds */
-  readonly drillTimeout?: number | undefined;
-  /** the options that only `keyspan drill` has */
-  readonly drillExtras?: DrillExtras | undefined;
-}
-
-export interface DrillExtras {
+  readonly report?: string | undefined;
+  readonly junit?: string | undefined;
+  /** the time limit of each run, in seconds */
+  readonly timeout?: number | undefined;
   /** injects each failure into every kind of call, and not only into the most frequent one */
   readonly eachCall?: boolean | undefined;
   /** injects the failures only into this call */
@@ -26,7 +22,7 @@ export interface DrillExtras {
   /** how many seconds `kms-hangs` and `kms-away` last */
   readonly duration?: number | undefined;
   /** the only programs whose calls count and can fail */
-  readonly program?: readonly string[] | undefined;
+  readonly programs?: readonly string[] | undefined;
   /** an earlier report, whose failed rows are accepted */
   readonly baseline?: string | undefined;
 }
@@ -38,6 +34,15 @@ export const takesDuration = (name: FailureName): boolean =>
 /** Whether a drill leaves a failure out unless it has `--severe`. */
 export const isSevere = (name: FailureName): boolean =>
   takesDuration(name) || name === 'library-stuck';
+
+/** @throws KeyspanError KeyspanUsage if an option would have no effect */
+export function validateDrillPlan({ only, duration, severe }: DrillPlan): void {
+  if (!only && duration && !severe) refuse('--duration needs --severe.');
+  if (only && duration && !only.some(takesDuration))
+    refuse('--duration applies only to kms-hangs and kms-away, and --only names neither.');
+  if (only && severe && !only.some(isSevere))
+    refuse('--severe adds nothing to --only. Name the failures that last there instead.');
+}
 
 /**
  * Formats the command line that repeats one row.

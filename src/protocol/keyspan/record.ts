@@ -1,0 +1,94 @@
+// The record that a daemon keeps for a check, a drill or `--as` (src/verdicts/DESIGN.md).
+import { LIMITS } from '../../core/limits.js';
+import { int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
+import { drillRequest, type DrillObservation } from './drill.js';
+import { CHECK_TARGETS, type CheckReport } from './pkcs11-trace.js';
+import type { RequestReport } from './request-check.js';
+import { roleRequest, type ActionCounts, type RoleObservation } from './role-actions.js';
+
+const id = text({ max: 64 });
+
+export const recordPlan = object({
+  id,
+  /** the process that will read the record. The daemon drops it if that process ends */
+  owner: optional(int({ min: 1 })),
+  /** where the installations of one command leave their records */
+  folder: optional(text({ max: 4_096 })),
+  /** the only programs whose calls count */
+  programs: optional(list(text({ max: 255 }), { max: LIMITS.p11_check_names_max })),
+  /** applies CloudHSM's rules to every PKCS #11 call */
+  check: optional(oneOf(...CHECK_TARGETS)),
+  drill: optional(drillRequest),
+  /** applies from `RoleStart` on, because a seed may have to create the role first */
+  role: optional(roleRequest),
+});
+export type RecordPlan = Infer<typeof recordPlan>;
+
+export const RECORD_ACTIONS = {
+  /** does nothing if a record with this id has been started */
+  RecordStart: recordPlan,
+  RoleStart: object({ id }),
+  RecordRead: object({ id }),
+  RecordFinish: object({ id }),
+};
+
+export interface RecordResults {
+  /** `role`: the ARN of the record's role or user, after `RoleStart` */
+  RecordStart: { readonly role?: string | undefined };
+  RoleStart: { readonly role: string };
+  RecordRead: RunRecord;
+  RecordFinish: RunRecord;
+}
+
+export interface RunRecord {
+  readonly version: 1;
+  /** how many PKCS #11 calls have reached the daemon, from any program */
+  readonly callCount: number;
+  /** present if the plan has `check` */
+  readonly calls?: CheckReport | undefined;
+  readonly requests: RequestReport;
+  readonly denials: readonly Denial[];
+  readonly gaps: readonly Gap[];
+  /** the names of the programs that were still running, whose later calls are missing */
+  readonly running: readonly string[];
+  /** whether a request has changed something that no snapshot restores */
+  readonly hasLastingChange: boolean;
+  readonly selection?: ProgramSelection | undefined;
+  readonly role?: RoleObservation | undefined;
+  readonly drill?: DrillObservation | undefined;
+}
+
+export interface ProgramSelection {
+  /** the names that `--program` has given, but that made no call */
+  readonly silent: readonly string[];
+  /** the other programs that made calls */
+  readonly ignored: readonly string[];
+}
+
+/** The requests of one caller for one action that a policy did not allow. */
+export interface Denial {
+  readonly action: string;
+  readonly caller: string;
+  /** of the first request, as is the reason */
+  readonly resource?: string | undefined;
+  readonly reason: string;
+  readonly count: number;
+}
+
+/** Something that Keyspan knows it could not judge. */
+export interface Gap {
+  readonly kind:
+    | 'lost-calls'
+    | 'missed-failures'
+    | 'unreached-installation'
+    | 'bypassed-role'
+    | 'unserved-request';
+  /** a home, an action or a service; empty for calls */
+  readonly subject: string;
+  /** who has bypassed the role */
+  readonly caller?: string | undefined;
+  readonly count: number;
+}
+
+/** How often each caller, by its ARN, has asked for each action. */
+export type CallerCounts = Readonly<Record<string, ActionCounts>>;

@@ -1,0 +1,30 @@
+// The JSON report of a check (docs/check.md). Pure.
+import { assert } from '../../core/assert.js';
+import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
+import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
+
+type Lists = 'findings' | 'notes';
+
+export interface WholeReport
+  extends
+    Omit<CheckReport & RequestReport, Lists>,
+    Record<Lists, readonly AnyFinding[]>,
+    Pick<RunRecord, 'selection' | 'running'> {
+  /** how many calls could not be recorded */
+  readonly unseen: number;
+}
+
+export function toReport({ calls, requests, selection, running, gaps }: RunRecord): WholeReport {
+  assert(calls, "a check's record has its calls");
+  return {
+    ...calls,
+    ...requests,
+    findings: [...calls.findings, ...requests.findings],
+    notes: [...calls.notes, ...requests.notes],
+    omitted: calls.omitted + requests.omitted,
+    selection,
+    unseen: gaps.find(({ kind }) => kind === 'lost-calls')?.count ?? 0,
+    running,
+  };
+}

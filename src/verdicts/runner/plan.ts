@@ -1,0 +1,35 @@
+import { KeyspanError } from '../../core/errors.js';
+import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
+import type { RoutingOptions } from '../../installation/service-endpoints.js';
+
+/** The command with its arguments. */
+export type Words = readonly string[];
+
+/** What to run, and on which installation. */
+export interface RunPlan {
+  readonly command: Words;
+  readonly settings: EphemeralOptions;
+  readonly routing: RoutingOptions;
+  readonly home: string | undefined;
+  /** the role or user that the command runs as */
+  readonly as: string | undefined;
+  /** directory for the logs of a failed run */
+  readonly keepLogs: string | undefined;
+  /** leaves the job's own AWS variables as they are */
+  readonly keepAws: boolean | undefined;
+  /** adds `--softhsm` if this machine allows it, unless that option was decided */
+  readonly watchesSoftHsm: boolean;
+}
+
+export function refuse(message: string): never {
+  throw new KeyspanError('KeyspanUsage', message);
+}
+
+/** @throws KeyspanError KeyspanUsage */
+export function validatePlan({ keepAws, routing, as }: RunPlan, { hasRole = false } = {}): void {
+  if (as === '') refuse('--as is empty. Give role/NAME, a user or an ARN.');
+  if (keepAws && routing.perService) refuse('--keep-aws cannot be combined with --per-service.');
+  if (keepAws && (as !== undefined || hasRole)) {
+    refuse('--keep-aws cannot be combined with --as or permissions, which set the AWS variables.');
+  }
+}

@@ -1,0 +1,62 @@
+// What the runner finds out before it starts an installation, so that none is started in vain.
+import { delimiter } from 'node:path';
+import { isClientTool } from '../../cloudhsm-client/layout.js';
+import { KeyspanError } from '../../core/errors.js';
+import { readVariable } from '../../core/system/environment.js';
+import { findHome } from '../../core/system/home.js';
+import { findCacheInUse } from '../../core/system/module-profile.js';
+import { redirectVariables } from '../../installation/native/redirect-variables.js';
+import { addProjectSettings } from '../../installation/project-settings.js';
+import { note } from '../../terminal/output.js';
+import { directoryFor } from './kept-logs.js';
+import { OuterInstallation } from './outer-installation.js';
+import type { RunPlan } from './plan.js';
+import { findProgram } from './program-search.js';
+
+/** A plan with the project's settings, and with absolute paths. */
+export interface PreparedCommand extends RunPlan {
+  /** the program that the command's first word names */
+  readonly path: string;
+  readonly outer: OuterInstallation | undefined;
+  /** whether the user has asked for `--softhsm`, and so may expect nothing else to change */
+  readonly isForSoftHsm: boolean;
+  /** whether the options say that the command makes PKCS #11 calls */
+  readonly expectsCalls: boolean;
+}
+
+/** @throws CommandNotFound, KeyspanError */
+export async function prepareCommand(plan: RunPlan): Promise<PreparedCommand> {
+  const { command, home, keepLogs, watchesSoftHsm } = plan;
+  const outer = await OuterInstallation.find(plan);
+  const settings = outer?.hasProjectSettings
+    ? { ...plan.settings }
+    : { ...(await addProjectSettings(plan.settings, home)) };
+  offerCachedUtil();
+  const [name = ''] = command;
+  // the client's tools will be on the PATH only once it is installed
+  const path = settings.cloudhsm && isClientTool(name) ? name : findProgram(name);
+  const { softhsm, module, cloudhsm, token, cluster } = settings;
+  const isForSoftHsm = softhsm ?? !watchesSoftHsm;
+  const expectsCalls = isForSoftHsm || Boolean(module || cloudhsm || token?.length);
+  if (watchesSoftHsm && !module && cluster !== false) settings.softhsm ??= await canRedirect();
+  const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
+  return { ...plan, settings, keepLogs: logs, path, outer, isForSoftHsm, expectsCalls };
+}
+
+async function canRedirect(): Promise<boolean> {
+  try {
+    await redirectVariables(findHome());
+    return true;
+  } catch (error) {
+    if (!(error instanceof KeyspanError)) throw error;
+    note(`Warning: programs that load SoftHSM2 will not be seen. ${error.message}`);
+    return false;
+  }
+}
+
+/** Adds the `softhsm2-util` of an uninstalled copy to the PATH of this process and its children. */
+function offerCachedUtil(): void {
+  const cache = findCacheInUse();
+  const path = readVariable('PATH');
+  if (cache && path !== undefined) process.env['PATH'] = `${path}${delimiter}${cache.programs}`;
+}

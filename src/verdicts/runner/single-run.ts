@@ -1,0 +1,59 @@
+// `keyspan run`, and what `keyspan check` has in common with it.
+import type { ExitStatus } from '../../installation/child.js';
+import { printClosingLine } from '../../reports/closing-line.js';
+import { EXIT, note } from '../../terminal/output.js';
+import { describeAwsRefusals } from './aws-refusals.js';
+import { adviseOnCalls } from './call-advice.js';
+import { toExitStatus } from './exit-status.js';
+import { validatePlan, type RunPlan } from './plan.js';
+import { explainIdleRole, warnOfOtherCallers } from './role-report.js';
+import type { RecordRequest } from './run-recording.js';
+import { Runner, type AttachedRun } from './runner.js';
+
+/** What turns a plain run into a check. */
+export interface Judge {
+  readonly request: RecordRequest;
+  /** whether something besides the options says that the command makes PKCS #11 calls */
+  readonly expectsCalls: boolean;
+  /** @returns how the run ends */
+  readonly conclude: (run: AttachedRun, expectsCalls: boolean) => Promise<ExitStatus>;
+}
+
+/** Runs the command once, and explains a failure. */
+export async function runOnce(plan: RunPlan, judge?: Judge): Promise<ExitStatus> {
+  validatePlan(plan);
+  await using runner = await Runner.prepare(plan);
+  if (judge) runner.refuseNesting();
+  const ended = await runAndExplain(runner, judge).catch(toExitStatus);
+  const { installation } = runner;
+  if (installation && !runner.plan.outer && !judge) await printClosingLine(installation.home);
+  if (ended.code !== 0) await runner.keepLogs();
+  return ended;
+}
+
+async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<ExitStatus> {
+  const given = await runner.runAttached(judge?.request);
+  const run = runner.plan.as === undefined ? given : { ...given, ended: judgeRole(given) };
+  const { installation, plan } = runner;
+  // the surrounding command reports on all calls
+  if (!installation || plan.outer) return run.ended;
+  // the command may have stopped the daemon
+  const refusals =
+    run.ended.code !== 0 && (await describeAwsRefusals(installation.home).catch(() => undefined));
+  if (refusals) note(refusals);
+  const expectsCalls = plan.expectsCalls || judge?.expectsCalls === true;
+  await adviseOnCalls(installation, run, { isCheck: judge !== undefined, expectsCalls });
+  return judge ? await judge.conclude(run, expectsCalls) : run.ended;
+}
+
+/** Fails a command that has passed without using the role. */
+function judgeRole({ ended, record, loss }: AttachedRun): ExitStatus {
+  const warning = record && warnOfOtherCallers(record);
+  if (warning) note(warning);
+  const problem = record
+    ? explainIdleRole(record)
+    : loss && `The run shows nothing about --as, because ${loss}.`;
+  if (!problem || ended.code !== 0) return ended;
+  note(problem);
+  return { code: EXIT.failed };
+}
