@@ -137,6 +137,7 @@ export interface CallWatcher {
   noteArrival?(requestId: string, socket: ClientSocket): void;
   noteRequest(event: ApiCallEvent): void;
   noteBreach?(event: BreachEvent): void;
+  noteUnserved?(requestId: string, name: string): void;
 }
 
 /** A completed request of any endpoint. */
@@ -338,6 +339,11 @@ export class Events {
   /** Lets a check find the program behind a request, while it is still connected. */
   arrivalEvent(requestId: string, socket: ClientSocket): void {
     for (const watcher of this.#callWatchers) watcher.noteArrival?.(requestId, socket);
+  }
+
+  /** @param name a service that Keyspan lacks, or `SERVICE:ACTION` */
+  unservedEvent(requestId: string, name: string): void {
+    for (const watcher of this.#callWatchers) watcher.noteUnserved?.(requestId, name);
   }
 
   /** Only a check mentions it, so it has no audit line. */

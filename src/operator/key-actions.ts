@@ -5,7 +5,7 @@ import { newRequestId, type HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Kms } from '../aws/kms/kms.js';
 import { isSlow } from '../protocol/aws/kms.js';
-import type { KeyResults } from '../protocol/keyspan/key-actions.js';
+import { DIRECT_USER_AGENT, type KeyResults } from '../protocol/keyspan/key-actions.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import type { OperatorHandlers } from './server.js';
 import { findCaller, requirePrincipal, type CallerParts } from './operator-caller.js';
@@ -21,6 +21,7 @@ interface KeyParts extends CallerParts {
 const ENDPOINT_LABEL = 'operator';
 /** Nobody can listen in on the socket, so policies that require TLS accept it. */
 const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
+const DIRECT_ORIGIN = { ...ORIGIN, userAgent: DIRECT_USER_AGENT };
 
 /** The actions of `keyspan key`. */
 export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyResults> {
@@ -40,12 +41,12 @@ export function keyHandlers(parts: KeyParts): Pick<OperatorHandlers, keyof KeyRe
     PrincipalShow: async ({ name, account = parts.account }) => ({
       arn: requirePrincipal({ callers: parts.callers, account }, name).principal.arn,
     }),
-    KmsCall: async ({ action, params, as, accessKey, region = parts.region }) => {
+    KmsCall: async ({ action, params, as, accessKey, isDirect, region = parts.region }) => {
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
       const call = { requestId: newRequestId(), deadline };
-      const caller = { principal, region, origin: ORIGIN };
+      const caller = { principal, region, origin: isDirect ? DIRECT_ORIGIN : ORIGIN };
       return await kms.perform(action, params, 'json', caller, call, ENDPOINT_LABEL);
     },
   };

@@ -23,6 +23,8 @@ const EMULATED = 'KMS, CloudHSM, IAM, STS, S3 and parts of EC2, CloudWatch Logs 
 
 interface RefusedAnswer {
   readonly code: string;
+  /** the service or action that Keyspan lacks */
+  readonly name: string;
   readonly answer: AwsAnswer;
 }
 
@@ -49,7 +51,7 @@ export function refuseOtherService(
   // some actions of other services, such as Cognito's logins, are not signed
   const name = signed ?? TARGET_PREFIX.exec(prefix)?.[0] ?? findUnsignedService(head);
   if (name === undefined || services.some((one) => one.signingName === name)) return undefined;
-  return { code: CODE, answer: encodeRefusal(name, received) };
+  return { code: CODE, name, answer: encodeRefusal(name, received) };
 }
 
 /** To ask for a signature would mislead a caller whose client never sends one. */
@@ -61,7 +63,11 @@ function refuseUnsignedQuery(received: Received): RefusedAnswer | undefined {
     ? 'It has no identity providers, so use AssumeRole.'
     : `Its only services are ${EMULATED}.`;
   const message = describeMissingAction(action, hint);
-  return { code: CODE, answer: queryError({ code: CODE, message }, received) };
+  return {
+    code: CODE,
+    name: action.slice(0, 128),
+    answer: queryError({ code: CODE, message }, received),
+  };
 }
 
 /** Says that Keyspan lacks the service, with a status that SDKs do not retry. */

@@ -8,6 +8,7 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
+import { findMissingAction, tellsOfMissingAction } from '../codecs/missing-action.js';
 import type { Codec, Exchange } from './codec.js';
 import { performWithFaults } from './injected-faults.js';
 import { refuseOtherService } from './other-services.js';
@@ -100,6 +101,7 @@ export class Pipeline {
         if (cause instanceof DroppedResponse) return void response.destroy();
         const error = this.#toPublicError(codec, cause, requestId);
         if (!verified) this.#auditRefusal(codec, exchange, error);
+        if (tellsOfMissingAction(error.message)) this.#noteUnserved(codec, exchange, error);
         answer = codec.encodeError(error, exchange);
       }
       const sending = sendAnswer(response, answer);
@@ -132,11 +134,18 @@ export class Pipeline {
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
   }
 
+  #noteUnserved(codec: Codec, exchange: Exchange, { message }: Failure): void {
+    const { service = 'unknown', action = 'Unknown' } = codec.readAction(exchange) ?? {};
+    const name = `${service}:${findMissingAction(message) ?? action}`;
+    this.#options.events.unservedEvent(exchange.requestId, name);
+  }
+
   /** @returns whether the request is for a service that Keyspan lacks */
   #refuseOther(exchange: Exchange): boolean {
     const refusal = refuseOtherService(exchange, this.#options.services);
     if (!refusal) return false;
-    const { request, response, origin } = exchange;
+    const { request, response, requestId, origin } = exchange;
+    this.#options.events.unservedEvent(requestId, refusal.name);
     this.#options.events.refusalEvent({ door: 'aws', peer: origin.sourceIp, code: refusal.code });
     sendAfterBody(request, response, refusal.answer);
     return true;

@@ -5,6 +5,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { describeTimeout } from '../../core/timeouts.js';
 import { signingHeaders, type Credentials } from '../../protocol/aws/signing.js';
+import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 
 export interface CloudHsmAccess {
   /** the installation's AWS endpoint */
@@ -46,7 +47,7 @@ async function post(
   const message = { method: 'POST', target: '/', host: url.host, headers: signed, body };
   const headers = {
     ...signingHeaders(message, { credentials, region, service: 'cloudhsm', nowMs: Date.now() }),
-    'user-agent': 'keyspan',
+    'user-agent': SET_UP_USER_AGENT,
   };
   const signal = AbortSignal.timeout(LIMITS.operator_timeout_ms);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {

@@ -51,7 +51,7 @@ async function call(options: CallOptions): Promise<number> {
   try {
     // an HSM's address belongs to one region, but the operator socket reaches them all
     if (region === undefined) await callThroughHsm(options, params);
-    else printJson(await callKms(options, action as KmsAction, params));
+    else printJson(await callKms({ ...options, isDirect: true }, action as KmsAction, params));
     return EXIT.ok;
   } catch (error) {
     throw withHint(error, findHint(error, action));

@@ -55,12 +55,12 @@ export async function showKey(options: KeyOptions): Promise<number> {
 
 /** Calls KMS as the caller of `--as`, or else as the root of `account`. */
 export function callKms(
-  options: PlaceOptions,
+  options: PlaceOptions & { readonly isDirect?: boolean },
   action: KmsAction,
   params: object,
 ): Promise<Readonly<Record<string, unknown>>> {
-  const { region, account, as = account && rootArn(account) } = options;
-  const request = { action, params, region, ...nameCaller(as) };
+  const { region, account, isDirect, as = account && rootArn(account) } = options;
+  const request = { action, params, region, isDirect, ...nameCaller(as) };
   return callLongRunning(findHome(options.home), 'KmsCall', request);
 }
 

@@ -17,6 +17,10 @@ export const listOrder = <const Field extends string>(...fields: Field[]) =>
     skip: orElse(int({ min: 0, max: Number.MAX_SAFE_INTEGER }), 0),
   });
 
+/** The user agents of Keyspan's set-up commands, and of `keyspan call`, which is no set-up. */
+export const SET_UP_USER_AGENT = 'keyspan';
+export const DIRECT_USER_AGENT = 'keyspan call';
+
 export const KEY_ACTIONS = {
   /** without `account` or `region`: the keys of all of them. No policy is evaluated. */
   KeyList: object({
@@ -47,6 +51,8 @@ export const KEY_ACTIONS = {
     /** names the caller instead of `as` */
     accessKey: optional(OPERATOR_ACCESS_KEY),
     region,
+    /** whether it is the user's own request, of `keyspan call`, and not a step of a command */
+    isDirect: optional(flag),
   }),
 } as const;
 

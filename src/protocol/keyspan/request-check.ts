@@ -31,6 +31,8 @@ export interface RequestReport {
   readonly requests: number;
   /** how many of them failed, and so could not break a rule */
   readonly failedRequests: number;
+  /** how many of them came from Keyspan's own set-up commands, and show nothing of the program */
+  readonly setUpRequests: number;
   /** how many of them each action had */
   readonly actions: Readonly<Record<string, number>>;
   /** the same for each caller, by its ARN */
@@ -39,6 +41,10 @@ export interface RequestReport {
   readonly notes: readonly RequestFinding[];
   readonly omitted: number;
 }
+
+/** The requests that show that the program under test has reached Keyspan. */
+export const countEvidence = (report: Pick<RequestReport, 'requests' | 'setUpRequests'>): number =>
+  report.requests - report.setUpRequests;
 
 /** How much has succeeded that would have failed on AWS, and has not been reported yet. */
 export interface Leniencies {

@@ -59,8 +59,8 @@ async function conclude(
     }
     const report = toReport(record);
     const verdict = judgeReport(report, demands);
-    const { calls, requests, unseen, selection, running } = report;
-    if (calls + requests + unseen + running.length > 0 || selection)
+    const { calls, requests, gaps, selection, running } = report;
+    if (calls + requests + gaps.length + running.length > 0 || selection)
       await printReport(verdict, plan);
     addToJobSummary(() => formatJobSummary(verdict));
     if (plan.report !== undefined) writeReport(plan.report, report);

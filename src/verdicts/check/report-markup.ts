@@ -2,7 +2,8 @@
 import { printable } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
-import { formatJunitSuite, type TestCase } from '../runner/junit.js';
+import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
+import { listRemarks } from '../runner/record-text.js';
 import { nameCurves } from './curve-names.js';
 import {
   formatBlock,
@@ -14,7 +15,7 @@ import {
   nameFunction,
   nameOutcome,
 } from './report-text.js';
-import { findGap, groupByRule, type Verdict } from './verdict.js';
+import { findObstacle, groupByRule, type Verdict } from './verdict.js';
 
 /** Markdown's punctuation, and what makes GitHub turn an address into a link. */
 const MARKUP = /[\\`*_[\]<>|&#~$]|:(?=\/\/)|(?<=www)\./gi;
@@ -43,9 +44,12 @@ function formatTable(findings: readonly Finding[]): string {
 export function formatJobSummary(verdict: Verdict): string {
   const blocks = [
     `### ${escapeMarkdown(formatHeadline(verdict))}`,
-    escapeMarkdown(findGap(verdict) ?? ''),
+    escapeMarkdown(findObstacle(verdict) ?? ''),
     verdict.fresh.length > 0 && formatTable(groupByRule(verdict.fresh).flat()),
-    ...listSections(verdict).flatMap(({ title, lines }) => [`${title}:`, formatList(lines)]),
+    ...[...listRemarks(verdict), ...listSections(verdict)].flatMap(({ title, lines }) => [
+      `${title}:`,
+      formatList(lines),
+    ]),
     ...listCoverage(verdict).map(escapeMarkdown),
   ];
   return `\n${blocks.filter(Boolean).join('\n\n')}\n`;
@@ -58,7 +62,7 @@ export const formatLostJunit = (message: string): string =>
 
 /** Each broken rule is a test case. So is the command, so that a check of nothing does not pass. */
 export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
-  const message = code === 0 ? findGap(verdict) : `The command exited with ${code}.`;
+  const message = code === 0 ? findObstacle(verdict) : `The command exited with ${code}.`;
   const command = {
     name: 'command',
     failure: message === undefined ? undefined : { message, text: message },
@@ -75,5 +79,6 @@ export function formatJunit(verdict: Verdict, { code }: ExitStatus): string {
       output: formatBlock(formatGroup(group)),
     })),
   );
-  return formatJunitSuite('check', [command, ...failed, ...skipped]);
+  const remarks = listRemarks(verdict).map(toSkippedCase);
+  return formatJunitSuite('check', [command, ...failed, ...remarks, ...skipped]);
 }

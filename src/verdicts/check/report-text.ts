@@ -9,14 +9,17 @@ import {
 import { AWS_RULES } from '../../protocol/aws/rules.js';
 import { formatCall, formatCaller } from '../../reports/trace-text.js';
 import { nameForJava } from '../runner/java-names.js';
+import { count, formatRemark, listRemarks, type Remark } from '../runner/record-text.js';
 import { nameCurves } from './curve-names.js';
-import { count, countTimes, findGap, groupByRule, type Group, type Verdict } from './verdict.js';
+import { countTimes, findObstacle, groupByRule, type Group, type Verdict } from './verdict.js';
 
 /** Lines that belong together. Blank lines separate blocks. */
 type Block = readonly string[];
 
 const RUNNING_SHOWN = 8;
-const NEVER_CUT = /^ *(?:Refused|Why|First request|Instead|In the test|AWS requests|Not checked): /;
+const REMARK_LINES_SHOWN = 2;
+const NEVER_CUT =
+  /^ *(?:Refused|Why|First request|Instead|In the test|AWS requests|Not checked): |^\S.*\.$/;
 const ALL_RULES = { ...RULES, ...AWS_RULES };
 
 export const nameOutcome = ({ outcome }: Finding): string =>
@@ -92,10 +95,8 @@ export function formatGroup(group: Group, shown = new Set<string>()): Block {
   ];
 }
 
-interface Section {
-  readonly title: string;
+interface Section extends Remark {
   readonly findings: readonly Finding[];
-  readonly lines: readonly string[];
 }
 
 /** The sections that fail nothing. */
@@ -145,7 +146,7 @@ export function listCoverage(verdict: Verdict): string[] {
   const { calls, requests, actions, programs, mechanisms, unchecked, running = [] } = verdict;
   const { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
   const ignored = verdict.selection?.ignored ?? [];
-  const gaps = [
+  const unjudged = [
     ignored.length > 0 && `the calls of ${ignored.join(', ')}, which --program left out`,
     running.length > 0 && describeRunning(running),
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
@@ -164,7 +165,7 @@ export function listCoverage(verdict: Verdict): string[] {
   return [
     ...(calls > 0 || requests === 0 ? ofCalls : []),
     ...(requests > 0 ? [`AWS requests: ${formatCounts(actions)}`] : []),
-    `Not checked: ${gaps.filter(Boolean).join('; ')}.`,
+    `Not checked: ${unjudged.filter(Boolean).join('; ')}.`,
   ];
 }
 
@@ -177,8 +178,7 @@ const toLines = (blocks: readonly Block[]): string[] =>
 export const formatBlock = (block: Block): string => toLines([block]).join('\n');
 
 function listOpening(verdict: Verdict): Block {
-  const gap = findGap(verdict);
-  return [formatHeadline(verdict), ...(gap === undefined ? [] : [gap])];
+  return [formatHeadline(verdict), findObstacle(verdict)].filter((one) => one !== undefined);
 }
 
 function listWhole(verdict: Verdict): string[] {
@@ -186,15 +186,17 @@ function listWhole(verdict: Verdict): string[] {
   return toLines([
     listOpening(verdict),
     ...groupByRule(verdict.fresh).map((group) => formatGroup(group, shown)),
-    ...listSections(verdict).map(({ title, lines }) => [
-      `${title}:`,
-      ...lines.map((one) => `  ${one}`),
-    ]),
+    ...[...listRemarks(verdict), ...listSections(verdict)].map(formatRemark),
     listCoverage(verdict),
   ]);
 }
 
 export const formatReport = (verdict: Verdict): string => listWhole(verdict).join('\n');
+
+function shortenRemark({ title, lines }: Remark): Remark {
+  const more = lines.length - REMARK_LINES_SHOWN;
+  return { title, lines: more > 1 ? [...lines.slice(0, -more), `… and ${more} more`] : lines };
+}
 
 /** Shows the first groups in detail, the next ones in a line each, and counts the rest. */
 function listShort(verdict: Verdict, sizes: { detailed: number; listed: number }): string[] {
@@ -206,6 +208,7 @@ function listShort(verdict: Verdict, sizes: { detailed: number; listed: number }
     listOpening(verdict),
     ...groups.slice(0, sizes.detailed).map((group) => formatGroup(group, shown)),
     [...headings, ...(more > 0 ? [`… and ${count(more, 'more rule')}`] : [])],
+    listRemarks(verdict).map(shortenRemark).flatMap(formatRemark),
     listSections(verdict).flatMap(({ title, findings }) => [
       `${title}:`,
       `  ${joinSubjects(findings)}`,

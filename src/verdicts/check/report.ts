@@ -10,12 +10,13 @@ export interface WholeReport
   extends
     Omit<CheckReport & RequestReport, Lists>,
     Record<Lists, readonly AnyFinding[]>,
-    Pick<RunRecord, 'selection' | 'running'> {
+    Pick<RunRecord, 'selection' | 'running' | 'denials' | 'gaps'> {
   /** how many calls could not be recorded */
   readonly unseen: number;
 }
 
-export function toReport({ calls, requests, selection, running, gaps }: RunRecord): WholeReport {
+export function toReport(record: RunRecord): WholeReport {
+  const { calls, requests, selection, running, denials, gaps } = record;
   assert(calls, "a check's record has its calls");
   return {
     ...calls,
@@ -26,5 +27,7 @@ export function toReport({ calls, requests, selection, running, gaps }: RunRecor
     selection,
     unseen: gaps.find(({ kind }) => kind === 'lost-calls')?.count ?? 0,
     running,
+    denials,
+    gaps,
   };
 }

@@ -2,11 +2,12 @@
 import { LIMITS } from '../../core/limits.js';
 import { int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import {
+  countEvidence,
   isAboutRequest,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { readReport } from '../runner/report-file.js';
-import { describeSilent } from '../runner/selection-text.js';
+import { count, describeFatalGaps, describeSilent } from '../runner/record-text.js';
 import type { WholeReport } from './report.js';
 
 interface Baseline {
@@ -72,24 +73,21 @@ export function judgeReport(report: WholeReport, { baseline, expectsCalls }: Dem
 }
 
 /** Says why a check cannot pass even without findings. */
-export function findGap(verdict: Verdict): string | undefined {
-  const { calls, requests, omitted, unseen, expectsCalls } = verdict;
-  if (unseen)
-    return `At least ${count(unseen, 'call')} could not be recorded, and may have had findings.`;
-  const silent = describeSilent(verdict.selection);
-  if (silent) return silent;
+export function findObstacle(verdict: Verdict): string | undefined {
+  const { calls, requests, omitted, expectsCalls } = verdict;
+  const known = describeFatalGaps(verdict) ?? describeSilent(verdict.selection);
+  if (known) return known;
   if (calls + requests === 0) return 'No call reached Keyspan, so nothing was checked.';
   if (calls === 0 && expectsCalls) return 'PKCS #11 calls were expected, so the check fails.';
+  if (calls + countEvidence(verdict) === 0)
+    return "Only Keyspan's own set-up commands were seen, so the program was not checked.";
   // a finding that did not fit into the list may be a new one
   if (omitted > 0) return `The list is full, so ${count(omitted, 'more finding')} went unlisted.`;
   return undefined;
 }
 
 export const isClean = (verdict: Verdict): boolean =>
-  verdict.fresh.length === 0 && findGap(verdict) === undefined;
-
-export const count = (number: number, noun: string): string =>
-  `${number} ${noun}${number === 1 ? '' : 's'}`;
+  verdict.fresh.length === 0 && findObstacle(verdict) === undefined;
 
 /** The findings of one rule, in the order of their occurrence. */
 export type Group = readonly [Finding, ...Finding[]];

@@ -16,10 +16,10 @@ import { validatePlan, type RunPlan } from '../runner/plan.js';
 import { clearReports, writeReport } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
-import { describeSilent } from '../runner/selection-text.js';
+import { describeSilent, isFatal } from '../runner/record-text.js';
 import { readDrillBaseline } from './baseline.js';
 import { FAILURES, planFailure } from './failures.js';
-import { observe, type ObservedRun } from './observed-run.js';
+import { explainLoss, observe, type ObservedRun } from './observed-run.js';
 import {
   formatRepetition,
   isSevere,
@@ -52,8 +52,6 @@ const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing
 
 const IDLE_LIBRARY = `The library of --module got no call, so the drill stops. Either:
   - the command uses only AWS. Leave out --module, or name the failures with --only.`;
-
-const explainLoss = (loss: string): string => `The drill stops, because ${loss}.`;
 
 export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatus> {
   validateDrillPlan(plan);
@@ -100,6 +98,8 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     passed: false,
     normal: { ...summarizeRun(normal), calls: normal.calls },
     selection: normal.record?.selection,
+    denials: normal.record?.denials ?? [],
+    gaps: normal.record?.gaps ?? [],
   } as const;
   const skipped = chosen || drill.severe ? [] : SEVERE;
   const names = chosen ?? FAILURE_NAMES.filter((name) => !skipped.includes(name));
@@ -111,6 +111,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   if (obstacle) return { ...base, stopped: obstacle, rows: [], notApplicable: [], notHit: [] };
 
   const rows: DrillRow[] = [];
+  const gaps = [...base.gaps];
   const add = (given: DrillRow): void => {
     const isMissed = drill.strict && showsNothing(given) && !hasFailed(given);
     const row: DrillRow = isMissed ? { ...given, required: true } : given;
@@ -124,8 +125,11 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
         const position = `${planned.indexOf(failure) + 1} of ${planned.length}`;
         showProgress(`${position}, ${FAILURES[name].description}`);
         const run = await runWith(drill, { failure, normal });
-        if (run.loss) await runner.keepLogs(name);
-        if (run.loss) return explainLoss(run.loss);
+        if (run.loss) {
+          gaps.push(...(run.record?.gaps.filter(isFatal) ?? []));
+          await runner.keepLogs(name);
+          return run.loss;
+        }
         add(await finishRow(drill, failure, { run, normal, hasOthers: runs.length > 1 }));
       }
     }
@@ -142,7 +146,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const missed = possible.filter(({ call }) => !planned.some((one) => one.call === call));
   const notHit = [...new Set(missed.map(({ call }) => nameOwnCall(call, normal)))];
   const leftOut = skipped.filter((name) => planFailure(name, normal, drill).length > 0);
-  return { ...base, passed, stopped, interrupted, rows, notApplicable, leftOut, notHit };
+  return { ...base, gaps, passed, stopped, interrupted, rows, notApplicable, leftOut, notHit };
 }
 
 async function reportOnRole({ record, code }: ObservedRun, { home }: Installation): Promise<void> {
@@ -202,7 +206,7 @@ function findObstacle(
     installation,
   }: { readonly wanted: string | undefined; readonly installation: Installation | undefined },
 ): string | undefined {
-  if (normal.loss) return explainLoss(normal.loss);
+  if (normal.loss) return normal.loss;
   if (normal.code !== 0) {
     const how = normal.isHung ? 'it reached the time limit' : formatExit(normal);
     return `The command fails without any injected failure (${how}), so the drill stops.`;

@@ -1,13 +1,13 @@
 import type { DrillObservation } from '../../protocol/keyspan/drill.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { CommandRun } from '../runner/command-run.js';
-import { UNANSWERED } from '../runner/lost-daemon.js';
+import { describeFatalGaps } from '../runner/record-text.js';
 import type { CapturedRun } from '../runner/runner.js';
 
 /** One run of a drill. */
 export interface ObservedRun extends CommandRun, DrillObservation {
   readonly record?: RunRecord | undefined;
-  /** why the run shows nothing */
+  /** why the run shows nothing, and the drill must stop */
   readonly loss?: string | undefined;
 }
 
@@ -19,7 +19,10 @@ const NOTHING: DrillObservation = {
   later: [],
 };
 
+export const explainLoss = (loss: string): string => `The drill stops, because ${loss}.`;
+
 export function observe(run: CapturedRun): ObservedRun {
-  const hasMissed = run.record?.gaps.some(({ kind }) => kind === 'missed-failures');
-  return { ...run, ...(run.record?.drill ?? NOTHING), loss: hasMissed ? UNANSWERED : run.loss };
+  if (!run.record) return { ...run, ...NOTHING, loss: explainLoss(run.loss) };
+  const gaps = describeFatalGaps(run.record);
+  return { ...run, ...NOTHING, ...run.record.drill, loss: gaps && `The drill stops. ${gaps}` };
 }

@@ -1,9 +1,9 @@
 import { printable, printableLines } from '../../core/text/printable-text.js';
 import type { LaterCalls } from '../../protocol/keyspan/drill.js';
-import { describeIgnored } from '../runner/selection-text.js';
+import { describeIgnored, formatRemark, listRemarks } from '../runner/record-text.js';
 import { table } from '../../terminal/output.js';
 import { nameForJava } from '../runner/java-names.js';
-import { formatJunitSuite, type TestCase } from '../runner/junit.js';
+import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { listLastLines } from '../runner/output-log.js';
 import {
   isNewFailure,
@@ -146,7 +146,7 @@ function formatSummary({ rows }: DrillReport): string {
 }
 
 /** Says why a drill does not pass, unless its rows do. */
-function findGap({ stopped, interrupted, passed, rows }: DrillReport): string | undefined {
+function explainNoPass({ stopped, interrupted, passed, rows }: DrillReport): string | undefined {
   if (interrupted) return INTERRUPTED;
   if (stopped !== undefined || passed || rows.some(isNewFailure)) return stopped;
   return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_STRUCK;
@@ -157,8 +157,9 @@ const needsDetails = (row: DrillRow): boolean =>
 
 export function formatReport(report: DrillReport): string {
   const { stopped, normal, rows, notApplicable, notHit, leftOut = [], selection } = report;
+  const remarks = listRemarks(report).map((remark) => formatRemark(remark).join('\n'));
   if (stopped !== undefined && rows.length === 0)
-    return [stopped, ...formatOutput(normal)].join('\n');
+    return [stopped, ...formatOutput(normal), ...remarks].join('\n');
   const cells = rows.map((row) => [
     row.description,
     row.injected?.program ?? '-',
@@ -179,7 +180,8 @@ export function formatReport(report: DrillReport): string {
     table(['failure', 'program', 'injected at', 'result'], cells),
     ...rows.filter(needsDetails).map(formatDetails),
     ...rows.map(({ warning, unfinished }) => warning && !unfinished && `Warning: ${warning}`),
-    findGap(report),
+    ...remarks,
+    explainNoPass(report),
     closing.filter(Boolean).join('\n'),
   ]
     .filter(Boolean)
@@ -197,8 +199,9 @@ function toTestCase(row: DrillRow): TestCase {
 
 /** The normal run is a test case too, so that a drill that shows nothing does not pass. */
 export function formatJunit(report: DrillReport): string {
-  const message = findGap(report);
+  const message = explainNoPass(report);
   const failure = message === undefined ? undefined : { message, text: formatReport(report) };
   const normal = { name: 'normal run', ms: report.normal.ms, failure };
-  return formatJunitSuite('drill', [normal, ...report.rows.map(toTestCase)]);
+  const remarks = listRemarks(report).map(toSkippedCase);
+  return formatJunitSuite('drill', [normal, ...report.rows.map(toTestCase), ...remarks]);
 }

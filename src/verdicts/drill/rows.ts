@@ -5,7 +5,7 @@ import type {
   LaterCalls,
   PlannedFailure,
 } from '../../protocol/keyspan/drill.js';
-import type { ProgramSelection } from '../../protocol/keyspan/record.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { nameForJava } from '../runner/java-names.js';
 import type { DrillPlan } from './plan.js';
 import { FAILURES, PKCS11_CREATIONS } from './failures.js';
@@ -52,7 +52,8 @@ export interface DrillRow extends Verdict {
   readonly repeat: string;
 }
 
-export interface DrillReport {
+/** Its denials and gaps are those of the normal run, and a gap that has stopped a later one. */
+export interface DrillReport extends Pick<RunRecord, 'selection' | 'denials' | 'gaps'> {
   readonly version: 1;
   readonly command: readonly string[];
   readonly passed: boolean;
@@ -66,7 +67,6 @@ export interface DrillReport {
   readonly notApplicable: readonly FailureName[];
   /** the failures that apply, but need `--severe` */
   readonly leftOut?: readonly FailureName[];
-  readonly selection?: ProgramSelection | undefined;
   /** the kinds of calls that a failure could have hit, but none did */
   readonly notHit: readonly string[];
 }

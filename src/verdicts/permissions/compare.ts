@@ -3,13 +3,14 @@ import { shortenArn } from '../../core/arn.js';
 import { printable } from '../../core/text/printable-text.js';
 import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
+import { formatRemark, listRemarks } from '../runner/record-text.js';
 import { examineDenials, RESTRICTED } from './expected-denials.js';
 import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from './learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import { formatCounts, listOtherPolicies, listUnknowns, reviewPolicy, section } from './remarks.js';
 
 /** What `--json` prints. */
-interface Comparison {
+interface Comparison extends Pick<RecordedRun, 'denials' | 'gaps'> {
   readonly principal: string;
   readonly passed: boolean;
   /** whether the last run passed; if not, the command may need more than it got to use */
@@ -51,9 +52,12 @@ export async function compareWithRole(
     unmetConditions: unmet.flatMap(([use]) => use.unmetCondition ?? []),
     expectedDenials,
     held: joinHeld(real, furthest),
+    denials: real.denials,
+    gaps: furthest.gaps,
   };
   const remarks = [
     ...formatCounts(furthest.counts, uses),
+    ...listRemarks({ denials: real.denials, gaps: [] }).flatMap(formatRemark),
     ...listOtherPolicies(all.filter(({ holder }) => holder !== real.arn)),
     ...(furthest.code !== 0 || furthest.hasOtherDenials ? furthest.refusals : []),
     ...(isLacking && added.length === 0 ? real.refusals : []),

@@ -2,18 +2,21 @@ import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { printClosingLine } from '../../reports/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../runner/aws-refusals.js';
+import { describeFatalGaps, formatRemark, listRemarks } from '../runner/record-text.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import type { Runner } from '../runner/runner.js';
 
-export interface RecordedRun extends UsedPermissions, Pick<RoleObservation, 'arn'> {
+export interface RecordedRun
+  extends UsedPermissions, Pick<RoleObservation, 'arn'>, Pick<RunRecord, 'denials' | 'gaps'> {
   /** the command's exit code, or 1 if it succeeded without any request as the role */
   readonly code: number;
   /** explains the requests that were refused */
   readonly refusals: readonly string[];
-  /** lists the requests that were made with other credentials, and so not recorded for the role */
+  /** lists the requests that were not recorded for the role */
   readonly warnings: readonly string[];
 }
 
@@ -40,6 +43,8 @@ export class RecordedRuns {
     if (code !== 0 || loss) await this.#runner.keepLogs(`run-${this.#count}`);
     if (!record)
       throw new KeyspanError('KeyspanRefused', `The run shows nothing, because ${loss}.`);
+    const fatal = describeFatalGaps(record);
+    if (fatal) throw new KeyspanError('KeyspanRefused', `The run shows nothing. ${fatal}`);
     const home = this.#runner.installation?.home;
     assert(home && record.role?.permissions, 'a finished run has its permissions');
     const { arn, permissions } = record.role;
@@ -49,12 +54,19 @@ export class RecordedRuns {
     if (idle) note(idle);
     if (this.#count === 1) await printClosingLine(home);
     const refusals = await describeAwsRefusals(home);
+    const { denials, gaps } = record;
+    const unserved = gaps.filter(({ kind }) => kind === 'unserved-request');
     return {
       ...permissions,
       arn,
+      denials,
+      gaps,
       code: idle ? 1 : code,
-      refusals: refusals ? [refusals] : [],
-      warnings: others ? [others] : [],
+      refusals: refusals ? [refusals] : listRemarks({ denials, gaps: [] }).flatMap(formatRemark),
+      warnings: [
+        ...(others ? [others] : []),
+        ...listRemarks({ denials: [], gaps: unserved }).flatMap(formatRemark),
+      ],
     };
   }
 }

@@ -4,6 +4,10 @@ import type { CallerCounts } from '../../protocol/keyspan/record.js';
 
 export const nameAction = ({ service, action }: ApiCallEvent): string => `${service}:${action}`;
 
+/** Once a list is full, all new names share one entry. */
+export const findPlace = (list: ReadonlyMap<string, unknown>, name: string): string =>
+  list.has(name) || list.size < LIMITS.record_entries_max ? name : 'others';
+
 /** Counts requests by caller and action. All unknown actions of a service share one name. */
 export class CallerCounter {
   readonly #callers = new Map<string, Record<string, number>>();
@@ -13,9 +17,10 @@ export class CallerCounter {
   }
 
   add(event: ApiCallEvent): void {
-    const { arn } = event.caller.principal;
-    const hasRoom = this.#callers.has(arn) || this.#callers.size < LIMITS.record_entries_max;
-    const [caller, action] = [hasRoom ? arn : 'others', nameAction(event)];
+    const [caller, action] = [
+      findPlace(this.#callers, event.caller.principal.arn),
+      nameAction(event),
+    ];
     const counts = this.#callers.get(caller) ?? {};
     counts[action] = (counts[action] ?? 0) + 1;
     this.#callers.set(caller, counts);

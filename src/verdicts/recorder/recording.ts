@@ -70,7 +70,7 @@ export class Recording {
       callCount: tracer.total - this.#before.total,
       calls: this.#check?.report,
       requests: this.#requests.report,
-      denials: [],
+      denials: this.#requests.denials,
       gaps: this.#listGaps().filter(({ count }) => count > 0),
       running: (tracer.source?.listPrograms() ?? []).map(({ program }) => program),
       hasLastingChange: this.#requests.hasLastingChange,
@@ -122,6 +122,7 @@ export class Recording {
       { kind: 'lost-calls', subject: '', count: lost },
       { kind: 'missed-failures', subject: '', count: missed },
       ...listBypasses(this.#role?.others.counts ?? {}),
+      ...this.#requests.gaps,
     ];
   }
 }

@@ -7,13 +7,16 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { FindingList } from '../../pkcs11/check/finding-list.js';
 import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
+import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
+import { DIRECT_USER_AGENT, SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
+import type { Denial, Gap } from '../../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
   RequestFinding,
   RequestReport,
 } from '../../protocol/keyspan/request-check.js';
 import type { RunningTests } from '../../testing/server/running-tests.js';
-import { CallerCounter, nameAction } from './caller-counts.js';
+import { CallerCounter, findPlace, nameAction } from './caller-counts.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
 import { findSocketOwner } from './socket-owner.js';
@@ -26,6 +29,14 @@ const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
 
+const isSetUp = ({ door, caller: { origin } }: ApiCallEvent): boolean =>
+  door === 'operator'
+    ? origin?.userAgent !== DIRECT_USER_AGENT
+    : origin?.userAgent === SET_UP_USER_AGENT;
+
+const isDenied = ({ code = '', message }: ApiCallEvent): boolean =>
+  /AccessDenied|UnauthorizedOperation/.test(code) && !message?.startsWith('injected by');
+
 /** The part of a record that is about AWS requests. */
 export class RequestLog implements CallWatcher {
   hasLastingChange = false;
@@ -35,7 +46,10 @@ export class RequestLog implements CallWatcher {
   readonly #callers = new CallerCounter();
   /** the ids of the newest requests of the programs that `--program` leaves out */
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
+  readonly #denials = new Map<string, Denial>();
+  readonly #unserved = new Map<string, number>();
   #failed = 0;
+  #setUp = 0;
 
   constructor(tests: RunningTests, programs: ProgramFilter | undefined) {
     this.#tests = tests;
@@ -46,7 +60,20 @@ export class RequestLog implements CallWatcher {
     const callers = this.#callers.counts;
     const actions = sumCounts(Object.values(callers));
     const requests = sum(Object.values(actions));
-    return { requests, failedRequests: this.#failed, actions, callers, ...this.#findings.content };
+    const counts = { requests, failedRequests: this.#failed, setUpRequests: this.#setUp };
+    return { ...counts, actions, callers, ...this.#findings.content };
+  }
+
+  get denials(): Denial[] {
+    return [...this.#denials.values()];
+  }
+
+  get gaps(): Gap[] {
+    return [...this.#unserved].map(([subject, count]) => ({
+      kind: 'unserved-request',
+      subject,
+      count,
+    }));
   }
 
   noteArrival(requestId: string, socket: ClientSocket): void {
@@ -57,6 +84,12 @@ export class RequestLog implements CallWatcher {
   noteRequest(event: ApiCallEvent): void {
     this.hasLastingChange ||= LASTING.test(nameAction(event));
     if (this.#isSelected(event)) this.#list(event);
+  }
+
+  noteUnserved(requestId: string, name: string): void {
+    if (this.#ignored.has(requestId)) return;
+    const subject = findPlace(this.#unserved, name);
+    this.#unserved.set(subject, (this.#unserved.get(subject) ?? 0) + 1);
   }
 
   noteBreach({ breach, action, ...request }: BreachEvent): void {
@@ -78,6 +111,8 @@ export class RequestLog implements CallWatcher {
     const name = nameAction(event);
     if (!INTERNAL.has(event.door)) {
       this.#callers.add(event);
+      if (isSetUp(event)) this.#setUp += 1;
+      if (isDenied(event)) this.#addDenial(event);
       if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
     }
     const uncertainties = event.code === undefined ? findUncertainties(event) : [];
@@ -85,6 +120,15 @@ export class RequestLog implements CallWatcher {
       const test = this.#tests.findNameByAccount(account);
       this.#add(breach, { function: name, caller, resource, requestId, test });
     }
+  }
+
+  #addDenial(event: ApiCallEvent): void {
+    const { resource, denial, message = '' } = event;
+    const [action, caller] = [nameAction(event), event.caller.principal.arn];
+    const place = findPlace(this.#denials, `${action} ${caller}`);
+    const reason = (denial as DenialExplanation | undefined)?.reason ?? message;
+    const known = this.#denials.get(place) ?? { action, caller, resource, reason, count: 0 };
+    this.#denials.set(place, { ...known, count: known.count + 1 });
   }
 
   #add(breach: RuleBreach, request: Omit<CheckedRequest, 'time'>): void {

@@ -5,13 +5,14 @@ import { findCacheInUse } from '../../core/system/module-profile.js';
 import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
+import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../../reports/trace-text.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
-import { UNANSWERED } from './lost-daemon.js';
+import { UNANSWERED } from './record-text.js';
 import type { AttachedRun } from './runner.js';
 
 interface Installation {
@@ -27,8 +28,10 @@ const NOT_REACHED = 'No PKCS #11 call reached Keyspan. The command may have skip
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
     If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.
   - it lost KEYSPAN_PKCS11_SOCKET, as under tox, sudo and docker exec.`;
-const NO_REQUESTS = `No AWS request reached Keyspan. If the command sent any, they went elsewhere:
+const ELSEWHERE = `If the command sent any, they went elsewhere:
 its client may have an endpoint of its own, or be too old to read AWS_ENDPOINT_URL.`;
+const NO_REQUESTS = `No AWS request reached Keyspan. ${ELSEWHERE}`;
+const ONLY_SET_UP = `No AWS request reached Keyspan, except from its set-up commands. ${ELSEWHERE}`;
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
 
@@ -85,10 +88,10 @@ export async function adviseOnCalls(
   const problems = hasFailed ? findDirectoryProblems(seen, library) : [];
   for (const problem of problems) note(line`SoftHSM2 may have failed because ${problem}.`);
   const isInterrupted = ended.signal === 'SIGINT' || ended.signal === 'SIGTERM';
-  const usesOnlyAws = !options.expectsCalls && Boolean(record?.requests.requests);
+  const usesOnlyAws = !options.expectsCalls && record && countEvidence(record.requests) > 0;
   const missesCalls = expectsCalls && (record?.callCount ?? seen?.total) === 0 && !usesOnlyAws;
   if (missesCalls && problems.length === 0 && !isInterrupted) {
-    if (!options.expectsCalls) note(NO_REQUESTS);
+    if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);
     note(
       hasFailed && !library
         ? explainEarlyFailure()

@@ -1,4 +1,5 @@
 import { formatXml, QUERY_XML, REST_XML, UNWRAPPED, type XmlFields } from '../../aws/codecs/xml.js';
+import type { Remark } from './record-text.js';
 
 export interface TestCase {
   readonly name: string;
@@ -8,6 +9,13 @@ export interface TestCase {
   readonly skipped?: string | undefined;
   readonly output?: string | undefined;
 }
+
+/** A remark is a skipped test, so that CI shows it. */
+export const toSkippedCase = ({ title, lines }: Remark): TestCase => ({
+  name: title,
+  skipped: title,
+  output: lines.join('\n'),
+});
 
 /** Repeats the elements of a list, and replaces the characters that XML forbids. */
 const JUNIT_XML = { ...REST_XML, escape: QUERY_XML.escape };

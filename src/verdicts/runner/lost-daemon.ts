@@ -8,8 +8,3 @@ export const explainLostDaemon = (error: unknown): string =>
   isDaemonGone(error)
     ? "Keyspan's daemon stopped during the run (--keep-logs DIR keeps its log)"
     : `Keyspan's daemon failed or was restarted: ${readMessage(error).replace(/\.$/, '')}`;
-
-export const UNANSWERED =
-  "Keyspan's daemon could not be reached or did not answer in time, " +
-  'or a program fetched too many function lists, ' +
-  'so some calls went on without their injected failures';

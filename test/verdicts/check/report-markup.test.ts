@@ -26,6 +26,14 @@ test("nothing that a program has named becomes markup in GitHub's summary", () =
     actions: named,
     unchecked: {},
     running: [TEXT],
+    setUpRequests: 0,
+    denials: [{ action: TEXT, caller: TEXT, resource: TEXT, reason: TEXT, count: 1 }],
+    gaps: ['unreached-installation', 'bypassed-role', 'unserved-request'].map((kind) => ({
+      kind,
+      subject: TEXT,
+      caller: TEXT,
+      count: 1,
+    })),
     selection: { silent: [TEXT], ignored: [TEXT] },
   };
   const verdict = judgeReport(report as never, { baseline: undefined, expectsCalls: false });

@@ -105,7 +105,13 @@ test("a row of the JCE provider is in Java's terms", () => {
   const injected = { call: 'C_DeriveSecret', nth: 1, of: 1, error: 'CKR_FUNCTION_FAILED' };
   const run = { code: 1, ms: 0, output: '' };
   const row = { description: '', result: 'failed', java: true, injected, run, later, repeat: '' };
-  const report = { rows: [row], notApplicable: [], notHit: [] } as unknown as DrillReport;
+  const report = {
+    rows: [row],
+    notApplicable: [],
+    notHit: [],
+    denials: [],
+    gaps: [],
+  } as unknown as DrillReport;
   expect(formatReport(report)).toContain('The application then repeated key agreement.');
   expect(formatReport(report)).not.toMatch(/\bC_/);
 });
