@@ -131,7 +131,7 @@ test('serves the cluster certificate, which any TLS client can verify', async ()
   const trust = ['-CAfile', daemon.home.customerCa, '-verify_return_error'];
   const text = await openssl(...trust, '-verify_ip', hostname, '-x509_strict');
   expect(text).toContain('Verification: OK');
-  expect(text).toContain(`CN=HSM:${status.cluster.id}:PARTN:1`.replace('CN=', 'CN = '));
+  expect(text).toMatch(new RegExp(`CN ?= ?HSM:${status.cluster.id}:PARTN:1`));
   expect(text).toMatch(/Protocol version: TLSv1\.3/);
   await expect(openssl(...trust, '-verify_ip', '10.9.8.7')).rejects.toThrow(/IP address mismatch/);
   await expect(openssl('-tls1_1')).rejects.toThrow();

@@ -196,11 +196,16 @@ describe('invalid material is always refused with the same error, and changes no
   }
   /** An RSA key with the private exponent and primes of one key and the modulus of another. */
   function mixedRsa(): Buffer {
-    const jwks = [rsa(2_048)(), rsa(2_048, 1)()].map((der) =>
-      createPrivateKey({ key: der, format: 'der', type: 'pkcs8' }).export({ format: 'jwk' }),
-    );
-    const key = { ...jwks[0], n: jwks[1]?.n };
-    return createPrivateKey({ key, format: 'jwk' }).export({ format: 'der', type: 'pkcs8' });
+    const modulusOf = (key: Buffer): Buffer => {
+      const { n } = createPrivateKey({ key, format: 'der', type: 'pkcs8' }).export({
+        format: 'jwk',
+      });
+      return Buffer.from(n, 'base64url');
+    };
+    // newer versions of Node.js refuse to build such a key, so its bytes are changed
+    const mixed = Buffer.from(rsa(2_048)());
+    modulusOf(rsa(2_048, 1)()).copy(mixed, mixed.indexOf(modulusOf(mixed)));
+    return mixed;
   }
 
   test.each<[string, string, Wrapping, () => Buffer]>([
