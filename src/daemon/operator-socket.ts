@@ -21,6 +21,7 @@ import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
 import type { Recorder } from '../verdicts/recorder/recorder.js';
+import { copyHome } from './home/home-copy.js';
 import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from '../seeds/apply-seed.js';
@@ -77,6 +78,7 @@ export async function openOperatorSocket(
     ...context.tests.handlers(),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...daemonHandlers(context, status),
+    HomeCopy: ({ to }) => copyHome(config.home, context.store, to).then(() => ({})),
     ...SINGLE_MACHINE_HANDLERS,
   };
   const operator = new OperatorServer({ handlers, metrics: events.metrics, log });

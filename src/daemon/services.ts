@@ -68,6 +68,8 @@ export async function startServices(
     injection: context.faults && { faults: context.faults, hsms: new HsmTrouble(clusters) },
   });
 
+  if (!context.isUnlisted) await cleanup.use(recorder).recordForOuterCommands();
+
   const early = { hsms, dataPlane, xks, tracing, recorder, status };
   const operator = await openOperatorSocket(context, early);
   cleanup.use(tracing.tracer);
@@ -106,6 +108,8 @@ export async function startServices(
       listKeyStores: () => summarizeKeyStores(served.kms, hsms, context.steady()),
     });
   if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
+  // first, while the watcher can still read what programs have sent
+  if (!context.isUnlisted) cleanup.use(recorder);
   return { status, hsms, served, dataPlane, operator, aws, seedTarget, loadViews };
 }
 

@@ -51,7 +51,7 @@ export async function awsEnvironment({
 
 /** Under `--as`, a key of its own tells set-up from an application that has the root's key. */
 async function readRootKey(home: Home): Promise<Credentials> {
-  if (findOuterRole()?.home === home.root) return await callOperator(home, 'RoleKey', {});
+  if (await findOuterRole(home)) return await callOperator(home, 'RoleKey', {});
   return (await callOperator(home, 'Credentials')).rootAccessKey;
 }
 

@@ -78,11 +78,11 @@ export async function readVariables(
     // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
   ]);
-  const role = findOuterRole();
+  const role = await findOuterRole(home);
   const variables = {
     ...clientVariables({ home, status, credentials, token, module: module?.path }),
     ...(answersForSoftHsm(status) && (await redirectVariables(home, findGivenLibrary(status)))),
-    ...(role?.home === home.root && (await readRoleVariables(home, role.arn))),
+    ...(role !== undefined && (await readRoleVariables(home, role))),
     ...(cluster !== undefined && (await clusterVariables(home, cluster))),
   };
   return { status, variables, root: credentials.rootAccessKey };

@@ -3,14 +3,12 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
-import { readVariable } from '../core/system/environment.js';
 import { findHome, HSM_PID_FILE, newHome, type Home } from '../core/system/home.js';
 import { isHome, removeHome } from './home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import { findRunning, readIdentity, signalUnlessGone } from '../core/system/process-identity.js';
 import { removeWatchFolder } from '../core/system/softhsm-library.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import { note } from '../terminal/output.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
 import {
@@ -23,7 +21,8 @@ import {
   type StartOptions,
 } from './daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from './home/temporary-folder.js';
-import { OUTER_HOME } from './joining.js';
+import { callLongRunning } from './operator-client.js';
+import { copyOrigin, inheritFromOrigin, type Origin } from './origin.js';
 import { answersForSoftHsm, findGivenLibrary } from './native/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
@@ -33,12 +32,11 @@ import { wrapSofthsmUtil } from './softhsm/util-wrapper.js';
 import { warnOfFipsMode } from './softhsm/fips-warning.js';
 import { warnOnce } from '../terminal/warn-once.js';
 
-const UNSEEN =
-  'Warning: the surrounding keyspan command does not see the calls to this separate installation.';
-
 export interface EphemeralOptions extends StartOptions, ProjectOptions {
   /** the earlier name of `cloudhsm` */
   readonly cloudhsmClient?: boolean | undefined;
+  /** @internal */
+  readonly origin?: Origin;
 }
 
 /**
@@ -87,12 +85,11 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { cloudhsmClient, projectSettings, ...given }: EphemeralOptions,
+    { cloudhsmClient, projectSettings, origin, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
     const seed = opened ?? own;
-    if (readVariable(OUTER_HOME) !== undefined) note(UNSEEN);
     const tokens = parseTokens(given);
     const options = {
       port: 0,
@@ -102,6 +99,7 @@ export class EphemeralInstallation implements AsyncDisposable {
       ...(cloudhsmClient && { cloudhsm: true }),
       ephemeral: true,
     };
+    if (origin?.isCopied) await copyOrigin(origin, this.home);
     using file = projectSettings && (await writeSettings(this.home, projectSettings));
     // a signal may have stopped it in the meantime
     if (this.#stopping) throw new KeyspanError('KeyspanNotRunning');
@@ -115,6 +113,10 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createTemporaryFolder();
+    if (origin) await inheritFromOrigin(origin, { home: this.home, status }, given.hsms);
+    // the variables describe the token that was seeded last
+    if (origin && seed && status.tokens)
+      await callLongRunning(this.home, 'Seed', { path: seed.path });
     await createTokens(tokens, this.home);
     warnOnce(warnOfFipsMode(status));
     this.#isRedirecting = answersForSoftHsm(status);

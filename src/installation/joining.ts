@@ -1,43 +1,46 @@
-// How a kit or an inner `keyspan run` uses the installation of the command around it.
+// How a kit, and in rare cases an inner run, uses the installation of the command around it.
 import { isDeepStrictEqual } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
+import { readVariables } from './client-variables.js';
+import type { DaemonFile } from './daemon-file.js';
 import type { StartOptions } from './daemon-process.js';
-import { listOuterCommands } from './home/record-folder.js';
-import { callLongRunning } from './operator-client.js';
+import { answersForSoftHsm } from './native/redirect-variables.js';
+import { callLongRunning, callOperator } from './operator-client.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens } from './softhsm/token-option.js';
 
-/** Names the home of a surrounding command that must see every call, such as a check or drill. */
-export const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
-
-/** Lists the flags that ask for something other than what the installation was started with. */
-export function listUnmetFlags(status: InstallationStatus, options: StartOptions): string[] {
-  // `check --fips` reports the rules of FIPS mode, although its cluster is not in that mode
-  const isChecked = listOuterCommands().some(({ plan }) => plan.check === 'cloudhsm-fips');
-  return listOtherFlags(status, options).filter((flag) => !isChecked || flag !== '--fips');
+export interface RunningInstallation {
+  readonly home: Home;
+  readonly status: InstallationStatus;
 }
 
-const listOtherFlags = (status: InstallationStatus, options: StartOptions): string[] =>
-  FLAGS.filter(({ name, option, type, default: standard }) => {
+/** The flags that the user has given. The command line also fills in the defaults of switches. */
+export const listGivenFlags = (options: StartOptions): typeof FLAGS =>
+  FLAGS.filter(({ option, type, default: standard }) => {
     const value = options[option];
-    const isGiven = value !== undefined && !(type.kind === 'switch' && value === standard);
-    // it watches another library instead
-    if (name === 'softhsm' && isGiven && status.settings?.['module'] !== options.module)
-      return true;
-    return isGiven && name !== 'seed' && !isDeepStrictEqual(value, status.settings?.[name]);
-  }).map(({ long }) => `--${long}`);
+    return value !== undefined && !(type.kind === 'switch' && value === standard);
+  });
+
+/** Lists the flags that ask for something other than what the installation was started with. */
+export const listUnmetFlags = ({ settings }: InstallationStatus, options: StartOptions): string[] =>
+  listGivenFlags(options)
+    .filter(({ name, option }) => {
+      // it watches another library instead
+      if (name === 'softhsm' && settings?.['module'] !== options.module) return true;
+      return name !== 'seed' && !isDeepStrictEqual(options[option], settings?.[name]);
+    })
+    .map(({ long }) => `--${long}`);
 
 /**
  * Applies the two options that a running installation can still honour.
  * @throws KeyspanError KeyspanUsage if it cannot have tokens, or the error of the seed
  */
 export async function addSeedAndTokens(
-  home: Home,
-  status: InstallationStatus,
-  options: StartOptions,
+  { home, status }: RunningInstallation,
+  options: Pick<StartOptions, 'token'> & { readonly seed?: string | undefined },
 ): Promise<void> {
   const tokens = parseTokens(options);
   if (tokens.length > 0 && !status.tokens) {
@@ -48,4 +51,56 @@ export async function addSeedAndTokens(
   }
   if (options.seed !== undefined) await callLongRunning(home, 'Seed', { path: options.seed });
   await createTokens(tokens, home);
+}
+
+/** The start of the names of the snapshots that joined runs have taken. */
+const SNAPSHOT = 'inner-run-';
+
+/** Stands in for an `EphemeralInstallation`, and undoes its changes when it is disposed of. */
+export class JoinedInstallation implements AsyncDisposable {
+  readonly home: Home;
+  /** AWS's client is in the inherited variables, if the surrounding command has one */
+  readonly clientPrefix = undefined;
+  readonly library = undefined;
+  readonly isRedirecting: boolean;
+  hasTokens = false;
+  readonly #outer: RunningInstallation;
+  #snapshot: string | undefined;
+
+  constructor(outer: RunningInstallation) {
+    this.#outer = outer;
+    this.home = outer.home;
+    this.isRedirecting = answersForSoftHsm(outer.status);
+  }
+
+  async start(options: StartOptions, seed?: DaemonFile): Promise<void> {
+    const name = `${SNAPSHOT}${crypto.randomUUID()}`;
+    const taken = await callLongRunning(this.home, 'SnapshotTake', { name }).catch(() => undefined);
+    this.#snapshot = taken?.id;
+    const adding = addSeedAndTokens(this.#outer, { ...options, ...(seed && { seed: seed.path }) });
+    await (seed?.during(adding) ?? adding);
+    this.hasTokens = options.token !== undefined;
+  }
+
+  async variables(): Promise<Readonly<Record<string, string>>> {
+    return (await readVariables(this.home)).variables;
+  }
+
+  /** The surrounding command wakes its own daemon. */
+  wake(): void {}
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const id = this.#snapshot;
+    this.#snapshot = undefined;
+    // the surrounding command reports a daemon that is gone
+    if (id !== undefined) await this.#undo(id).catch(() => undefined);
+  }
+
+  async #undo(id: string): Promise<void> {
+    const { snapshots } = await callOperator(this.home, 'SnapshotList');
+    // a restore would take the keys of a run that is still going on
+    const isAlone = snapshots.every((one) => one.id === id || !one.id.startsWith(SNAPSHOT));
+    if (isAlone) await callLongRunning(this.home, 'SnapshotRestore', { id });
+    await callOperator(this.home, 'SnapshotDelete', { id });
+  }
 }

@@ -6,6 +6,7 @@ import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { describeTimeout } from '../core/timeouts.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
+import { BoundedMap } from '../core/memo.js';
 import { findRunning, isSuspended } from '../core/system/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
 import type {
@@ -14,6 +15,7 @@ import type {
   OperatorResults,
 } from '../protocol/keyspan/operator.js';
 import type { Exact, Json, JsonRequest } from '../protocol/schema.js';
+import { listOuterCommands, register, type OuterCommand } from './home/record-folder.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonRequest<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -65,6 +67,31 @@ export async function callOperator(
   action: OperatorAction,
   params: unknown = {},
   timeoutMs: number = LIMITS.operator_timeout_ms,
+): Promise<unknown> {
+  await recordForOuterCommands(home);
+  return await send(home, action, params, timeoutMs);
+}
+
+/** by the root of each home that this process has used */
+const recorded = new BoundedMap<Promise<unknown>>(LIMITS.records_max);
+
+/**
+ * Lets the surrounding checks see an installation that was already running. Those that start inside
+ * them begin their records by themselves.
+ */
+async function recordForOuterCommands(home: Home): Promise<void> {
+  const start = ({ plan }: OuterCommand): Promise<unknown> =>
+    send(home, 'RecordStart', plan, LIMITS.operator_timeout_ms).catch((error: unknown) => {
+      if (!isDaemonGone(error)) register(plan.folder, { home: home.root });
+    });
+  await recorded.getOrCreate(home.root, () => Promise.all(listOuterCommands().map(start)));
+}
+
+async function send(
+  home: Home,
+  action: OperatorAction,
+  params: unknown,
+  timeoutMs: number,
 ): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
   const watch = setInterval(checkSuspension, LIMITS.operator_suspension_check_ms, home).unref();

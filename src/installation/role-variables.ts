@@ -3,20 +3,22 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { readVariable } from '../core/system/environment.js';
 import type { Home } from '../core/system/home.js';
 import type { RoleResults } from '../protocol/keyspan/role-actions.js';
 import { leaveToOwner } from './home/home-owner.js';
-import { OUTER_HOME } from './joining.js';
+import { listOuterCommands } from './home/record-folder.js';
 import { callOperator } from './operator-client.js';
 
-/** Names the role or user of a surrounding command, so that nothing inside it becomes the root. */
+/** Names the role or user of a surrounding command. */
 export const OUTER_ROLE = 'KEYSPAN_OUTER_ROLE';
 
-/** The role or user of the surrounding command, and the home of that command's installation. */
-export function findOuterRole(): { readonly arn: string; readonly home: string } | undefined {
-  const [arn, home] = [readVariable(OUTER_ROLE), readVariable(OUTER_HOME)];
-  return arn !== undefined && home !== undefined ? { arn, home } : undefined;
+/**
+ * The ARN as which a surrounding command runs on an installation, so that nothing inside it becomes
+ * the root. The installations of `keyspan up` have none.
+ */
+export async function findOuterRole(home: Home): Promise<string | undefined> {
+  const command = listOuterCommands().find(({ plan }) => plan.role);
+  return command && (await callOperator(home, 'RecordStart', command.plan)).role;
 }
 
 export type RoleVariables = Readonly<

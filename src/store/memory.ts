@@ -41,7 +41,7 @@ class MemoryTable {
     return keys.flatMap((key) => this.#entries.get(key) ?? []);
   }
 
-  underLease(lease: string): Entry[] {
+  underLease(lease: string | undefined): Entry[] {
     return [...this.#entries.values()].filter((entry) => entry.lease === lease);
   }
 }
@@ -51,25 +51,43 @@ function copyValue(write: Write): Write {
   return write.op === 'put' ? { ...write, value: new Uint8Array(write.value) } : write;
 }
 
-/** A store in memory, for tests and as the reference for the other stores. */
+/** What another store needs in order to continue where this one is. */
+export interface StoreContent {
+  readonly id: string;
+  readonly revision: number;
+  readonly entries: readonly Entry[];
+}
+
+interface MemoryOptions {
+  readonly now?: () => number;
+  readonly content?: StoreContent | undefined;
+}
+
+/** A store in memory, for ephemeral installations and as the reference for the other stores. */
 export class MemoryStore implements Store {
-  readonly id = randomBytes(16).toString('hex');
-  readonly openedAt = 0;
+  readonly id: string;
+  readonly openedAt: number;
   readonly isShared = false;
   readonly #table = new MemoryTable();
-  readonly #history = new History({ revision: 0, max: LIMITS.store_history_max });
+  readonly #history: History;
   readonly #leases: LeaseTable;
   #closed = false;
 
-  constructor(options: { now?: () => number } = {}) {
-    this.#leases = new LeaseTable({
-      now: options.now ?? monotonic,
-      deleteEntries: (lease) => this.#deleteLeased(lease),
-    });
+  constructor({ now = monotonic, content }: MemoryOptions = {}) {
+    this.id = content?.id ?? randomBytes(16).toString('hex');
+    this.openedAt = content?.revision ?? 0;
+    this.#history = new History({ revision: this.openedAt, max: LIMITS.store_history_max });
+    for (const entry of content?.entries ?? []) this.#table.put(entry);
+    this.#leases = new LeaseTable({ now, deleteEntries: (lease) => this.#deleteLeased(lease) });
   }
 
-  static open(options: { now?: () => number } = {}): Promise<MemoryStore> {
+  static open(options: MemoryOptions = {}): Promise<MemoryStore> {
     return Promise.resolve(new MemoryStore(options));
+  }
+
+  /** Leaves out the entries of leases, which belong to this process. */
+  get content(): StoreContent {
+    return { id: this.id, revision: this.#revision, entries: this.#table.underLease(undefined) };
   }
 
   async get(key: string): Promise<Entry | undefined> {

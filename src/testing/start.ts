@@ -1,16 +1,17 @@
 import { resolve } from 'node:path';
-import { findHome, type Home } from '../core/system/home.js';
-import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import { addSeedAndTokens, listUnmetFlags } from '../installation/joining.js';
-import { callOperator } from '../installation/operator-client.js';
-import { findOuterRole } from '../installation/role-variables.js';
+import {
+  addSeedAndTokens,
+  JoinedInstallation,
+  listUnmetFlags,
+  type RunningInstallation,
+} from '../installation/joining.js';
+import { planNesting, type InnerKind } from '../installation/nesting.js';
 import { note } from '../terminal/output.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {
   EphemeralInstallation,
   type EphemeralOptions,
 } from '../installation/ephemeral-installation.js';
-import { addProjectSettings } from '../installation/project-settings.js';
 import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
 import { printClosingLine } from '../reports/closing-line.js';
@@ -24,7 +25,7 @@ import { KeyspanError } from '../core/errors.js';
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,
-  'seed' | 'ephemeral' | 'projectSettings'
+  'seed' | 'ephemeral' | 'projectSettings' | 'origin'
 > {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;
@@ -34,20 +35,25 @@ export interface KeyspanOptions extends Omit<
 
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
- * reason. Inside `keyspan permissions` or a command with `--as`, it joins that installation.
+ * reason. A surrounding `keyspan check`, `drill` or `permissions` sees it too (docs/nesting.md).
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
-export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
+export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>
+  startNested(options, 'separate');
+
+/** @internal */
+export async function startNested(options: KeyspanOptions, kind: InnerKind): Promise<Keyspan> {
   const { seed: ownSeed, clock, ...given } = options;
-  const role = findOuterRole();
-  if (role) {
-    const home = findHome(role.home);
+  const nesting = await planNesting(given, { kind });
+  if (nesting.joins) {
+    const joined = new JoinedInstallation(nesting.joins);
+    await joined.start(nesting.options);
     return await prepare(
-      await joinKeyspan(home, await callOperator(home, 'Status'), given),
+      await Keyspan.at(joined.home, () => joined[Symbol.asyncDispose]()),
       options,
     );
   }
-  const { seed: projectSeed, ...start } = await addProjectSettings<EphemeralOptions>(given);
+  const { seed: projectSeed, ...start } = nesting.options;
   const seed = ownSeed ?? projectSeed;
   const installation = await EphemeralInstallation.prepare();
   try {
@@ -81,17 +87,15 @@ async function prepare(
   return keyspan;
 }
 
-/** Adds the seed and the tokens, and warns of options that it is too late for. */
+/** Joins a plain `keyspan run`, and warns of the options that it is too late for. */
 export async function joinKeyspan(
-  home: Home,
-  status: InstallationStatus,
+  outer: RunningInstallation,
   options: EphemeralOptions,
 ): Promise<Keyspan> {
-  const unmet = listUnmetFlags(status, options);
+  const unmet = listUnmetFlags(outer.status, options);
   if (unmet.length > 0) {
     const what = `the tests use the installation of the surrounding keyspan command`;
-    const otherwise = findOuterRole() ? '' : ', or add --separate';
-    const message = `${what}. Give ${unmet.join(', ')} to that command${otherwise}.`;
+    const message = `${what}. Give ${unmet.join(', ')} to that command, or add --separate.`;
     // runners hide the warnings of passing tests, and these would pass what AWS refuses
     if (options.fips && unmet.includes('--fips'))
       throw new KeyspanError('KeyspanUsage', `FIPS mode is off, because ${message}`);
@@ -99,6 +103,6 @@ export async function joinKeyspan(
       throw new KeyspanError('KeyspanUsage', `AWS's rules are not enforced, because ${message}`);
     note(`Warning: ${message}`);
   }
-  await addSeedAndTokens(home, status, options);
-  return await Keyspan.at(home);
+  await addSeedAndTokens(outer, options);
+  return await Keyspan.at(outer.home);
 }

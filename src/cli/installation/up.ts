@@ -2,7 +2,6 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isAccount } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
-import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -53,25 +52,7 @@ export function define(program: Command): void {
     .add('up', 'start the installation, or print its status if it is already running')
     .alias('start')
     .option('-d, --detach', 'return when it is ready, and leave it running');
-  withStartOptions(command, FLAGS)
-    .addHelpText('after', SEED_EXAMPLE)
-    .handle(async (options: UpOptions) => {
-      await refuseSecondInstallation(findHome(options.home));
-      return await up(options);
-    });
-}
-
-/** @throws KeyspanError KeyspanUsage inside a check or drill that has another home */
-async function refuseSecondInstallation(home: Home): Promise<void> {
-  // an ordinary start should not pay for the import
-  if (readVariable('KEYSPAN_OUTER_HOME') === undefined) return;
-  const { OuterInstallation } = await import('../../verdicts/runner/outer-installation.js');
-  const outer = await OuterInstallation.find({});
-  if (!outer || outer.home.root === home.root) return;
-  const message =
-    'The surrounding keyspan command would miss the calls to another installation. ' +
-    'Leave out --home and keep KEYSPAN_HOME, or use keyspan run.';
-  throw new KeyspanError('KeyspanUsage', message);
+  withStartOptions(command, FLAGS).addHelpText('after', SEED_EXAMPLE).handle(up);
 }
 
 /**

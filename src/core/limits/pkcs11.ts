@@ -78,6 +78,8 @@ export const PKCS11_LIMITS = {
   /** findings of a check, and the keys of one application that it remembers */
   p11_check_findings_max: 500,
   p11_check_keys_max: 10_000,
+  /** the file in which the installations of one check share those keys */
+  p11_check_journal_max_bytes: 64 << 20,
   /** token keys with the same label and id that it compares with a search */
   p11_check_namesakes_max: 32,
   /** programs and mechanisms that its report names */

@@ -127,7 +127,8 @@ async function ensureOwn(
       'the cluster already exists, so its number of HSMs is left unchanged',
     );
   }
-  if (own) await separateAddresses(own, clusters, block, log);
+  // an ephemeral home has a cluster at its start only if it is a copy
+  if (own) await separateAddresses(own, clusters, { block, log, isCopy: config.ephemeral });
   if (own || !ownCluster) return;
   clusters.checkCapacity(hsms);
   const wanted = { account, region, hsms, block, taken: clusters.takenEnis(), nowMs: simulated() };
@@ -135,25 +136,28 @@ async function ensureOwn(
 }
 
 /**
- * Keyspan 0.3.0 could give the default cluster the addresses of existing HSMs. It is the default
- * cluster that moves, because clients of the others keep the addresses in their configuration.
+ * The HSMs of a copied home have the addresses of the original's, and Keyspan 0.3.0 could give the
+ * default cluster those of existing HSMs. It is the default cluster that moves, because clients of
+ * the others keep the addresses in their configuration.
  */
 async function separateAddresses(
   own: RunningCluster,
   clusters: Clusters,
-  block: Block,
-  log: Logger,
+  { block, log, isCopy }: { block: Block; log: Logger; isCopy: boolean },
 ): Promise<void> {
+  // it will be signed again, for the new addresses
+  if (isCopy) await own.changeRecord((record) => ({ ...record, certificate: null }));
   for (const member of own.members) {
     const from = { ip: member.record.eniIp, port: member.record.eniPort };
     const taken = clusters.takenEnis();
-    if (taken.filter((eni) => isSameEni(eni, from)).length < 2) continue;
+    if (!isCopy && taken.filter((eni) => isSameEni(eni, from)).length < 2) continue;
     const to = await freeEni(block, taken);
     member.record = await own.clusterRecords.changeHsm(member.id, (hsm) => ({
       ...hsm,
       eniIp: to.ip,
       eniPort: to.port,
     }));
-    log.warn({ hsm: member.id, from, to }, 'an HSM was moved because another has its address');
+    if (!isCopy)
+      log.warn({ hsm: member.id, from, to }, 'an HSM was moved because another has its address');
   }
 }

@@ -5,6 +5,7 @@ import { openStore } from '../../store/open.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import type { DaemonConfig } from '../config.js';
+import { takeCopiedRecords } from './home-copy.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
@@ -12,7 +13,8 @@ function refuse(message: string): never {
 
 /** Opens the home's own store. Its file is also the lock that gives a home to one daemon. */
 export function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<Store> {
-  return openStore(ephemeral ? { kind: 'memory' } : { kind: 'sqlite', directory: home.store });
+  if (!ephemeral) return openStore({ kind: 'sqlite', directory: home.store });
+  return openStore({ kind: 'memory', content: takeCopiedRecords(home) });
 }
 
 /**

@@ -19,7 +19,7 @@ const matching =
 const stem = (name: string): string => name.slice(0, name.indexOf('.'));
 const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
-const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json)$/;
+const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json|copied-records)$/;
 /** The folders with the client certificates of `--as`, and their drafts. */
 const ROLE_FOLDER = /^AKIAKEYSPAN\d{12}\w+(-[A-Za-z0-9]{6})?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;

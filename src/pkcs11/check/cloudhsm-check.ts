@@ -10,6 +10,7 @@ import { ApplicationCheck } from './application-check.js';
 import { findAnsweringProfile } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
 import { TestNames, type KitTests } from './test-names.js';
+import type { SharedKeys } from './token-keys.js';
 import { LockoutCheck } from './lockout-check.js';
 
 /** The name under which a program counts if it is unknown, or if the list is full. */
@@ -24,7 +25,7 @@ function count(counts: Map<string, number>, given: string): void {
 export class CloudHsmCheck {
   /** by the application, or by its life if it has one */
   #applications = new WeakMap<object, ApplicationCheck>();
-  readonly #history = new ObjectHistory();
+  readonly #history: ObjectHistory;
   #lockouts = new LockoutCheck();
   readonly #findings = new FindingList<Finding>();
   readonly #programs = new Map<string, number>();
@@ -35,7 +36,8 @@ export class CloudHsmCheck {
   #calls = 0;
   #failedCalls = 0;
 
-  constructor(target: CheckTarget, tests?: KitTests) {
+  constructor(target: CheckTarget, tests?: KitTests, shared?: SharedKeys) {
+    this.#history = new ObjectHistory(shared);
     this.#testNames = new TestNames(tests);
     this.#target = target;
   }

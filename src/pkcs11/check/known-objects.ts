@@ -19,7 +19,7 @@ import {
 import { checkKeyType, checkObject, findKind, type ObjectKind } from './object-rules.js';
 import { describeKey, type SearchableKey } from './search-rules.js';
 import type { CheckedCreation } from './template-rules.js';
-import { nameTokenKey, TokenKeys } from './token-keys.js';
+import { nameTokenKey, TokenKeys, type SharedKeys } from './token-keys.js';
 import { ObjectCounts } from './object-counts.js';
 
 export interface KnownObject extends ObjectKind {
@@ -47,10 +47,14 @@ interface Origin {
 
 /** What all applications of a check share. */
 export class ObjectHistory {
-  readonly tokenKeys = new TokenKeys();
+  readonly tokenKeys: TokenKeys;
   readonly counts = new ObjectCounts();
   unknownObjects = 0;
   unwrappedKeys = 0;
+
+  constructor(shared?: SharedKeys) {
+    this.tokenKeys = new TokenKeys(shared);
+  }
 }
 
 type Judge = (object: KnownObject | undefined) => readonly Breach[];

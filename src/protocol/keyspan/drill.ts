@@ -65,10 +65,17 @@ export interface Recovery {
 }
 
 export interface DrillObservation {
+  /** in milliseconds since 1970 */
+  readonly beganAtMs: number;
+  readonly lastCallAtMs: number;
   /** how often each call was made, without queries for a length */
   readonly calls: Readonly<Record<string, number>>;
+  /** the same for the installation that had the most, if there were several */
+  readonly peakCalls?: Readonly<Record<string, number>>;
   /** how many of those succeeded */
   readonly completed: Readonly<Record<string, number>>;
+  /** those in the installations that started after the struck one's last call */
+  readonly completedLater?: Readonly<Record<string, number>>;
   /** the names of those that the JCE provider made */
   readonly jceCalls: readonly string[];
   /** the first action that used a key in a custom key store */

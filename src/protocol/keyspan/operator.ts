@@ -256,6 +256,8 @@ export const OPERATOR_ACTIONS = {
   Shutdown: empty,
   /** creates everything in a seed that is missing */
   Seed: object({ path }),
+  /** copies an ephemeral installation into a new home, for an inner run */
+  HomeCopy: object({ to: path }),
   HsmStart: hsm,
   HsmStop: hsm,
   HsmKill: hsm,
@@ -351,6 +353,7 @@ export interface OperatorResults
   AuditHead: ChainHead;
   Shutdown: { readonly pid: number; readonly leniencies?: Leniencies | undefined };
   Seed: SeedResult;
+  HomeCopy: Record<string, never>;
   HsmStart: HsmStatus;
   HsmStop: HsmStatus;
   HsmKill: HsmStatus;

@@ -1,16 +1,16 @@
 // Which installation a kit gets: a surrounding one, that of its run, or one of its own.
 import { resolve } from 'node:path';
-import { KeyspanError } from '../../core/errors.js';
-import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
-import { findStatus } from '../../installation/operator-client.js';
+import { listOuterCommands } from '../../installation/home/record-folder.js';
+import { addSeedAndTokens } from '../../installation/joining.js';
+import { findEphemeral, planNesting } from '../../installation/nesting.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
-import { findOuterRole } from '../../installation/role-variables.js';
-import type { Keyspan } from '../keyspan.js';
-import { joinKeyspan, startKeyspan } from '../start.js';
+import { Keyspan } from '../keyspan.js';
+import { hasTokens } from '../seed-content.js';
+import { joinKeyspan, startNested } from '../start.js';
 import { listInputFiles, listNamedFiles } from './input-files.js';
 import { shareInstallation } from './sharing.js';
 
@@ -31,26 +31,29 @@ export interface KitInstallation {
 export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
   const { share, separate, perService: _, except: _except, with: _with, ...rest } = given;
   const options = { ...rest, ...(rest.seed !== undefined && { seed: resolve(rest.seed) }) };
-  if (separate && findOuterRole()) {
-    const message =
-      '--separate cannot be used inside keyspan permissions or a command with --as, ' +
-      'because the tests would run as the root of another installation.';
-    throw new KeyspanError('KeyspanUsage', message);
-  }
-  if (!separate && readVariable('KEYSPAN_HOME')) {
-    const home = findHome();
-    const status = await findStatus(home);
-    // tests must not kill the HSMs or move the clock of an installation that someone keeps
-    if (status?.ephemeral) {
-      // the surrounding command has read files of its own, but each start rewrites this record
-      const files = [home.daemonRecord, ...(await listNamedFiles(options))];
-      return { keyspan: await joinKeyspan(home, status, options), isJoined: true, files };
-    }
+  const joined = separate ? undefined : await join(options);
+  if (joined) {
+    // the surrounding command has read files of its own, but each start rewrites this record
+    const files = [findHome(joined.home).daemonRecord, ...(await listNamedFiles(options))];
+    return { keyspan: joined, isJoined: true, files };
   }
   const files = await listInputFiles(options);
-  const start = (): Promise<Keyspan> => startKeyspan(options);
+  const start = (): Promise<Keyspan> => startNested(options, separate ? 'separate' : 'kit');
   if (separate || share === undefined) return { keyspan: await start(), isJoined: false, files };
   const run = JSON.stringify([share, options, findProjectFile()]);
   const keyspan = await shareInstallation(run, start, startTimeoutMs(options));
   return { keyspan, isJoined: false, files };
+}
+
+/** @returns undefined if there is no surrounding installation, or if the kit needs its own */
+async function join(options: EphemeralOptions): Promise<Keyspan | undefined> {
+  if (listOuterCommands().length === 0) {
+    const outer = await findEphemeral('KEYSPAN_HOME');
+    return outer && (await joinKeyspan(outer, options));
+  }
+  const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
+  const nesting = await planNesting({ ...profile, ...options }, { kind: 'kit' });
+  if (!nesting.joins) return undefined;
+  await addSeedAndTokens(nesting.joins, nesting.options);
+  return await Keyspan.at(nesting.joins.home);
 }

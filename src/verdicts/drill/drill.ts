@@ -12,7 +12,7 @@ import { nameForJava } from '../runner/java-names.js';
 import type { Installation } from '../runner/launch.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
-import { validatePlan, type RunPlan } from '../runner/plan.js';
+import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
 import { clearReports, writeReport } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
@@ -57,11 +57,11 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   validateDrillPlan(plan);
   clearReports([plan.report, plan.junit], plan.baseline);
   validatePlan(run);
+  refuseInside('drill', 'A drill cannot run inside another, because both would inject failures.');
   await using runner = await Runner.prepare({
     ...run,
     settings: { ...run.settings, faults: true },
   });
-  runner.refuseNesting();
   const report = await collectReport({ ...plan, runner }).finally(() => showProgress(''));
   // the files come first, because a signal may have ended the reader of the output too
   try {

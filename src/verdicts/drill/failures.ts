@@ -27,10 +27,10 @@ interface Failure {
 type Kind = Pick<RegExp, 'test'>;
 
 /** Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in. */
-function listSites({ calls }: DrillObservation, kinds: readonly Kind[]): Site[] {
+function listSites({ calls, peakCalls = calls }: DrillObservation, kinds: readonly Kind[]): Site[] {
   const made = Object.entries(calls).sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
   const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
-  return [...matching].map(([call, count]) => ({ call, nth: Math.ceil(count / 4) }));
+  return [...matching].map(([call]) => ({ call, nth: Math.ceil((peakCalls[call] ?? 1) / 4) }));
 }
 
 /** The calls that create another object each time. */

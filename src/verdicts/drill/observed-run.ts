@@ -12,6 +12,8 @@ export interface ObservedRun extends CommandRun, DrillObservation {
 }
 
 const NOTHING: DrillObservation = {
+  beganAtMs: 0,
+  lastCallAtMs: 0,
   calls: {},
   completed: {},
   jceCalls: [],

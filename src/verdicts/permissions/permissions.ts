@@ -1,5 +1,5 @@
 import type { ExitStatus } from '../../installation/child.js';
-import { validatePlan, type RunPlan } from '../runner/plan.js';
+import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
 import { Runner } from '../runner/runner.js';
 import { compareWithRole } from './compare.js';
 import { learnPolicy } from './learn.js';
@@ -11,11 +11,14 @@ export async function runPermissions(
   plan: { readonly json?: boolean | undefined },
 ): Promise<ExitStatus> {
   validatePlan(run, { hasRole: true });
+  refuseInside(
+    'role',
+    'keyspan permissions cannot run inside another, or inside a command with --as.',
+  );
   await using runner = await Runner.prepare({
     ...run,
     settings: { ...run.settings, faults: true },
   });
-  runner.refuseNesting();
   const runs = new RecordedRuns(runner);
   return { code: await (run.as === undefined ? learnPolicy(runs) : compareWithRole(runs, plan)) };
 }

@@ -47,6 +47,8 @@ interface DrillParts {
   readonly hsms: HsmTrouble;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
+  /** false if the failure has already struck in another installation */
+  readonly claim: () => boolean;
 }
 
 /** How a later call's process relates to the one that got the failure. */
@@ -77,17 +79,23 @@ export class DrillRun implements Drill, Disposable {
   readonly #running = new Set<ApplicationCall>();
   #struck: Struck | undefined;
   #hasContinued = false;
+  readonly #beganAtMs = Date.now();
+  #lastCallAtMs = 0;
 
-  constructor(failure: PlannedFailure | undefined, { hsms, events, programs }: DrillParts) {
-    this.#strikes = failure && new Strikes(failure, hsms);
+  constructor(failure: PlannedFailure | undefined, { hsms, events, programs, claim }: DrillParts) {
+    let isOurs: boolean | undefined;
+    const mayStrike = (): boolean => (isOurs ??= claim());
+    this.#strikes = failure && new Strikes(failure, { hsms, mayStrike });
     this.#losesLogin = failure?.name === 'login-lost';
     this.#programs = programs;
     this.keys = new DrilledKeys(failure?.name, (action) => {
       const call = this.#findRequest(action);
       if (!call || !this.#isDrilled(call)) return undefined;
       return (effect) => {
+        if (!mayStrike()) return false;
         events.faultEvent({ action, origin: ORIGIN, effect });
         this.#noteStrike(call, { call: action, nth: this.#counts.get(action) ?? 0 });
+        return true;
       };
     });
   }
@@ -98,6 +106,8 @@ export class DrillRun implements Drill, Disposable {
     const { call, fired, atMs, recovery } = this.#struck ?? {};
     const unansweredRequest = this.#strikes?.unanswered;
     return {
+      beganAtMs: this.#beganAtMs,
+      lastCallAtMs: this.#lastCallAtMs,
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
       jceCalls: [...this.#jceCalls],
@@ -191,6 +201,7 @@ export class DrillRun implements Drill, Disposable {
 
   /** @returns the call's number, or 0 if it does not count */
   #count({ name, isLengthQuery, isJce }: ApplicationCall): number {
+    this.#lastCallAtMs = Date.now();
     const before = this.#counts.get(name);
     // callers can invent any number of actions
     const isFull = before === undefined && this.#counts.size >= LIMITS.drill_call_names_max;

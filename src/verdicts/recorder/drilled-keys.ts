@@ -10,9 +10,10 @@ const CRYPTOGRAPHY = /^(?:Encrypt|Decrypt|ReEncrypt|GenerateDataKey)/;
 
 /**
  * Finds the request behind a KMS action.
- * @returns a function that records a strike at it; undefined if the drill leaves its program alone
+ * @returns a function that records a strike at it, unless another installation has had the failure;
+ * undefined if the drill leaves its program alone
  */
-type FindTarget = (action: string) => ((effect: string) => void) | undefined;
+type FindTarget = (action: string) => ((effect: string) => boolean) | undefined;
 
 /**
  * The failures that depend on the key that a request uses. Each lasts for a fixed time from the
@@ -44,7 +45,7 @@ export class DrilledKeys implements KeyConditions {
     this.keyStoreUse ??= `kms:${action}`;
     if (this.#failure !== 'key-store-unavailable') return;
     if (hasPassed((this.#outageEnd ??= deadlineIn(LIMITS.drill_outage_ms)))) return;
-    strike('KMSInvalidStateException before the call');
+    if (!strike('KMSInvalidStateException before the call')) return;
     const message = 'KMS cannot communicate with your custom key store';
     throw new KeyspanError('KMSInvalidStateException', message);
   }
@@ -57,7 +58,6 @@ export class DrilledKeys implements KeyConditions {
     const hidden = this.#hidden.get(kind) ?? { id, until: deadlineIn(LIMITS.drill_hidden_ms) };
     this.#hidden.set(kind, hidden);
     if (hidden.id !== id || hasPassed(hidden.until)) return false;
-    strike(`the new ${kind} is not ready yet`);
-    return true;
+    return strike(`the new ${kind} is not ready yet`);
   }
 }

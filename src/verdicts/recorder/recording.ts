@@ -1,18 +1,25 @@
+import { join } from 'node:path';
 import type { Events } from '../../audit/events.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { createExclusively } from '../../core/system/exclusive-file.js';
+import type { Home } from '../../core/system/home.js';
 import type { CallFaults } from '../../faults/server/call-faults.js';
 import { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
+import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import type { RunningTests } from '../../testing/server/running-tests.js';
 import { DrillRun } from './drill-run.js';
 import type { HsmTrouble } from './hsm-trouble.js';
+import { KeyJournal } from './key-journal.js';
 import { ProgramFilter } from './program-filter.js';
 import { RequestLog } from './request-log.js';
-import type { RoleRun } from './role-run.js';
+import { RoleRun } from './role-run.js';
 import type { Roles } from './roles.js';
 
 export interface RecordingParts {
+  readonly config: { readonly home: Home; readonly ephemeral: boolean };
   readonly events: Events;
   readonly tests: RunningTests;
   readonly tracer: Tracer;
@@ -32,6 +39,8 @@ export class Recording {
   readonly #before: Pick<Tracer, 'total' | 'unseen' | 'unanswered'>;
   /** what stops each part */
   readonly #stops: (() => unknown)[];
+  /** until there is a role, and for good after `keyspan up`, every request bypasses it */
+  readonly #noRole = new RoleRun({ arn: '', caller: undefined, permissions: undefined });
   #role: RoleRun | undefined;
 
   /** The tracer must have settled, or the record would get earlier calls. */
@@ -43,6 +52,7 @@ export class Recording {
     this.#programs = plan.programs && new ProgramFilter(plan.programs);
     this.#requests = new RequestLog(tests, this.#programs);
     this.#stops = [events.watchCalls(this.#requests)];
+    if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
     this.#check = this.#startCheck();
     this.#drill = this.#startDrill();
   }
@@ -85,10 +95,11 @@ export class Recording {
   }
 
   #startCheck(): CloudHsmCheck | undefined {
-    const { check: target } = this.#plan;
+    const { check: target, folder } = this.#plan;
     if (!target) return undefined;
     const { tracer, tests, isFips } = this.#parts;
-    const check = new CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests);
+    const journal = folder === undefined ? undefined : new KeyJournal(join(folder, 'keys'));
+    const check = new CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests, journal);
     const stop = tracer.listen((call) => {
       if (this.#programs?.admits(call.application.program?.program) ?? true) check.check(call);
     });
@@ -98,13 +109,13 @@ export class Recording {
 
   #startDrill(): DrillRun | undefined {
     const { events, injection } = this.#parts;
-    if (!this.#plan.drill || !injection) return undefined;
+    const { drill: request, folder } = this.#plan;
+    if (!request || !injection || injection.faults.drill) return undefined;
     const { faults, hsms } = injection;
-    const drill = new DrillRun(this.#plan.drill.failure, {
-      hsms,
-      events,
-      programs: this.#programs,
-    });
+    // all installations of a run wait for the same call, and the first one to get it fails it
+    const claim = (): boolean =>
+      folder === undefined || tryOr(() => createExclusively(join(folder, 'struck'), ''), false);
+    const drill = new DrillRun(request.failure, { hsms, events, claim, programs: this.#programs });
     faults.drill = drill;
     this.#stops.push(() => {
       faults.drill = undefined;
@@ -115,13 +126,16 @@ export class Recording {
   }
 
   #listGaps(): Gap[] {
-    const { tracer } = this.#parts;
+    const { tracer, config } = this.#parts;
+    const calls = tracer.total - this.#before.total + countEvidence(this.#requests.report);
+    const isUnreached = this.#plan.drill !== undefined && !this.#drill && calls > 0;
     const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
     const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
     return [
       { kind: 'lost-calls', subject: '', count: lost },
       { kind: 'missed-failures', subject: '', count: missed },
-      ...listBypasses(this.#role?.others.counts ?? {}),
+      { kind: 'unreached-installation', subject: config.home.root, count: Number(isUnreached) },
+      ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
     ];
   }

@@ -28,6 +28,10 @@ const LEARNER = 'keyspan-permissions';
 /** The part of an audit record that tells one failure from another. */
 const FAILURE = /"errorCode":.*?,"requestParameters":/;
 
+const TWO_ROLES =
+  'Another run has joined this installation with another role, and --auth any could not tell ' +
+  'their requests apart. Give the surrounding command no fixed port, so that each run gets its own.';
+
 /** The commands that are running as a role or a user, and the requests that have failed. */
 export class Roles {
   readonly #parts: RoleParts;
@@ -68,7 +72,10 @@ export class Roles {
     if (principal.type === 'Account') {
       throw new KeyspanError('KeyspanUsage', '--as needs a role or a user, and not a root.');
     }
-    const { roleKeys } = this.#parts.callers;
+    const { roleKeys, acceptsAny } = this.#parts.callers;
+    if (acceptsAny && [...this.#runs.keys()].some(({ arn }) => arn !== principal.arn)) {
+      throw new KeyspanError('KeyspanRefused', TWO_ROLES);
+    }
     const caller = roleKeys.find(roleKeys.issue(principal, id).accessKeyId)?.principal;
     const permissions = params.record ? await this.#record(principal, params.policy) : undefined;
     const run = new RoleRun({ arn: principal.arn, caller, permissions });

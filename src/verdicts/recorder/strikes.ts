@@ -31,18 +31,25 @@ const disturb = (what: string, run: () => Promise<void>): Injection => ({
   action: { do: 'disturb', what, run },
 });
 
+interface StrikeParts {
+  readonly hsms: HsmTrouble;
+  readonly mayStrike: () => boolean;
+}
+
 /** Decides which calls a drill's failure hits, and how. `DrilledKeys` has the failures of keys. */
 export class Strikes implements Disposable {
   unanswered: DrillObservation['unansweredRequest'];
   readonly #failure: PlannedFailure;
   readonly #hsms: HsmTrouble;
+  readonly #mayStrike: () => boolean;
   readonly #ended = new AbortController();
   /** how many more times the planned call fails */
   #left: number;
   #first: ApplicationCall | undefined;
   #outageEnd: Deadline = 0;
 
-  constructor(failure: PlannedFailure, hsms: HsmTrouble) {
+  constructor(failure: PlannedFailure, { hsms, mayStrike }: StrikeParts) {
+    this.#mayStrike = mayStrike;
     this.#failure = failure;
     this.#hsms = hsms;
     this.#left = failure.name.endsWith('-throttles') ? LIMITS.drill_throttled_calls : 1;
@@ -56,7 +63,7 @@ export class Strikes implements Disposable {
   /** @param count the call's number among those with its name */
   decide(call: ApplicationCall, count: number): Injection | undefined {
     const { call: planned, nth = Infinity, ms = 0 } = this.#failure;
-    if (call.name === planned && count >= nth && this.#left > 0) {
+    if (call.name === planned && count >= nth && this.#left > 0 && this.#mayStrike()) {
       this.#left -= 1;
       this.#first ??= call;
       this.#outageEnd = deadlineIn(ms);

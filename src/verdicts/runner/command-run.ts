@@ -1,10 +1,8 @@
-import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { monotonic } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
-import { tryOr } from '../../core/fallback.js';
-import { findProcesses } from '../../core/system/marked-processes.js';
+import { killProcesses } from '../../core/system/marked-processes.js';
 import { waitForExit, type ExitStatus } from '../../installation/child.js';
 import type { Launch } from './launch.js';
 import { OutputLog } from './output-log.js';
@@ -21,30 +19,32 @@ export interface CommandRun extends ExitStatus {
   readonly log: OutputLog;
 }
 
-/** A variable by which the processes of a run are found after they have left its process group. */
-const MARK = 'KEYSPAN_DRILL_RUN';
+/** Tells a script that it is being repeated. */
+const RUN_VARIABLE = 'KEYSPAN_DRILL_RUN';
 /** A process that could not be found may hold the pipes open. */
 const LAST_OUTPUT_MS = 200;
+const BUSY_POLL_MS = 1_000;
 
 export interface CaptureOptions {
   readonly limitMs?: number | undefined;
   /** also copies the output to standard error */
   readonly echoes?: boolean;
+  /** stops the command */
+  readonly signal: AbortSignal;
+  /** see `killProcesses` */
+  readonly mark: string;
+  /** lets the command go on beyond its time limit */
+  readonly isBusy: (() => Promise<boolean>) | undefined;
+  readonly beforeKill: () => Promise<void>;
 }
 
-/**
- * Runs the command once, and then ends all its processes, which would disturb the next run.
- * @param signal stops the command
- */
-export async function runCommand(
-  launch: Launch,
-  { limitMs, echoes, signal }: CaptureOptions & { readonly signal: AbortSignal },
-): Promise<CommandRun> {
+/** Runs the command once, and then ends all its processes, which would disturb the next run. */
+export async function runCommand(launch: Launch, options: CaptureOptions): Promise<CommandRun> {
+  const { signal, echoes, mark, beforeKill } = options;
   signal.throwIfAborted();
-  const id = randomUUID();
   const beganMs = monotonic();
   // output that waits in a buffer could not be matched with the moment of the failure
-  const variables = { [MARK]: id, PYTHONUNBUFFERED: '1' };
+  const variables = { [RUN_VARIABLE]: randomUUID(), PYTHONUNBUFFERED: '1' };
   const child = launch({ detached: true, stdio: ['ignore', 'pipe', 'pipe'] }, variables);
   const log = new OutputLog();
   const streams = [child.stdout, child.stderr];
@@ -53,37 +53,35 @@ export async function runCommand(
     if (echoes) process.stderr.write(chunk);
   };
   for (const stream of streams) stream?.on('data', take);
-  const closed = new AbortController();
-  const close = (): void => closed.abort();
-  once(child, 'close').then(close, close);
-  let isHung = false;
-  const kill = (): void => killProcesses(child, `${MARK}=${id}`);
-  const expire = (): void => {
-    isHung = true;
-    kill();
-  };
-  const timer = limitMs === undefined ? undefined : setTimeout(expire, limitMs);
-  signal.addEventListener('abort', kill);
+  const [closed, exit] = [abortWhenSettled(once(child, 'close')), waitForExit(child)];
   try {
-    const ended = await waitForExit(child);
-    const ms = Math.round(monotonic() - beganMs);
-    const endedAtMs = Date.now();
-    clearTimeout(timer);
-    kill();
-    await pause(LAST_OUTPUT_MS, closed.signal);
+    const isHung = await reachesLimit(AbortSignal.any([signal, abortWhenSettled(exit)]), options);
+    const [ms, endedAtMs] = [Math.round(monotonic() - beganMs), Date.now()];
+    if (!signal.aborted) await beforeKill();
+    await killProcesses(mark, child.pid);
+    const ended = await exit;
+    await pause(LAST_OUTPUT_MS, closed);
     signal.throwIfAborted();
     return { ...ended, isHung, ms, endedAtMs, output: log.end, log };
   } finally {
-    clearTimeout(timer);
-    signal.removeEventListener('abort', kill);
     for (const stream of streams) stream?.destroy();
   }
 }
 
-/** Kills the command's process group and, where there is a /proc, whatever has left it. */
-function killProcesses({ pid: leader }: ChildProcess, mark: string): void {
-  if (leader === undefined) return;
-  for (const pid of [-leader, ...findProcesses(mark, leader).keys()]) {
-    tryOr(() => process.kill(pid, 'SIGKILL'), false);
-  }
+function abortWhenSettled(work: Promise<unknown>): AbortSignal {
+  const settled = new AbortController();
+  const abort = (): void => settled.abort();
+  work.then(abort, abort);
+  return settled.signal;
+}
+
+/** Waits until the command has ended, or has reached its time limit. */
+async function reachesLimit(
+  ended: AbortSignal,
+  { limitMs, isBusy }: CaptureOptions,
+): Promise<boolean> {
+  if (limitMs !== undefined) await pause(limitMs, ended);
+  else if (!ended.aborted) await once(ended, 'abort');
+  while (!ended.aborted && (await isBusy?.())) await pause(BUSY_POLL_MS, ended);
+  return !ended.aborted;
 }

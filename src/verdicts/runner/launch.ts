@@ -12,14 +12,15 @@ import {
 } from '../../installation/softhsm/side-effects.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 import type { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
-import type { OuterInstallation } from './outer-installation.js';
+import type { JoinedInstallation } from '../../installation/joining.js';
+import { describeToInnerRuns } from '../../installation/nesting.js';
 import type { PreparedCommand } from './prepared-command.js';
 import { unlessInterrupted } from './signals.js';
 
 /** The command line loads this file before it uses any stream. */
 const INHERITED = listInheritedDescriptors();
 
-export type Installation = EphemeralInstallation | OuterInstallation;
+export type Installation = EphemeralInstallation | JoinedInstallation;
 
 /** Starts the command with the installation's variables, and with these options and variables. */
 export type Launch = (
@@ -33,13 +34,20 @@ export type Launch = (
  */
 export async function prepareLaunch(
   installation: Installation,
-  { path, command: [argv0, ...args], keepAws, isForSoftHsm, routing }: PreparedCommand,
+  {
+    path,
+    command: [argv0, ...args],
+    keepAws,
+    isForSoftHsm,
+    watchesLibrary,
+    routing,
+  }: PreparedCommand,
   start: () => Promise<unknown>,
 ): Promise<Launch> {
   const starting = start().then(async () => {
     const added = await installation.variables();
     const client = await installTemporaryClient(installation, { ...process.env, ...added });
-    return { ...added, ...client };
+    return { ...added, ...client, ...describeToInnerRuns(installation.home) };
   });
   const own = environmentWith(await unlessInterrupted(starting), routing);
   const routed = keepAws ? keepAwsVariables(own) : own;
@@ -47,7 +55,7 @@ export async function prepareLaunch(
     ? keepOwnToken(routed, { hasClient: installation.clientPrefix !== undefined })
     : { env: routed, warnings: [] };
   for (const warning of others) warnOnce(warning);
-  if (isForSoftHsm && installation.isRedirecting) {
+  if (isForSoftHsm && watchesLibrary && installation.isRedirecting) {
     warnOnce(warnOfAwsVariables(env));
     if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
   }

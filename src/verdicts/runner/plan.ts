@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
+import { listOuterCommands } from '../../installation/home/record-folder.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 
 /** The command with its arguments. */
@@ -23,6 +24,11 @@ export interface RunPlan {
 
 export function refuse(message: string): never {
   throw new KeyspanError('KeyspanUsage', message);
+}
+
+/** @throws KeyspanError KeyspanUsage if a surrounding command already has this part */
+export function refuseInside(part: 'drill' | 'role', message: string): void {
+  if (listOuterCommands().some(({ plan }) => plan[part])) refuse(message);
 }
 
 /** @throws KeyspanError KeyspanUsage */

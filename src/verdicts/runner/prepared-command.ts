@@ -5,11 +5,11 @@ import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
+import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../installation/native/redirect-variables.js';
-import { addProjectSettings } from '../../installation/project-settings.js';
+import { planNesting, type InnerKind } from '../../installation/nesting.js';
 import { note } from '../../terminal/output.js';
 import { directoryFor } from './kept-logs.js';
-import { OuterInstallation } from './outer-installation.js';
 import type { RunPlan } from './plan.js';
 import { findProgram } from './program-search.js';
 
@@ -17,30 +17,43 @@ import { findProgram } from './program-search.js';
 export interface PreparedCommand extends RunPlan {
   /** the program that the command's first word names */
   readonly path: string;
-  readonly outer: OuterInstallation | undefined;
+  /** the surrounding installation, if the command must run on that */
+  readonly joins: RunningInstallation | undefined;
   /** whether the user has asked for `--softhsm`, and so may expect nothing else to change */
   readonly isForSoftHsm: boolean;
+  /** false if only the surrounding command wants a library to be watched */
+  readonly watchesLibrary: boolean;
   /** whether the options say that the command makes PKCS #11 calls */
   readonly expectsCalls: boolean;
 }
 
 /** @throws CommandNotFound, KeyspanError */
-export async function prepareCommand(plan: RunPlan): Promise<PreparedCommand> {
+export async function prepareCommand(plan: RunPlan, kind: InnerKind): Promise<PreparedCommand> {
   const { command, home, keepLogs, watchesSoftHsm } = plan;
-  const outer = await OuterInstallation.find(plan);
-  const settings = outer?.hasProjectSettings
-    ? { ...plan.settings }
-    : { ...(await addProjectSettings(plan.settings, home)) };
+  const { options, joins } = await planNesting(plan.settings, { kind, home });
+  const settings = { ...options };
   offerCachedUtil();
   const [name = ''] = command;
   // the client's tools will be on the PATH only once it is installed
   const path = settings.cloudhsm && isClientTool(name) ? name : findProgram(name);
-  const { softhsm, module, cloudhsm, token, cluster } = settings;
+  // what it has only inherited says nothing about this command
+  const { softhsm, module, cloudhsm, token } = options.origin ? plan.settings : options;
+  const watchesLibrary = watchesSoftHsm || Boolean(softhsm || module);
   const isForSoftHsm = softhsm ?? !watchesSoftHsm;
   const expectsCalls = isForSoftHsm || Boolean(module || cloudhsm || token?.length);
-  if (watchesSoftHsm && !module && cluster !== false) settings.softhsm ??= await canRedirect();
+  if (watchesSoftHsm && !settings.module && settings.cluster !== false)
+    settings.softhsm ??= await canRedirect();
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
-  return { ...plan, settings, keepLogs: logs, path, outer, isForSoftHsm, expectsCalls };
+  return {
+    ...plan,
+    settings,
+    keepLogs: logs,
+    path,
+    joins,
+    isForSoftHsm,
+    watchesLibrary,
+    expectsCalls,
+  };
 }
 
 async function canRedirect(): Promise<boolean> {

@@ -1,13 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import type { Home } from '../../core/system/home.js';
-import { announceCommand } from '../../installation/home/record-folder.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import { isRunning, signalUnlessGone } from '../../core/system/process-identity.js';
+import { waitForExit } from '../../installation/daemon-process.js';
+import {
+  announceCommand,
+  listRegistrations,
+  type OuterCommand,
+  type Registration,
+} from '../../installation/home/record-folder.js';
 import { createTemporaryFolder } from '../../installation/home/temporary-folder.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { OUTER_ROLE, readRoleVariables } from '../../installation/role-variables.js';
-import type { RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
+import type { Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
 import { explainLostDaemon } from './lost-daemon.js';
-import { inviteInnerRuns } from './outer-installation.js';
+import { mergeRecords } from './merge-records.js';
 
 export type RecordRequest = Partial<Pick<RecordPlan, 'programs' | 'check' | 'drill' | 'role'>>;
 
@@ -16,12 +25,14 @@ export type Recorded =
   /** `loss` says why there is no record */
   | { readonly record?: undefined; readonly loss: string };
 
-/** The runner's side of the record of one run. */
+/** The runner's side of the record of one run, on all installations that the command uses. */
 export class RunRecording implements Disposable {
   /** Its path is in the environment of the command's processes, and of no others. */
   readonly folder = createTemporaryFolder();
   readonly #id = randomUUID();
   readonly #home: Home;
+  /** those of the other installations, once they are finished */
+  #others: (RunRecord | Gap)[] = [];
 
   constructor(home: Home) {
     this.#home = home;
@@ -31,18 +42,50 @@ export class RunRecording implements Disposable {
    * @returns the variables that the command needs besides those of the installation
    * @throws the errors of `callOperator`
    */
-  async start(request: RecordRequest): Promise<Record<string, string>> {
+  async start(
+    request: RecordRequest,
+    setUp: Omit<OuterCommand, 'plan'>,
+  ): Promise<Record<string, string>> {
     const [home, id] = [this.#home, this.#id];
     const plan = { ...request, id, owner: process.pid, folder: this.folder };
     await callOperator(home, 'RecordStart', plan);
     const { role } = request.role ? await callOperator(home, 'RoleStart', { id }) : {};
     const ofRole = role && { ...(await readRoleVariables(home, role)), [OUTER_ROLE]: role };
-    return { ...announceCommand({ plan }), ...inviteInnerRuns(home), ...ofRole };
+    return { ...announceCommand({ plan, ...setUp }), ...ofRole };
+  }
+
+  /** Reads the records so far, of the installations that answer. */
+  async peek(): Promise<RunRecord[]> {
+    const read = ({ home, record }: Registration): RunRecord | Promise<RunRecord | never[]> =>
+      record ?? callOperator(findHome(home), 'RecordRead', { id: this.#id }).catch(() => []);
+    return (await Promise.all(this.#list().map(async (one) => await read(one())))).flat();
+  }
+
+  /** Takes the records of the other installations. Call it before their daemons are killed. */
+  async finishOthers(): Promise<void> {
+    const others = this.#list().filter((read) => read().home !== this.#home.root);
+    this.#others = await Promise.all(others.map((read) => this.#finishOther(read)));
+  }
+
+  /** Stops the daemons that the command has started and left running. */
+  async stopOthers(): Promise<void> {
+    const stop = async ({ daemon, isInner }: Registration): Promise<void> => {
+      if (!isInner || !daemon || !isRunning(daemon)) return;
+      signalUnlessGone(daemon.pid, 'SIGTERM');
+      await waitForExit(daemon.pid, LIMITS.ephemeral_stop_timeout_ms);
+    };
+    await Promise.all(this.#list().map((read) => stop(read())));
   }
 
   async finish(): Promise<Recorded> {
+    const own = this.#list().filter((read) => read().home === this.#home.root);
+    if (own.length === 0) return { loss: `the command has deleted ${this.folder}` };
+    if (own.length > 1) return { loss: "Keyspan's daemon was restarted during the run" };
     try {
-      return { record: await callLongRunning(this.#home, 'RecordFinish', { id: this.#id }) };
+      const record = await callLongRunning(this.#home, 'RecordFinish', { id: this.#id });
+      const gaps = [...record.gaps, ...this.#others.filter((one) => 'kind' in one)];
+      const records = this.#others.filter((one) => 'version' in one);
+      return { record: mergeRecords([{ ...record, gaps }, ...records]) };
     } catch (error) {
       return { loss: explainLostDaemon(error) };
     }
@@ -50,5 +93,23 @@ export class RunRecording implements Disposable {
 
   [Symbol.dispose](): void {
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  #list(): (() => Registration)[] {
+    return tryOr(() => listRegistrations(this.folder), []);
+  }
+
+  async #finishOther(read: () => Registration): Promise<RunRecord | Gap> {
+    const { home, daemon, record } = read();
+    if (record) return record;
+    if (daemon && isRunning(daemon)) {
+      try {
+        return await callOperator(findHome(home), 'RecordFinish', { id: this.#id });
+      } catch {
+        // a daemon that is stopping saves its record
+        await waitForExit(daemon.pid, LIMITS.ephemeral_stop_timeout_ms);
+      }
+    }
+    return read().record ?? { kind: 'unreached-installation', subject: home, count: 1 };
   }
 }

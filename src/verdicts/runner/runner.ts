@@ -1,19 +1,24 @@
 import { join } from 'node:path';
 import { shortenArn } from '../../core/arn.js';
+import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
-import { findProcesses } from '../../core/system/marked-processes.js';
+import { killProcesses } from '../../core/system/marked-processes.js';
 import { line } from '../../core/text/printable-text.js';
 import { superviseChild, type ExitStatus } from '../../installation/child.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import { openSeed } from '../../installation/daemon-process.js';
 import { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
-import { findOuterRole } from '../../installation/role-variables.js';
+import { listOuterCommands, type OuterCommand } from '../../installation/home/record-folder.js';
+import { JoinedInstallation } from '../../installation/joining.js';
+import type { InnerKind } from '../../installation/nesting.js';
+import { OUTER_ROLE } from '../../installation/role-variables.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { note } from '../../terminal/output.js';
 import { runCommand, type CaptureOptions, type CommandRun } from './command-run.js';
 import { rememberState } from './first-state.js';
 import { copyLogs, directoryFor } from './kept-logs.js';
 import { prepareLaunch, type Installation, type Launch } from './launch.js';
-import { refuse, type RunPlan } from './plan.js';
+import type { RunPlan } from './plan.js';
 import { prepareCommand, type PreparedCommand } from './prepared-command.js';
 import { RunRecording, type Recorded, type RecordRequest } from './run-recording.js';
 import { holdSignals, Interruption } from './signals.js';
@@ -24,6 +29,11 @@ export interface AttachedRun extends Partial<Pick<Recorded, 'record' | 'loss'>> 
 }
 
 export type CapturedRun = CommandRun & Recorded;
+
+interface RepeatOptions extends Pick<CaptureOptions, 'limitMs' | 'echoes'> {
+  /** is asked at the time limit, and again each second for as long as it returns true */
+  readonly isBusy?: ((records: readonly RunRecord[]) => boolean) | undefined;
+}
 
 interface Opened {
   readonly home: Home;
@@ -48,8 +58,8 @@ export class Runner implements AsyncDisposable {
   }
 
   /** @throws the errors of `prepareCommand` and `openSeed` */
-  static async prepare(plan: RunPlan): Promise<Runner> {
-    return new Runner(await prepareCommand(plan));
+  static async prepare(plan: RunPlan, kind: InnerKind = 'separate'): Promise<Runner> {
+    return new Runner(await prepareCommand(plan, kind));
   }
 
   /** that of the latest run */
@@ -62,46 +72,50 @@ export class Runner implements AsyncDisposable {
     return this.#stopping.signal;
   }
 
-  /** @throws KeyspanError KeyspanUsage inside another check or drill */
-  refuseNesting(): void {
-    if (!this.plan.outer) return;
-    refuse(
-      'A check or drill cannot run inside another, which would then miss its calls. ' +
-        'The same holds for permissions, and inside run --as. Use keyspan run instead.',
-    );
-  }
-
-  /** Runs the command with this process's streams, and passes signals on to it. */
+  /**
+   * Runs the command with this process's streams, and passes signals on to it.
+   * @param request without it, the command may leave processes running, as it could under `env`
+   */
   async runAttached(request?: RecordRequest): Promise<AttachedRun> {
     const { home, launch } = await this.#open();
     const whole = this.#addRole(request);
     using recording = whole && new RunRecording(home);
-    const variables = whole && (await recording?.start(whole));
+    const variables = whole && (await recording?.start(whole, this.#setUp));
     this.signal.throwIfAborted();
     const stdio = ['inherit', 'inherit', 'inherit'] as const;
     const ended = await superviseChild(() => launch({ stdio }, variables ?? {}));
     this.#installation?.wake();
     if (!recording) return { ended };
+    await recording.finishOthers();
     const { record, loss } = await recording.finish();
-    // a process can have two names: the kernel's has at most 15 characters
-    const isNew = (name: string): boolean =>
-      !record?.running.some((one) => one.slice(0, 15) === name);
-    const left = [...findProcesses(recording.folder).values()].filter(isNew);
-    const running = [...new Set([...(record?.running ?? []), ...left])];
-    return { ended, loss, record: record && { ...record, running } };
+    if (!request) return { ended, record, loss };
+    await recording.stopOthers();
+    const left = await killProcesses(recording.folder);
+    return { ended, loss, record: record && addRunning(record, left) };
   }
 
   /**
    * Runs the command from the installation's first state, and keeps its output.
    * @throws Interruption
    */
-  async runCaptured(request: RecordRequest, options: CaptureOptions): Promise<CapturedRun> {
+  async runCaptured(
+    request: RecordRequest,
+    { isBusy, ...options }: RepeatOptions,
+  ): Promise<CapturedRun> {
     const { home, launch } = await this.#reset();
     using recording = new RunRecording(home);
-    const added = await recording.start(this.#addRole(request) ?? request);
-    const launchRecorded: Launch = (how, variables) => launch(how, { ...variables, ...added });
-    const run = await runCommand(launchRecorded, { ...options, signal: this.signal });
-    this.#installation?.wake();
+    const added = await recording.start(this.#addRole(request) ?? request, this.#setUp);
+    const run = await runCommand((how, variables) => launch(how, { ...variables, ...added }), {
+      ...options,
+      signal: this.signal,
+      mark: recording.folder,
+      isBusy: isBusy && (async () => isBusy(await recording.peek())),
+      beforeKill: async () => {
+        this.#installation?.wake();
+        await recording.finishOthers();
+        await recording.stopOthers();
+      },
+    });
     const recorded = await recording.finish();
     if (recorded.record?.hasLastingChange) this.#reusable = undefined;
     return { ...run, ...recorded };
@@ -126,9 +140,18 @@ export class Runner implements AsyncDisposable {
     await this.#installation?.[Symbol.asyncDispose]();
   }
 
+  /** what inner installations may inherit */
+  get #setUp(): Omit<OuterCommand, 'plan'> {
+    const { token, origin } = this.plan.settings;
+    const tokens = token === undefined ? origin?.token : [token].flat();
+    return { seed: this.#seed?.path ?? origin?.seed, tokens };
+  }
+
   async #open(): Promise<Opened> {
-    const { outer, home, settings } = this.plan;
-    const installation = outer ?? (await EphemeralInstallation.prepare(home));
+    const { joins, home, settings } = this.plan;
+    const installation = joins
+      ? new JoinedInstallation(joins)
+      : await EphemeralInstallation.prepare(home);
     this.#installation = installation;
     this.signal.throwIfAborted();
     const start = (): Promise<unknown> => installation.start(settings, this.#seed);
@@ -148,12 +171,19 @@ export class Runner implements AsyncDisposable {
   #addRole(request: RecordRequest | undefined): RecordRequest | undefined {
     const { as } = this.plan;
     if (as === undefined) return request;
-    const outer = findOuterRole();
-    if (!outer) return { ...request, role: { ...request?.role, principal: as } };
-    const name = shortenArn(outer.arn);
-    if (as !== outer.arn && as !== name && `user/${as}` !== name) {
+    const hasRole = listOuterCommands().some(({ plan }) => plan.role);
+    if (!hasRole) return { ...request, role: { ...request?.role, principal: as } };
+    const arn = readVariable(OUTER_ROLE) ?? '';
+    const name = shortenArn(arn);
+    if (as !== arn && as !== name && `user/${as}` !== name) {
       note(line`Warning: the surrounding keyspan command runs this as ${name}, and not as ${as}.`);
     }
     return request;
   }
+}
+
+/** A process can have two names: the kernel's has at most 15 characters. */
+function addRunning(record: RunRecord, names: readonly string[]): RunRecord {
+  const others = names.filter((name) => !record.running.some((one) => one.slice(0, 15) === name));
+  return { ...record, running: [...new Set([...record.running, ...others])] };
 }

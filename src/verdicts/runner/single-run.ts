@@ -22,11 +22,10 @@ export interface Judge {
 /** Runs the command once, and explains a failure. */
 export async function runOnce(plan: RunPlan, judge?: Judge): Promise<ExitStatus> {
   validatePlan(plan);
-  await using runner = await Runner.prepare(plan);
-  if (judge) runner.refuseNesting();
+  await using runner = await Runner.prepare(plan, judge ? 'separate' : 'run');
   const ended = await runAndExplain(runner, judge).catch(toExitStatus);
   const { installation } = runner;
-  if (installation && !runner.plan.outer && !judge) await printClosingLine(installation.home);
+  if (installation && !runner.plan.joins && !judge) await printClosingLine(installation.home);
   if (ended.code !== 0) await runner.keepLogs();
   return ended;
 }
@@ -36,13 +35,18 @@ async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<
   const run = runner.plan.as === undefined ? given : { ...given, ended: judgeRole(given) };
   const { installation, plan } = runner;
   // the surrounding command reports on all calls
-  if (!installation || plan.outer) return run.ended;
+  if (!installation || plan.joins) return run.ended;
   // the command may have stopped the daemon
   const refusals =
     run.ended.code !== 0 && (await describeAwsRefusals(installation.home).catch(() => undefined));
   if (refusals) note(refusals);
   const expectsCalls = plan.expectsCalls || judge?.expectsCalls === true;
-  await adviseOnCalls(installation, run, { isCheck: judge !== undefined, expectsCalls });
+  const { home, library } = installation;
+  const isRedirecting = installation.isRedirecting && plan.watchesLibrary;
+  await adviseOnCalls({ home, library, isRedirecting }, run, {
+    isCheck: judge !== undefined,
+    expectsCalls,
+  });
   return judge ? await judge.conclude(run, expectsCalls) : run.ended;
 }
 

@@ -41,7 +41,10 @@ test('check --fips accepts an inner run with --fips', async () => {
 test('a kit with --fips or --enforce does not join an installation without it', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 1 });
   for (const flag of ['fips', 'enforce']) {
-    const joining = joinKeyspan(daemon.home, await daemon.status(), { [flag]: true });
+    const joining = joinKeyspan(
+      { home: daemon.home, status: await daemon.status() },
+      { [flag]: true },
+    );
     await expect(joining).rejects.toThrow(`Give --${flag} to that command`);
   }
 });

@@ -1,0 +1,109 @@
+// Which installation a run, a kit or `startKeyspan` gets inside a command that judges it
+// (docs/nesting.md).
+import { isDeepStrictEqual } from 'node:util';
+import { readVariable } from '../core/system/environment.js';
+import { findHome, type Home } from '../core/system/home.js';
+import type { StartSettings } from '../protocol/keyspan/operator.js';
+import { FLAGS } from '../settings/flags.js';
+import { port } from '../settings/setting-types.js';
+import type { EphemeralOptions } from './ephemeral-installation.js';
+import { listOuterCommands } from './home/record-folder.js';
+import { listGivenFlags, listUnmetFlags, type RunningInstallation } from './joining.js';
+import { callOperator, findStatus } from './operator-client.js';
+import { addProjectSettings, findProjectFile } from './project-settings.js';
+
+/** Names the home of the nearest surrounding run. */
+const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
+/** Names the keyspan.config.yaml that this run has applied. */
+const OUTER_PROJECT = 'KEYSPAN_OUTER_PROJECT';
+
+const PORTS = FLAGS.filter(({ type }) => type === port);
+/** The flags that an existing home cannot follow. */
+const NEED_NEW_HOME = ['--region', '--account', '--fips', '--no-cluster', '--home'];
+
+/** The variables by which inner runs find the installation around them. */
+export const describeToInnerRuns = (home: Home): Record<string, string> => ({
+  [OUTER_HOME]: home.root,
+  [OUTER_PROJECT]: findProjectFile() ?? '',
+});
+
+/** `separate` is for all that starts empty, such as `startKeyspan` and an inner check. */
+export type InnerKind = 'run' | 'kit' | 'separate';
+
+export interface Nesting {
+  /** with the project's settings, and with those that it inherits */
+  readonly options: EphemeralOptions;
+  /** present if it must use this installation, and not start one */
+  readonly joins?: RunningInstallation;
+}
+
+/** @throws the errors of `addProjectSettings` */
+export async function planNesting(
+  given: EphemeralOptions,
+  { kind, home }: { readonly kind: InnerKind; readonly home?: string | undefined },
+): Promise<Nesting> {
+  const commands = listOuterCommands();
+  const withRole = commands.find(({ plan }) => plan.role);
+  const mayInherit = commands.length > 0 && (kind !== 'separate' || withRole);
+  const outer = mayInherit && (await findEphemeral(kind === 'kit' ? 'KEYSPAN_HOME' : OUTER_HOME));
+  if (!outer) return { options: await addProjectSettings(given, home) };
+  // the surrounding installation has those settings, or its own flags instead
+  const isSameProject = findProjectFile() === readVariable(OUTER_PROJECT);
+  const own = isSameProject ? given : await addProjectSettings(given, home);
+  const started = await callOperator(outer.home, 'StartSettings');
+  const unmet = listUnmet(own, { ...outer, started }, home);
+  // `check --fips` reports the rules of FIPS mode, although its cluster is not in that mode
+  const hasFipsRules = commands.some(({ plan }) => plan.check === 'cloudhsm-fips');
+  const isMet = unmet.every((flag) => flag === '--fips' && hasFipsRules);
+  if (!isMet && kind === 'run' && !withRole) {
+    return { options: isSameProject ? await addProjectSettings(given, home) : own };
+  }
+  const { settings = {}, clusters } = outer.status;
+  const canCopy = clusters.length === 0 && settings['s3Directory'] === undefined;
+  const hasFixedPort = PORTS.some(({ name }) => settings[name]);
+  if (isMet && (kind === 'kit' || !canCopy || hasFixedPort)) return { options: own, joins: outer };
+  const isCopied = canCopy && !unmet.some((flag) => NEED_NEW_HOME.includes(flag));
+  const { seed, tokens: token } = withRole ?? commands.at(-1) ?? {};
+  const origin = { home: outer.home, isCopied, seed, token };
+  return { options: { ...inheritSettings(own, { ...outer, started }), origin } };
+}
+
+/** Tests must not kill the HSMs or move the clock of an installation that someone keeps. */
+export async function findEphemeral(variable: string): Promise<RunningInstallation | undefined> {
+  const root = readVariable(variable);
+  if (root === undefined) return undefined;
+  const home = findHome(root);
+  const status = await findStatus(home);
+  return status?.ephemeral ? { home, status } : undefined;
+}
+
+type Outer = RunningInstallation & { readonly started: StartSettings };
+
+function listUnmet(own: EphemeralOptions, outer: Outer, home: string | undefined): string[] {
+  const { projectSettings = {}, token = [] } = own;
+  const applied = { ...outer.status.settings, ...outer.started.file };
+  const isApplied = (name: string): boolean =>
+    isDeepStrictEqual(JSON.parse(JSON.stringify(projectSettings[name])), applied[name]);
+  return [
+    ...listUnmetFlags(outer.status, own),
+    ...(token.length > 0 && !outer.status.tokens ? ['--token'] : []),
+    ...(home !== undefined && findHome(home).root !== outer.home.root ? ['--home'] : []),
+    ...Object.keys(projectSettings).filter((name) => !isApplied(name)),
+  ];
+}
+
+function inheritSettings(own: EphemeralOptions, { status, started }: Outer): EphemeralOptions {
+  const hasOwnLibrary = own.softhsm !== undefined || own.module !== undefined;
+  const given = new Set(listGivenFlags(own).map(({ name }) => name));
+  const values: Record<string, unknown> = { ...started.flags };
+  for (const { name } of PORTS) if (status.settings?.[name] !== undefined) values[name] = 0;
+  if (status.tokens) values['pkcs11Profile'] = 'softhsm';
+  for (const name of ['seed', ...(hasOwnLibrary ? ['softhsm', 'module'] : [])]) delete values[name];
+  const inherited = FLAGS.filter(({ name }) => name in values && !given.has(name));
+  const file = { ...started.file, ...own.projectSettings };
+  return {
+    ...own,
+    ...Object.fromEntries(inherited.map(({ name, option }) => [option, values[name]])),
+    ...(Object.keys(file).length > 0 && { projectSettings: file }),
+  };
+}

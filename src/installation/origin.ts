@@ -1,0 +1,40 @@
+// What an inner installation takes over from the one around it.
+import type { Home } from '../core/system/home.js';
+import { listOuterCommands } from './home/record-folder.js';
+import { addSeedAndTokens, type RunningInstallation } from './joining.js';
+import { callLongRunning, callOperator } from './operator-client.js';
+
+export interface Origin {
+  readonly home: Home;
+  /** false if the inner installation starts empty, and gets only the seed and the tokens */
+  readonly isCopied: boolean;
+  readonly seed: string | undefined;
+  readonly token: readonly string[] | undefined;
+}
+
+/** Fills a new home, whose daemon has not started yet. */
+export async function copyOrigin({ home }: Origin, { root }: Home): Promise<void> {
+  await callLongRunning(home, 'HomeCopy', { to: root });
+}
+
+/** @param hsms how many the inner installation has asked for */
+export async function inheritFromOrigin(
+  { isCopied, seed, token = [] }: Origin,
+  inner: RunningInstallation,
+  hsms: number | undefined,
+): Promise<void> {
+  // a copy has its tokens, but only their seed tells the daemon their PINs
+  if (!isCopied || inner.status.tokens) await addSeedAndTokens(inner, { seed, token });
+  if (isCopied && hsms !== undefined) await resize(inner, hsms);
+  for (const { plan } of listOuterCommands()) {
+    if (plan.role) await callOperator(inner.home, 'RoleStart', { id: plan.id });
+  }
+}
+
+async function resize({ home, status }: RunningInstallation, wanted: number): Promise<void> {
+  const hsms = (status.cluster?.hsms ?? []).toSorted((a, b) => (a.az < b.az ? -1 : 1));
+  for (const { id } of hsms.slice(wanted)) await callLongRunning(home, 'HsmRemove', { id });
+  for (let count = hsms.length; count > 0 && count < wanted; count += 1) {
+    await callLongRunning(home, 'HsmAdd', {});
+  }
+}

@@ -1,0 +1,150 @@
+// Adds the records of a command's other installations to that of its own. Pure.
+import { sum, sumCounts, type Counts } from '../../core/counts.js';
+import type { DrillObservation } from '../../protocol/keyspan/drill.js';
+import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
+import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
+import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
+
+/** The first is that of the command's own installation. */
+type Parts<T> = readonly [T, ...T[]];
+
+const unite = <T>(all: readonly (readonly T[])[]): T[] => [...new Set(all.flat())];
+
+/** Merges one field of the records, which the others may lack. */
+function mergeField<R, T>(
+  [own, ...others]: Parts<R>,
+  pick: (record: R) => T | undefined,
+  merge: (parts: Parts<T>) => T,
+): T | undefined {
+  const first = pick(own);
+  return first && merge([first, ...others.map(pick).filter((part) => part !== undefined)]);
+}
+
+/** Keeps the first of the entries that have the same name, with the sum of their counts. */
+function mergeEntries<T extends { readonly count: number }>(
+  entries: readonly T[],
+  name: (entry: T) => string,
+): T[] {
+  const merged = new Map<string, T>();
+  for (const entry of entries) {
+    const known = merged.get(name(entry));
+    merged.set(name(entry), known ? { ...known, count: known.count + entry.count } : entry);
+  }
+  return [...merged.values()];
+}
+
+export function mergeRecords(all: Parts<RunRecord>): RunRecord {
+  if (all.length === 1) return all[0];
+  return {
+    ...all[0],
+    callCount: sum(all.map((one) => one.callCount)),
+    calls: mergeField(all, (one) => one.calls, mergeCalls),
+    requests: mergeRequests(all.map((one) => one.requests)),
+    denials: mergeEntries(
+      all.flatMap((one) => one.denials),
+      ({ action, caller }) => `${action} ${caller}`,
+    ),
+    gaps: mergeEntries(
+      all.flatMap((one) => one.gaps),
+      ({ kind, subject, caller }) => `${kind} ${subject} ${caller}`,
+    ),
+    running: unite(all.map((one) => one.running)),
+    selection: mergeField(all, (one) => one.selection, mergeSelections),
+    role: mergeField(all, (one) => one.role, mergeRoles),
+    drill: mergeField(all, (one) => one.drill, mergeDrills),
+  };
+}
+
+function mergeFindings<F extends AnyFinding>(
+  all: readonly { findings: readonly F[]; notes: readonly F[]; omitted: number }[],
+): { findings: F[]; notes: F[]; omitted: number } {
+  const merge = (list: 'findings' | 'notes'): F[] =>
+    mergeEntries(
+      all.flatMap((one) => one[list]),
+      ({ subject }) => subject,
+    );
+  return {
+    findings: merge('findings'),
+    notes: merge('notes'),
+    omitted: sum(all.map((one) => one.omitted)),
+  };
+}
+
+const mergeCalls = (all: Parts<CheckReport>): CheckReport => ({
+  ...all[0],
+  calls: sum(all.map((one) => one.calls)),
+  ...mergeFindings(all),
+  programs: sumCounts(all.map((one) => one.programs)),
+  mechanisms: sumCounts(all.map((one) => one.mechanisms)),
+  unchecked: sumCounts(all.map((one) => ({ ...one.unchecked }))) as Counts & Unchecked,
+});
+
+function mergeRequests(all: readonly RequestReport[]): RequestReport {
+  const callers = unite(all.map((one) => Object.keys(one.callers)));
+  const countFor = (arn: string): Counts => sumCounts(all.map((one) => one.callers[arn] ?? {}));
+  return {
+    requests: sum(all.map((one) => one.requests)),
+    failedRequests: sum(all.map((one) => one.failedRequests)),
+    setUpRequests: sum(all.map((one) => one.setUpRequests)),
+    actions: sumCounts(all.map((one) => one.actions)),
+    callers: Object.fromEntries(callers.map((arn) => [arn, countFor(arn)])),
+    ...mergeFindings(all),
+  };
+}
+
+const mergeSelections = (all: Parts<ProgramSelection>): ProgramSelection => ({
+  silent: all[0].silent.filter((name) => all.every(({ silent }) => silent.includes(name))),
+  ignored: unite(all.map((one) => one.ignored)),
+});
+
+function mergeRoles(all: Parts<RoleObservation>): RoleObservation {
+  const { arn } = all[0];
+  // the role of `keyspan permissions` is in the account of each installation
+  const rename = ({ arn: own, permissions }: RoleObservation): UsedPermissions | undefined =>
+    permissions && {
+      ...permissions,
+      uses: permissions.uses.map((use) => (use.holder === own ? { ...use, holder: arn } : use)),
+    };
+  return {
+    arn,
+    requests: sum(all.map((one) => one.requests)),
+    identityRequests: sum(all.map((one) => one.identityRequests)),
+    permissions: mergeField(all, rename, mergePermissions),
+  };
+}
+
+const mergePermissions = (all: Parts<UsedPermissions>): UsedPermissions => ({
+  uses: all.flatMap((one) => one.uses),
+  isTruncated: all.some((one) => one.isTruncated),
+  counts: sumCounts(all.map((one) => one.counts)),
+  missed: unite(all.map((one) => one.missed)),
+  hasOtherDenials: all.some((one) => one.hasOtherDenials),
+  hasUploads: all.some((one) => one.hasUploads),
+  // the role began with the same policies everywhere, so the lists have the same order
+  held: all[0].held.map((held, at) => {
+    return { ...held, usedFor: unite(all.map((one) => one.held[at]?.usedFor ?? [])) };
+  }),
+});
+
+function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
+  const struck = all.find(({ fired }) => fired) ?? all[0];
+  const later = struck.fired ? all.filter((one) => one.beganAtMs > struck.lastCallAtMs) : [];
+  const { firedAtMs = Infinity } = struck;
+  return {
+    ...struck,
+    calls: sumCounts(all.map((one) => one.calls)),
+    peakCalls: sumCounts(
+      all.map((one) => one.calls),
+      Math.max,
+    ),
+    completed: sumCounts(all.map((one) => one.completed)),
+    jceCalls: unite(all.map((one) => one.jceCalls)),
+    keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
+    newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,
+    hasContinued: all.some((one) =>
+      one === struck ? one.hasContinued : one.lastCallAtMs > firedAtMs,
+    ),
+    completedLater: sumCounts(later.map((one) => one.completed)),
+  };
+}
