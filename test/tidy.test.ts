@@ -103,6 +103,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'verdicts/recorder': rule(
     'core protocol auth audit cluster operator pkcs11/trace pkcs11/check faults/server ' +
       'testing/server installation/home',
+    'koffi',
   ),
   websocket: rule(
     'core protocol auth audit cluster aws/kms pkcs11/server hsm-users operator faults/server',

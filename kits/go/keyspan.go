@@ -73,12 +73,12 @@ func Start(t testing.TB, options ...string) *Keyspan {
 		if t.Failed() && e.call("refusals", params{"test": k.test}, &refusals) == nil && refusals.Text != "" {
 			t.Log(refusals.Text)
 		}
+		k.call("end", params{}, nil)
 		// Go has no hook after the last test, so each test reports what is new
 		var closing struct{ Text string }
 		if e.call("closingLine", params{}, &closing) == nil && closing.Text != "" {
 			fmt.Fprintf(os.Stderr, "%s: %s\n", t.Name(), closing.Text)
 		}
-		k.call("end", params{}, nil)
 	})
 	return k
 }

@@ -21,6 +21,7 @@ import { InstallationSnapshot } from './installation-snapshot.js';
 import { rememberHsms, TestHsm } from './test-hsm.js';
 import { FAULTS, HSMS, TestScope, type Runner } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
+import { warnOfUnwatched } from './test-warnings.js';
 
 /** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
 export interface AwsAccess {
@@ -127,6 +128,7 @@ export class Keyspan implements AsyncDisposable {
   /** @internal */
   async beginTestOf(runner: Runner, name: string, { isGroup = false } = {}): Promise<Keyspan> {
     const test = await TestScope.begin(this.#home, { name, isGroup }, runner);
+    test.defer(async () => test.warn(warnOfUnwatched(runner.pid, this.env)));
     return new Keyspan(this.#home, this.#found, () => test.end(), test);
   }
 
@@ -174,10 +176,10 @@ export class Keyspan implements AsyncDisposable {
     await this.#test?.claim();
     if (fault.hsm !== undefined) await this.#beforeHsmsChange();
     await callOperator(this.#home, 'FaultAdd', { hsm, rule: { ...rule, test } });
-    await this.#test?.deferOnce(
-      FAULTS,
-      () => () => callOperator(this.#home, 'FaultClear', { test }),
-    );
+    await this.#test?.deferOnce(FAULTS, () => async () => {
+      await this.#test?.warnOfIdleFaults();
+      await callOperator(this.#home, 'FaultClear', { test });
+    });
   }
 
   /** Lists the faults. Those of `call` and `action` stay listed, and say how often they `fired`. */
@@ -188,6 +190,7 @@ export class Keyspan implements AsyncDisposable {
   /** Removes all faults. */
   async clearFaults(): Promise<void> {
     await this.#test?.claim();
+    await this.#test?.warnOfIdleFaults();
     await callOperator(this.#home, 'FaultClear');
   }
 

@@ -8,6 +8,8 @@ import { formatAuditLine } from '../reports/audit-line.js';
 import { explainEntry, type DeniedEntry } from '../reports/denials.js';
 import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../reports/trace-text.js';
+import { warnOnce } from '../terminal/warn-once.js';
+import { listIdleFaults } from './test-warnings.js';
 
 const POLL_MS = 20;
 
@@ -16,6 +18,8 @@ export interface Runner {
   readonly pid: number;
   /** aborted when it is gone */
   readonly gone?: AbortSignal;
+  /** takes the warnings that would otherwise be printed at once */
+  readonly warn?: (warning: string) => void;
 }
 
 type Undo = () => Promise<unknown>;
@@ -23,6 +27,7 @@ type Undo = () => Promise<unknown>;
 /** One test: what must be undone when it ends, and what was refused while it ran. */
 export class TestScope {
   readonly id: number;
+  readonly name: string;
   readonly #home: Home;
   readonly #runner: Runner;
   readonly #began = new Date().toISOString();
@@ -30,10 +35,11 @@ export class TestScope {
   #claim: Promise<{ othersWait: boolean }> | undefined;
   #hasEnded = false;
 
-  private constructor(home: Home, runner: Runner, id: number) {
+  private constructor(home: Home, runner: Runner, id: number, name: string) {
     this.#home = home;
     this.#runner = runner;
     this.id = id;
+    this.name = name;
   }
 
   /** Waits while a test of another process has claimed the installation. */
@@ -48,7 +54,7 @@ export class TestScope {
       () => callOperator(home, 'TestBegin', params),
       runner,
     );
-    return new TestScope(home, runner, id);
+    return new TestScope(home, runner, id, name);
   }
 
   /** Waits until no test of another process runs. Call it before a change that all clients see. */
@@ -73,6 +79,15 @@ export class TestScope {
   /** Like `defer`, but only for the first change to a subject. */
   async deferOnce(subject: string, prepare: () => Undo | Promise<Undo>): Promise<void> {
     if (!this.#undo.has(subject)) this.#undo.set(subject, await prepare());
+  }
+
+  warn(warning: string | undefined): void {
+    if (warning !== undefined) (this.#runner.warn ?? warnOnce)(warning);
+  }
+
+  /** Call it before the test's faults are removed. */
+  async warnOfIdleFaults(): Promise<void> {
+    for (const warning of await listIdleFaults(this.#home, this)) this.warn(warning);
   }
 
   async addAccount(account: string): Promise<void> {

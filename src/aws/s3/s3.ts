@@ -48,7 +48,7 @@ export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' |
 export class S3 implements AsyncDisposable {
   readonly context: S3Context;
   readonly #options: S3Options;
-  readonly #bucketKeys: BucketKeys;
+  readonly bucketKeys: BucketKeys;
   readonly #sweeper: Sweeper;
 
   constructor(options: S3Options) {
@@ -58,7 +58,7 @@ export class S3 implements AsyncDisposable {
     const files = new ObjectFiles({ directory, isLocal: options.isLocal, isBusy, requestSweep });
     const buckets = new BucketRecords(store);
     this.#options = options;
-    this.#bucketKeys = new BucketKeys(store, simulated);
+    this.bucketKeys = new BucketKeys(store, simulated);
     this.#sweeper = new Sweeper({
       sweep: (signal) => removeOrphans(store, files, signal),
       isHeld: options.isStoreBehind,
@@ -69,7 +69,7 @@ export class S3 implements AsyncDisposable {
       versions: new VersionRecords(store, buckets),
       uploads: new UploadRecords(store, buckets),
       files,
-      dataKeys: new DataKeys({ kms, sealer, bucketKeys: this.#bucketKeys }),
+      dataKeys: new DataKeys({ kms, sealer, bucketKeys: this.bucketKeys }),
       identities,
       simulated,
       requiresTls,
@@ -140,7 +140,7 @@ export class S3 implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#sweeper[Symbol.asyncDispose]();
-    await this.#bucketKeys[Symbol.asyncDispose]();
+    await this.bucketKeys[Symbol.asyncDispose]();
   }
 
   #audit(

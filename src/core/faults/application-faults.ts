@@ -25,6 +25,8 @@ export const isPkcs11Call = (name: string): boolean => name.startsWith('C_');
 
 /** The daemon's end of a TCP connection. */
 export interface ClientSocket {
+  readonly localAddress?: string | undefined;
+  readonly remoteAddress?: string | undefined;
   readonly localPort?: number | undefined;
   readonly remotePort?: number | undefined;
   /** false once the client has closed it */
@@ -46,6 +48,8 @@ export interface ApplicationCall {
   readonly instance?: number | string | undefined;
   /** the connection of an AWS request, by which its program can be found */
   readonly socket?: ClientSocket | undefined;
+  /** the request for which S3 has made this call to KMS */
+  readonly s3Request?: ApplicationCall;
   /** whether that connection carries other requests at the same time */
   readonly isShared?: boolean;
   /** whether it only asks for the length of its output */
@@ -93,6 +97,11 @@ export interface ApplicationFaults {
    * @throws InjectedError, DroppedResponse, or the error of `work`
    */
   perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T>;
+  /**
+   * Runs a call that S3 makes to KMS. Only a drill can fail it.
+   * @throws KeyspanError
+   */
+  performForS3<T>(action: string, work: () => Promise<T>): Promise<T>;
   /** @throws KeyspanError KeyspanUsage, LimitExceededException */
   add(rule: ApplicationRule): Promise<number>;
   list(): ApplicationFault[];

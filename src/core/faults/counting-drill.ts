@@ -7,7 +7,7 @@ export const TALLY = {
   OTHER_PROCESS: 1,
   STRUCK_PROCESS: 2,
   STRUCK_SESSION: 3,
-  /** the struck process reports each of its errors instead */
+  /** see `Counting.reportsErrors` */
   FAILED: 4,
 } as const;
 export type Tally = (typeof TALLY)[keyof typeof TALLY];
@@ -18,6 +18,8 @@ export interface Counting {
   readonly tally?: Tally;
   /** whether it still asks for some calls, because the drill is waiting for a recovery */
   readonly isSampled?: boolean;
+  /** whether it reports each error instead of counting it, because it has the struck one's name */
+  readonly reportsErrors?: boolean;
 }
 
 export interface CallCounter {

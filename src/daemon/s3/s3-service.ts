@@ -58,14 +58,16 @@ export class S3Service implements AsyncDisposable {
   }
 
   async #openS3(): Promise<S3> {
-    const { config, store, sealer, simulated, events, log, endpoints } = this.#context;
+    const { config, store, sealer, simulated, events, log, endpoints, faults } = this.#context;
     const { kms, callers, clusters } = this.#parts;
     const { S3 } = await import('../../aws/s3/s3.js');
-    return new S3({
+    const s3 = new S3({
       store,
       sealer,
-      kms: (action, params, caller, call) =>
-        kms.perform(action, params, 'cbor', caller, call, 's3'),
+      kms: (action, params, caller, call) => {
+        const work = () => kms.perform(action, params, 'cbor', caller, call, 's3');
+        return faults ? faults.performForS3(action, work) : work();
+      },
       explainKms: (question, caller) => kms.explain(question, caller),
       identities: callers.directory,
       directory: this.#directory,
@@ -79,6 +81,13 @@ export class S3Service implements AsyncDisposable {
       events,
       log,
     });
+    // each run of a drill must make the same calls to KMS
+    let drill = faults?.drill;
+    faults?.onArmed.push(() => {
+      if (drill !== faults.drill) s3.bucketKeys.forgetAll();
+      drill = faults.drill;
+    });
+    return s3;
   }
 
   async #openCodec(): Promise<Codec> {

@@ -1,6 +1,7 @@
 import type { Events } from '../../audit/events.js';
 import {
   APPLICATION,
+  DroppedResponse,
   isPkcs11Call,
   type ApplicationAction,
   type ApplicationCall,
@@ -36,6 +37,8 @@ export interface DrillStep {
 export interface Drill extends CountingDrill<ApplicationCall> {
   readonly keys: KeyConditions;
   begin(call: ApplicationCall): DrillStep;
+  /** the newest of those in progress */
+  findS3Request(): ApplicationCall | undefined;
 }
 
 /** The faults of `--call` and `--action`, and those of a drill. */
@@ -115,6 +118,21 @@ export class CallFaults implements ApplicationFaults {
     const injection = step?.injection ?? this.#take(call);
     const run = injection ? () => this.#inject(call, injection, work) : work;
     return step ? step.observe(run) : run();
+  }
+
+  async performForS3<T>(action: string, work: () => Promise<T>): Promise<T> {
+    const { drill } = this;
+    const s3Request = drill?.findS3Request();
+    if (!drill || !s3Request) return await work();
+    const call = { name: `kms:${action}`, socket: s3Request.socket, s3Request };
+    const step = drill.begin(call);
+    const { injection } = step;
+    try {
+      return await step.observe(injection ? () => this.#inject(call, injection, work) : work);
+    } catch (cause) {
+      if (!(cause instanceof DroppedResponse)) throw cause;
+      throw new KeyspanError('DependencyTimeoutException', 'KMS did not respond.');
+    }
   }
 
   /** Both kinds of rules count a call on arrival, so that their numbers agree. */

@@ -154,8 +154,9 @@ export class Question {
     if (isExempt(this.#asked.known.name)) return 0;
     const counting = this.#asker.faults?.drill?.findCounting(this.#call);
     if (!counting) return 0;
-    const { tally, isSampled } = counting;
+    const { tally, isSampled, reportsErrors } = counting;
     if (tally === undefined) return ROLE.FREE;
-    return ROLE.FREE | ROLE.COUNTS | (isSampled ? ROLE.SAMPLED : 0) | (tally << ROLE_TALLY_SHIFT);
+    const flags = (isSampled ? ROLE.SAMPLED : 0) | (reportsErrors ? ROLE.REPORTS_ERRORS : 0);
+    return ROLE.FREE | ROLE.COUNTS | flags | (tally << ROLE_TALLY_SHIFT);
   }
 }

@@ -10,6 +10,8 @@ export interface Schema<Request extends Fields = Fields, Response extends Fields
   readonly isSilent: boolean;
   /** whether it may generate an RSA key, which can take seconds */
   readonly isSlow?: true;
+  /** whether it is one of KMS's cryptographic operations, at which a drill aims first */
+  readonly isCryptographic?: true;
 }
 
 const NOTHING = {};
@@ -18,6 +20,11 @@ export const reads = <const Request extends Fields, const Response extends Field
   request: Request,
   response: Response,
 ): Schema<Request, Response> => ({ request, response, isMutating: false, isSilent: false });
+
+export const computes = <const Request extends Fields, const Response extends Fields>(
+  request: Request,
+  response: Response,
+): Schema<Request, Response> => ({ ...reads(request, response), isCryptographic: true });
 
 export const changes = <
   const Request extends Fields,

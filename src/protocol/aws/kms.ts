@@ -1,4 +1,4 @@
-import { type Schema, reads, changes, slow } from './action-schema.js';
+import { type Schema, reads, changes, computes, slow } from './action-schema.js';
 import {
   BOOLEAN,
   list,
@@ -81,7 +81,7 @@ export const KMS_SCHEMAS = {
       { KeyMetadata: required(result.KEY_METADATA) },
     ),
   ),
-  Decapsulate: reads(
+  Decapsulate: computes(
     {
       KeyId: required(field.KEY_ID),
       SharedSecretCiphertextBlob: required(field.CIPHERTEXT),
@@ -94,7 +94,7 @@ export const KMS_SCHEMAS = {
       EncapsulationAlgorithm: result.ENCAPSULATION_ALGORITHM,
     },
   ),
-  Decrypt: reads(
+  Decrypt: computes(
     {
       CiphertextBlob: field.CIPHERTEXT,
       EncryptionContext: STRING_MAP,
@@ -119,7 +119,7 @@ export const KMS_SCHEMAS = {
     { KeyId: required(field.KEY_ID), KeyMaterialId: field.MATERIAL_ID },
     { KeyId: KEY_ID, KeyMaterialId: TEXT },
   ),
-  DeriveSharedSecret: reads(
+  DeriveSharedSecret: computes(
     {
       KeyId: required(field.KEY_ID),
       KeyAgreementAlgorithm: required(oneOf('ECDH')),
@@ -156,7 +156,7 @@ export const KMS_SCHEMAS = {
     KeyId: required(field.KEY_ID),
     RotationPeriodInDays: field.ROTATION_PERIOD,
   }),
-  Encapsulate: reads(
+  Encapsulate: computes(
     {
       KeyId: required(field.KEY_ID),
       EncapsulationAlgorithm: required(result.ENCAPSULATION_ALGORITHM),
@@ -169,7 +169,7 @@ export const KMS_SCHEMAS = {
       EncapsulationAlgorithm: result.ENCAPSULATION_ALGORITHM,
     },
   ),
-  Encrypt: reads(
+  Encrypt: computes(
     {
       KeyId: required(field.KEY_ID),
       Plaintext: required(field.PLAINTEXT),
@@ -184,24 +184,24 @@ export const KMS_SCHEMAS = {
       EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
     },
   ),
-  GenerateDataKey: reads(
+  GenerateDataKey: computes(
     { ...field.DATA_KEY, Recipient: field.RECIPIENT },
     { ...result.DATA_KEY, Plaintext: required(BLOB), ...result.FOR_RECIPIENT },
   ),
   GenerateDataKeyPair: slow(
-    reads(
+    computes(
       { ...field.DATA_KEY_PAIR, Recipient: field.RECIPIENT },
       { ...result.DATA_KEY_PAIR, PrivateKeyPlaintext: required(BLOB), ...result.FOR_RECIPIENT },
     ),
   ),
-  GenerateDataKeyPairWithoutPlaintext: slow(reads(field.DATA_KEY_PAIR, result.DATA_KEY_PAIR)),
-  GenerateDataKeyWithoutPlaintext: reads(field.DATA_KEY, result.DATA_KEY),
-  GenerateMac: reads(MAC, {
+  GenerateDataKeyPairWithoutPlaintext: slow(computes(field.DATA_KEY_PAIR, result.DATA_KEY_PAIR)),
+  GenerateDataKeyWithoutPlaintext: computes(field.DATA_KEY, result.DATA_KEY),
+  GenerateMac: computes(MAC, {
     KeyId: KEY_ID,
     Mac: required(BLOB),
     MacAlgorithm: result.MAC_ALGORITHM,
   }),
-  GenerateRandom: reads(
+  GenerateRandom: computes(
     {
       NumberOfBytes: field.NUMBER_OF_BYTES,
       CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
@@ -308,7 +308,7 @@ export const KMS_SCHEMAS = {
     Policy: required(field.POLICY),
     BypassPolicyLockoutSafetyCheck: BOOLEAN,
   }),
-  ReEncrypt: reads(
+  ReEncrypt: computes(
     {
       CiphertextBlob: field.CIPHERTEXT,
       SourceEncryptionContext: STRING_MAP,
@@ -367,7 +367,7 @@ export const KMS_SCHEMAS = {
       PendingWindowInDays: INTEGER,
     },
   ),
-  Sign: reads(SIGNATURE, {
+  Sign: computes(SIGNATURE, {
     KeyId: KEY_ID,
     Signature: required(BLOB),
     SigningAlgorithm: result.SIGNING_ALGORITHM,
@@ -391,7 +391,7 @@ export const KMS_SCHEMAS = {
     KeyId: required(field.KEY_ID),
     PrimaryRegion: required(field.REGION),
   }),
-  Verify: reads(
+  Verify: computes(
     { ...SIGNATURE, Signature: required(field.CIPHERTEXT) },
     {
       KeyId: KEY_ID,
@@ -399,7 +399,7 @@ export const KMS_SCHEMAS = {
       SigningAlgorithm: result.SIGNING_ALGORITHM,
     },
   ),
-  VerifyMac: reads(
+  VerifyMac: computes(
     { ...MAC, Mac: required(field.CIPHERTEXT) },
     { KeyId: KEY_ID, MacValid: required(BOOLEAN), MacAlgorithm: result.MAC_ALGORITHM },
   ),
@@ -426,3 +426,5 @@ export const isSilent = (action: string): boolean => SCHEMAS.get(action)?.isSile
 export const isSlow = (action: string, params: unknown): boolean =>
   SCHEMAS.get(action)?.isSlow === true &&
   Object.values(params ?? {}).some((value) => typeof value === 'string' && /^RSA_\d/.test(value));
+export const isCryptographic = (action: string): boolean =>
+  SCHEMAS.get(action)?.isCryptographic === true;

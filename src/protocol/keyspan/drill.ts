@@ -52,16 +52,34 @@ export interface FiredFailure {
   readonly program?: string | undefined;
 }
 
-/** What became of the program that got a failure. */
-export interface Recovery {
-  /** whether the kind of operation that had failed succeeded again */
-  readonly recovered: boolean;
-  /** the calls that failed until then, including the first */
+/**
+ * The times that one call got one error after a failure. The distances are in operations that
+ * succeeded, so they do not depend on the speed of the machine.
+ */
+export interface ErrorSeries {
+  readonly call: string;
+  readonly error: string;
+  count: number;
+  /** those that a correct program cannot avoid: during the failure, and once in each lost session */
+  unavoidable: number;
+  /** the other errors. Several count as one if no operation succeeded between them */
+  relapses: number;
+  /** how many operations had succeeded at the first relapse, and at the last */
+  firstAt: number;
+  lastAt: number;
+  /** the longest distance between two relapses */
+  longestGap: number;
+}
+
+/** What the program did after a failure. */
+export interface Aftermath {
+  /** where the kind of operation that had failed first succeeded again */
+  readonly worksIn?: 'same process' | 'new process' | undefined;
+  /** the calls that failed until then, including the first, and all later calls in lost sessions */
   readonly failedCalls: number;
-  /** set if the process exited, and another with the same name succeeded */
-  readonly restarted?: true | undefined;
-  /** set if other sessions work, but the program keeps returning to the one that it has lost */
-  readonly keepsDeadSession?: true | undefined;
+  /** the operations that have succeeded since the first strike */
+  readonly successes: number;
+  readonly errors: readonly ErrorSeries[];
 }
 
 export interface DrillObservation {
@@ -91,7 +109,7 @@ export interface DrillObservation {
   readonly hasContinued: boolean;
   /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
-  readonly recovery?: Recovery | undefined;
+  readonly aftermath?: Aftermath | undefined;
   /** what the program did about the request that `kms-hangs` took */
   readonly unansweredRequest?: 'waiting' | 'given up' | 'overdue' | undefined;
 }

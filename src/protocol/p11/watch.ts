@@ -75,6 +75,7 @@ export const ROLE = {
   /** it counts its calls in the `TALLY` at `ROLE_TALLY_SHIFT` */
   COUNTS: 0x200,
   SAMPLED: 0x400,
+  REPORTS_ERRORS: 0x800,
 } as const;
 export const ROLE_TALLY_SHIFT = 16;
 

@@ -115,12 +115,14 @@ export class KitMethods {
   readonly #runner: Runner;
   readonly #routing: RoutingOptions;
   readonly #tests = new Map<number, Keyspan>();
+  /** whether each has been passed on. They wait, because runners hide a passing test's output */
+  readonly #warnings = new Map<string, boolean>();
   #lastTest = 0;
   #closing: Promise<void> | undefined;
 
   constructor(installation: KitInstallation, kit: { runner: Runner; routing: RoutingOptions }) {
     this.#installation = installation;
-    this.#runner = kit.runner;
+    this.#runner = { ...kit.runner, warn: (warning) => this.#warn(warning) };
     this.#routing = kit.routing;
   }
 
@@ -167,10 +169,17 @@ export class KitMethods {
     await this.#installation.keyspan.stop();
   }
 
-  /** A surrounding command prints the line itself. */
+  #warn(warning: string): void {
+    if (!this.#warnings.has(warning)) this.#warnings.set(warning, false);
+  }
+
   async #takeClosingLine(): Promise<string | undefined> {
     const { keyspan, isJoined } = this.#installation;
-    return isJoined ? undefined : await takeClosingLine(findHome(keyspan.home));
+    const warnings = [...this.#warnings].flatMap(([warning, isTaken]) => (isTaken ? [] : warning));
+    for (const warning of warnings) this.#warnings.set(warning, true);
+    // a surrounding command prints its own
+    const own = isJoined ? undefined : await takeClosingLine(findHome(keyspan.home));
+    return [...warnings, ...(own === undefined ? [] : [own])].join('\n') || undefined;
   }
 
   #ownMethods(): Record<string, Method> {

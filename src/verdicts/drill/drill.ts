@@ -1,6 +1,5 @@
 // `keyspan drill`: runs the command normally, and then once for each failure.
 import { isPkcs11Call } from '../../core/faults/application-faults.js';
-import { LIMITS } from '../../core/limits.js';
 import { printable } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { FAILURE_NAMES, type PlannedFailure } from '../../protocol/keyspan/drill.js';
@@ -20,13 +19,8 @@ import { describeSilent, isFatal } from '../runner/record-text.js';
 import { readDrillBaseline } from './baseline.js';
 import { FAILURES, planFailure } from './failures.js';
 import { explainLoss, observe, type ObservedRun } from './observed-run.js';
-import {
-  formatRepetition,
-  isSevere,
-  takesDuration,
-  validateDrillPlan,
-  type DrillPlan,
-} from './plan.js';
+import { chooseLimit, watchProgress } from './time-limit.js';
+import { formatRepetition, isSevere, validateDrillPlan, type DrillPlan } from './plan.js';
 import { formatExit, formatJunit, formatReport } from './report-text.js';
 import {
   describeFailure,
@@ -81,7 +75,8 @@ async function runWith(
 ): Promise<ObservedRun> {
   const limitMs = timeout ? timeout * 1_000 : struck && chooseLimit(struck.failure, struck.normal);
   const request = { programs, drill: { failure: struck?.failure } };
-  return observe(await runner.runCaptured(request, { limitMs }));
+  const isBusy = timeout || !struck ? undefined : watchProgress(struck.normal);
+  return observe(await runner.runCaptured(request, { limitMs, isBusy }));
 }
 
 async function collectReport(drill: Drill): Promise<DrillReport> {
@@ -154,12 +149,6 @@ async function reportOnRole({ record, code }: ObservedRun, { home }: Installatio
   showProgress('');
   const refusals = code !== 0 && (await describeAwsRefusals(home));
   for (const text of [warnOfOtherCallers(record), refusals]) if (text) note(text);
-}
-
-function chooseLimit({ name, ms = 0 }: PlannedFailure, normal: ObservedRun): number {
-  const usual = LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
-  // a program that doubles its pauses may sleep for as long again as the outage has lasted
-  return takesDuration(name) ? usual + 2 * ms : usual;
 }
 
 const nameOwnCall = (call: string, { jceCalls }: ObservedRun): string =>

@@ -1,12 +1,18 @@
 // The failures of a drill, and the calls at which they strike (docs/drills.md).
 import { LIMITS } from '../../core/limits.js';
-import { isMutating } from '../../protocol/aws/kms.js';
 import type {
   FailureName,
   PlannedFailure,
   DrillObservation,
 } from '../../protocol/keyspan/drill.js';
 import { nameForJava } from '../runner/java-names.js';
+import {
+  KMS_CHANGES,
+  KMS_WORK,
+  PKCS11_CHANGES,
+  PKCS11_WORK,
+  type Kind,
+} from '../../protocol/keyspan/call-kinds.js';
 import { takesDuration, type DrillPlan } from './plan.js';
 
 type Site = Omit<PlannedFailure, 'name'>;
@@ -23,38 +29,12 @@ interface Failure {
   readonly findSites: (normal: DrillObservation) => readonly (readonly Site[])[];
 }
 
-/** A test of a call's name. */
-type Kind = Pick<RegExp, 'test'>;
-
 /** Orders the calls by kind, and then by frequency. Each is hit a quarter of the way in. */
 function listSites({ calls, peakCalls = calls }: DrillObservation, kinds: readonly Kind[]): Site[] {
   const made = Object.entries(calls).sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
   const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
   return [...matching].map(([call]) => ({ call, nth: Math.ceil((peakCalls[call] ?? 1) / 4) }));
 }
-
-/** The calls that create another object each time. */
-export const PKCS11_CREATIONS =
-  /^C_(?:(?:Generate|Unwrap|Derive|(?:En|De)capsulate)Key|GenerateKeyPair|(?:Create|Copy)Object)$/;
-const PKCS11_OPERATIONS =
-  /^C_(?:Sign|Decrypt|Encrypt|Verify|VerifySignature)(?:Final|Message|MessageNext)?$/;
-const PKCS11_KEY_USES = /^C_(?:(?:Wrap|Unwrap|Extract|(?:En|De)capsulate)Key|Derive\w+)$/;
-const PKCS11_CHANGES = [PKCS11_CREATIONS, /^C_(?:DestroyObject|SetAttributeValue)$/];
-const PKCS11_WORK: readonly Kind[] = [
-  { test: (name) => PKCS11_OPERATIONS.test(name) || PKCS11_KEY_USES.test(name) },
-  ...PKCS11_CHANGES,
-  /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
-  /^C_FindObjectsInit$/,
-];
-const KMS_WORK = [
-  /^kms:(?:Decrypt|Encrypt|ReEncrypt|Generate|Sign|Verify|DeriveSharedSecret)/,
-  /^kms:/,
-];
-const KMS_CHANGES: readonly Kind[] = [
-  /^kms:CreateKey$/,
-  /^kms:Create/,
-  { test: (name) => name.startsWith('kms:') && isMutating(name.slice('kms:'.length)) },
-];
 
 const atPkcs11 = (normal: DrillObservation) => [listSites(normal, PKCS11_WORK)];
 const atKms = (normal: DrillObservation) => [listSites(normal, KMS_WORK)];

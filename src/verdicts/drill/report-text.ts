@@ -6,6 +6,7 @@ import { nameForJava } from '../runner/java-names.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { listLastLines } from '../runner/output-log.js';
 import {
+  describeLastingError,
   isNewFailure,
   nameCall,
   needsAttention,
@@ -107,6 +108,16 @@ function explainMiss({ run, required }: DrillRow): string[] {
   return [`  The command ${what}. Can it run twice in a row?`];
 }
 
+function explainRecovery(row: DrillRow): string[] {
+  const { shortfall } = row.recovery ?? {};
+  const lasting = describeLastingError(row, row.java);
+  const behind =
+    shortfall &&
+    `${nameCall(shortfall.call, { isJava: row.java })} did not keep up: it succeeded ` +
+      `${shortfall.succeeded} times, and ${shortfall.of} times in the normal run.`;
+  return [lasting, behind].flatMap((text) => (text ? `  ${text}` : []));
+}
+
 function formatDetails(row: DrillRow): string {
   const { injected, run, advice, repeat, unfinished, warning, reason, result } = row;
   const place = injected?.program === undefined ? '' : ` in ${injected.program}`;
@@ -115,6 +126,7 @@ function formatDetails(row: DrillRow): string {
         `  ${formatCall(row)} ${injected.error ? `got ${injected.error}` : 'succeeded'}${place}.`,
         `  The application then ${formatLater(row)}.`,
         ...(unfinished ? [`  ${warning}`] : []),
+        ...explainRecovery(row),
         ...(reason ? [`  ${reason}`] : []),
         ...(result === 'inconclusive' ? [] : [`  What to do: ${advice}`]),
       ]

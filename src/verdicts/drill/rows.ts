@@ -8,8 +8,10 @@ import type {
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { nameForJava } from '../runner/java-names.js';
 import type { DrillPlan } from './plan.js';
-import { FAILURES, PKCS11_CREATIONS } from './failures.js';
+import { nameOperation, PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
+import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
+import { countOperations, judgeRecovery } from './recovery.js';
 import { findVerdict, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
@@ -92,19 +94,15 @@ interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly repeat: string;
 }
 
-/** An operation may be repeated in parts, or at once, so C_SignFinal counts as C_Sign does. */
-function countCompleted({ completed }: ObservedRun, call: string): number {
-  const single = call.replace(/Final$/, '');
-  return (completed[single] ?? 0) + (completed[`${single}Final`] ?? 0);
-}
-
 /** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
 function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
   const { fired, code, hasContinued } = run;
   if (code !== 0 || fired?.error === undefined || name === 'kms-away') return undefined;
   // the change was made, so looking for its result or using it is as good as repeating it
   if (name === 'response-lost' && hasContinued) return undefined;
-  const [done = 0, needed = 0] = [run, normal].map((one) => countCompleted(one, fired.call));
+  const [done = 0, needed = 0] = [run, normal].map(
+    (one) => countOperations(one.completed)[nameOperation(fired.call)],
+  );
   if (done >= needed) return undefined;
   const call = nameCall(fired.call, { isJava: run.hasStruckJce });
   const counts = `${done} of the normal run's ${needed} succeeded`;
@@ -142,7 +140,9 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { run, normal, repeat } = runs;
   const { fired, later, hasStruckJce: isJava } = run;
   const missing = findUnfinished(name, runs);
-  const verdict = findVerdict(failure, run, { ...runs, isUnfinished: missing !== undefined });
+  const recovery = judgeRecovery(run, normal, failure.ms !== undefined);
+  const isUnfinished = missing !== undefined;
+  const verdict = findVerdict(failure, run, { ...runs, isUnfinished, recovery });
   const unfinished = verdict.result === 'inconclusive' ? undefined : missing;
   const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
   const hasTwin = name === 'response-lost' && createsObject(call) && isRepeated;
@@ -159,8 +159,23 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     unfinished: unfinished === undefined ? undefined : true,
     java: isJava || undefined,
     later,
-    warning: unfinished ?? twin,
+    warning: unfinished ?? twin ?? warnOfLastingError(verdict, isJava),
   };
+}
+
+/** Says what went on failing, whether or not the program has recovered in spite of it. */
+export function describeLastingError(
+  { recovery }: Verdict,
+  isJava: boolean | undefined,
+): string | undefined {
+  if (!recovery?.lastingError) return undefined;
+  const { call, error, count } = recovery.lastingError;
+  return `${nameCall(call, { isJava })} got ${error} until the end, ${count} times in all.`;
+}
+
+function warnOfLastingError(verdict: Verdict, isJava: boolean | undefined): string | undefined {
+  const text = verdict.recovery?.recovered && describeLastingError(verdict, isJava);
+  return text ? `The program kept up with the normal run, but ${text}` : undefined;
 }
 
 /** A command that fails before the failure strikes has shown nothing, which must not look good. */

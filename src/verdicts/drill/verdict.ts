@@ -1,7 +1,8 @@
 // Decides what one run of a drill has shown (docs/drills.md).
-import type { PlannedFailure, Recovery } from '../../protocol/keyspan/drill.js';
+import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
+import type { Recovery } from './recovery.js';
 
 export interface Verdict {
   readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
@@ -13,6 +14,7 @@ export interface Verdict {
 
 interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly isUnfinished: boolean;
+  readonly recovery: Recovery | undefined;
 }
 
 /** A command that ends just after an outage has had no chance to try again. */
@@ -36,7 +38,7 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
   }
   if (run.unansweredRequest === 'waiting' && run.code === 0)
     return { result: 'inconclusive', reason: STILL_WAITING };
-  const recovery = findRecovery(failure, run);
+  const recovery = findRecovery(failure, run, demands);
   if (run.isHung) return { result: 'hung', recovery };
   const isBroken = recovery?.recovered === false;
   const isRefused = (demands.strict && demands.isUnfinished) || (demands.mustRecover && isBroken);
@@ -45,21 +47,30 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
   return { result, recovery, reason: isEarly ? ENDED_EARLY : undefined };
 }
 
-function findRecovery({ name }: PlannedFailure, run: ObservedRun): Recovery | undefined {
-  const { fired, recovery, hasContinued } = run;
+function findRecovery(
+  { name }: PlannedFailure,
+  { fired, hasContinued }: ObservedRun,
+  { recovery }: Demands,
+): Recovery | undefined {
   if (fired?.error === undefined) return undefined;
   // the change was made, so the program need not repeat it
-  return name === 'response-lost' && hasContinued && !recovery?.recovered ? undefined : recovery;
+  const isExcused = name === 'response-lost' && hasContinued && !recovery?.shortfall;
+  return isExcused && !recovery?.recovered ? undefined : recovery;
 }
 
 /** Requests must fail while KMS is away, so the exit code does not count. */
-function judgeOutage(failure: PlannedFailure, run: ObservedRun, { mustRecover }: Demands): Verdict {
-  const { recovery, isHung, later } = run;
+function judgeOutage(
+  failure: PlannedFailure,
+  run: ObservedRun,
+  { mustRecover, recovery }: Demands,
+): Verdict {
+  const { isHung, later } = run;
   if (recovery?.recovered) return { result: isHung ? 'hung' : 'passed', recovery };
   if (hasEndedEarly(failure, run)) return { result: 'inconclusive', reason: ENDED_EARLY };
   if (isHung) return { result: 'hung', recovery };
   const usesKms = later.some(({ call, error }) => call.startsWith('kms:') && !error);
-  if (usesKms && !mustRecover) return { result: 'inconclusive', reason: OTHER_CALLS };
+  if (usesKms && !mustRecover && !recovery?.shortfall)
+    return { result: 'inconclusive', reason: OTHER_CALLS };
   return { result: 'failed', recovery };
 }
 

@@ -55,8 +55,7 @@ export function buildPolicy(uses: readonly NamedUse[]): LearnedPolicy {
     use.Condition,
     use.condition,
   ]).map(toPermission);
-  const wide = all.filter(({ Resource, Condition }) => !Condition && Resource.endsWith('*'));
-  const permissions = all.filter((one) => !wide.some((other) => covers(other, one)));
+  const permissions = removeCovered(all);
   const byResource = groupBy(permissions, (one) => [one.Resource, one.Condition]).map((group) => ({
     ...group[0],
     Action: listActions(group),
@@ -88,8 +87,16 @@ function joinConditions(
   return Object.keys(joined).length > 0 ? joined : undefined;
 }
 
-/** @param wide has no condition, and its resource ends with a wildcard */
-const covers = (wide: Permission, other: Permission): boolean =>
-  wide !== other &&
-  wide.action === other.action &&
-  other.Resource.startsWith(wide.Resource.slice(0, -1));
+/** Removes the permissions that another includes, because it has a wildcard and no condition. */
+function removeCovered(all: readonly Permission[]): Permission[] {
+  const wide = new Map(
+    all
+      .filter(({ Resource, Condition }) => !Condition && Resource.endsWith('*'))
+      .map((one) => [`${one.action} ${one.Resource.slice(0, -1)}`, one]),
+  );
+  const lengths = [...new Set([...wide.keys()].map((start) => start.length))];
+  return all.filter((one) => {
+    const name = `${one.action} ${one.Resource}`;
+    return lengths.every((length) => (wide.get(name.slice(0, length)) ?? one) === one);
+  });
+}

@@ -25,10 +25,15 @@ function listPrefixes(name: string): string[] {
   return parts.map((part) => (prefix += part));
 }
 
+/**
+ * Matches the parts of names that all runs share, but another day or a real account does not.
+ * @param keyIds those of the seeded keys
+ */
+export const matchChangingParts = (now: Date, keyIds: readonly string[]): RegExp =>
+  new RegExp([datePattern(now).source, CLUSTER_ID.source, ...keyIds].join('|'));
+
 interface PatternOptions {
-  readonly now: Date;
-  /** the ids of seeded keys. Every run has the same ones, but a real account does not. */
-  readonly keyIds: readonly string[];
+  readonly changing: RegExp;
   readonly hasFolders?: boolean;
 }
 
@@ -42,7 +47,7 @@ export class NamePatterns {
 
   constructor(
     runs: readonly (readonly string[])[],
-    { now, keyIds, hasFolders = false }: PatternOptions,
+    { changing, hasFolders = false }: PatternOptions,
   ) {
     const sets = runs.map((names) => new Set(names));
     this.#constant = new Set(runs[0]?.filter((name) => sets.every((set) => set.has(name))));
@@ -53,7 +58,7 @@ export class NamePatterns {
     for (const folder of hasFolders ? [...this.#constant].map(toFolder) : []) {
       this.#folderSizes.set(folder, (this.#folderSizes.get(folder) ?? 0) + 1);
     }
-    this.#changing = new RegExp([datePattern(now).source, CLUSTER_ID.source, ...keyIds].join('|'));
+    this.#changing = changing;
   }
 
   /** A constant name stays as it is. Any other becomes its constant start, followed by `*`. */

@@ -1,7 +1,7 @@
 // Names resources so that a policy also fits the next run, and a real account. Pure.
 import { escapePolicyText, type PolicyCondition } from '../../protocol/aws/policy-explanation.js';
 import type { PermissionUse, Tags, UsedKey } from '../../protocol/keyspan/role-actions.js';
-import { hasDate, NamePatterns } from './name-patterns.js';
+import { hasDate, matchChangingParts, NamePatterns } from './name-patterns.js';
 
 /** How a statement names a resource. */
 export interface ResourceName {
@@ -41,15 +41,12 @@ export class ResourceNames {
   readonly #values: readonly ReadonlySet<string>[];
   readonly #buckets: NamePatterns;
   /** by the part of the ARN before the name */
-  readonly #names = new Map<string, NamePatterns>();
+  readonly #names: ReadonlyMap<string, NamePatterns>;
   readonly #keys = new Map<string, UsedKey>();
-  readonly #keyIds: readonly string[];
-  readonly #runs: readonly Run[];
   readonly #now: Date;
 
   /** @param runs of the same command. Whatever only some of them have is taken to be random. */
   constructor(runs: readonly Run[], now: Date) {
-    this.#runs = runs;
     this.#now = now;
     this.#values = runs.map((run) => new Set(run.flatMap(listValues)));
     const buckets = runs.map((run) =>
@@ -61,8 +58,12 @@ export class ResourceNames {
       if (key) this.#keys.set(resource, intersectKeys(this.#keys.get(resource) ?? key, key));
     }
     const seeded = [...this.#keys.keys()].filter((arn) => this.#isConstant(arn));
-    this.#keyIds = seeded.map((arn) => splitArn(arn).own);
-    this.#buckets = new NamePatterns(buckets, { now, keyIds: this.#keyIds });
+    const changing = matchChangingParts(
+      now,
+      seeded.map((arn) => splitArn(arn).own),
+    );
+    this.#buckets = new NamePatterns(buckets, { changing });
+    this.#names = this.#indexNames(runs, changing);
   }
 
   name({ resource, isPattern, key, requestTags = [] }: PermissionUse): ResourceName {
@@ -74,8 +75,8 @@ export class ResourceNames {
     const { service, own } = splitArn(resource);
     const scope = this.#nameScope(resource);
     if (own === '') return { Resource: scope };
-    if (WITH_GENERATED_IDS.has(service)) return { Resource: `${scope}*` };
-    return { Resource: scope + this.#findNames(scope).toPattern(own) };
+    const names = WITH_GENERATED_IDS.has(service) ? undefined : this.#names.get(scope);
+    return { Resource: scope + (names?.toPattern(own) ?? '*') };
   }
 
   #nameKey(arn: string, { aliases, requestAlias, tags, isNew }: UsedKey): ResourceName {
@@ -100,19 +101,22 @@ export class ResourceNames {
     return `${escapePolicyText(start)}:${owner}:${escapePolicyText(first)}${separator}`;
   }
 
-  #findNames(scope: string): NamePatterns {
-    const list = (run: Run): string[] =>
-      run
-        .filter(({ resource }) => this.#nameScope(resource) === scope)
-        .map(({ resource }) => splitArn(resource).own);
-    const options = {
-      now: this.#now,
-      keyIds: this.#keyIds,
-      hasFolders: splitArn(scope).service === 's3',
-    };
-    const names = this.#names.get(scope) ?? new NamePatterns(this.#runs.map(list), options);
-    this.#names.set(scope, names);
-    return names;
+  #indexNames(runs: readonly Run[], changing: RegExp): Map<string, NamePatterns> {
+    const scopes = new Map<string, string[][]>();
+    for (const [at, run] of runs.entries()) {
+      for (const { resource } of run) {
+        const scope = this.#nameScope(resource);
+        const names = scopes.get(scope) ?? runs.map(() => []);
+        scopes.set(scope, names);
+        names[at]?.push(splitArn(resource).own);
+      }
+    }
+    return new Map(
+      [...scopes].map(([scope, names]) => {
+        const hasFolders = splitArn(scope).service === 's3';
+        return [scope, new NamePatterns(names, { changing, hasFolders })];
+      }),
+    );
   }
 
   #requireTags(conditionKey: string, tags: Tags): PolicyCondition | undefined {

@@ -19,10 +19,11 @@ import type {
   DrillObservation,
 } from '../../protocol/keyspan/drill.js';
 import type { Drill, DrillStep } from '../../faults/server/call-faults.js';
+import { CLEANS_UP } from '../../protocol/keyspan/call-kinds.js';
+import { AftermathLog, type Relation } from './aftermath.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from './program-filter.js';
-import { CLEANS_UP, RecoveryWatch } from './recovery.js';
 import { findSocketOwner } from './socket-owner.js';
 import { ORIGIN, Strikes } from './strikes.js';
 
@@ -51,15 +52,12 @@ interface DrillParts {
   readonly claim: () => boolean;
 }
 
-/** How a later call's process relates to the one that got the failure. */
-type Relation = 'same process' | 'new process' | 'other';
-
 /** The first call that the failure hit. */
 interface Struck {
   readonly call: ApplicationCall;
   readonly caller: Caller;
   readonly atMs: number;
-  readonly recovery: RecoveryWatch;
+  readonly aftermath: AftermathLog;
   fired: FiredFailure;
   hasExited?: boolean;
 }
@@ -77,6 +75,9 @@ export class DrillRun implements Drill, Disposable {
   readonly #later = new Map<string, LaterCalls>();
   /** the calls in progress, because KMS tells `DrilledKeys` only the action */
   readonly #running = new Set<ApplicationCall>();
+  readonly #injected = new WeakSet<ApplicationCall>();
+  /** the requests to S3 that only pass on an error of KMS */
+  readonly #failedInKms = new WeakSet<ApplicationCall>();
   #struck: Struck | undefined;
   #hasContinued = false;
   readonly #beganAtMs = Date.now();
@@ -103,7 +104,7 @@ export class DrillRun implements Drill, Disposable {
   get observation(): DrillObservation {
     this.counter?.collect();
     const { keyStoreUse, newResourceUse } = this.keys;
-    const { call, fired, atMs, recovery } = this.#struck ?? {};
+    const { call, fired, atMs, aftermath } = this.#struck ?? {};
     const unansweredRequest = this.#strikes?.unanswered;
     return {
       beganAtMs: this.#beganAtMs,
@@ -118,7 +119,7 @@ export class DrillRun implements Drill, Disposable {
       firedAtMs: atMs,
       hasContinued: this.#hasContinued,
       later: [...this.#later.values()],
-      recovery: recovery?.verdict,
+      aftermath: aftermath?.summary,
       unansweredRequest,
     };
   }
@@ -137,6 +138,8 @@ export class DrillRun implements Drill, Disposable {
     const note = (error?: string): void => {
       this.#running.delete(call);
       if (!error && nth > 0) add(this.#completed, call.name, 1);
+      if (error && call.s3Request) this.#failedInKms.add(call.s3Request);
+      if (error && this.#failedInKms.has(call)) return;
       if (call === this.#struck?.call) this.#struck.fired = { ...this.#struck.fired, error };
       else if (relation) this.#noteLater(call, relation, error);
     };
@@ -154,15 +157,20 @@ export class DrillRun implements Drill, Disposable {
     return { injection, observe };
   }
 
+  findS3Request(): ApplicationCall | undefined {
+    return [...this.#running].findLast(({ name }) => name.startsWith('s3:'));
+  }
+
   findCounting(call: ApplicationCall): Counting | undefined {
     if (!this.#isDrilled(call)) return {};
     if (!this.#struck) return { tally: TALLY.BEFORE_FAILURE };
     if (this.#strikes?.isLasting(call)) return undefined;
-    const { caller, recovery, call: struck } = this.#struck;
-    const isSampled = call.programName === caller.programName && !recovery.verdict.recovered;
-    if (call.program !== caller.program) return { tally: TALLY.OTHER_PROCESS, isSampled };
+    const { caller, aftermath, call: struck } = this.#struck;
+    const reportsErrors = call.programName === caller.programName;
+    const role = { reportsErrors, isSampled: reportsErrors && !aftermath.worksIn };
+    if (call.program !== caller.program) return { ...role, tally: TALLY.OTHER_PROCESS };
     const isInSession = call.session !== undefined && call.session === struck.session;
-    return { tally: isInSession ? TALLY.STRUCK_SESSION : TALLY.STRUCK_PROCESS, isSampled };
+    return { ...role, tally: isInSession ? TALLY.STRUCK_SESSION : TALLY.STRUCK_PROCESS };
   }
 
   noteCounted(name: string, tally: Tally, times: number): void {
@@ -171,10 +179,10 @@ export class DrillRun implements Drill, Disposable {
     add(this.#completed, name, times);
     if (tally === TALLY.BEFORE_FAILURE) return;
     this.#hasContinued ||= !CLEANS_UP.test(name);
-    if (tally === TALLY.OTHER_PROCESS) return;
     const session = tally === TALLY.STRUCK_SESSION ? this.#struck?.call.session : undefined;
-    this.#struck?.recovery.noteSuccess({ name, session }, 'same process');
-    this.#group({ name, session }, undefined, times);
+    const relation = tally === TALLY.OTHER_PROCESS ? 'other' : 'same process';
+    this.#struck?.aftermath.noteSuccess({ name, session }, relation, times);
+    if (relation === 'same process') this.#group({ name, session }, undefined, times);
   }
 
   noteFailed(call: ApplicationCall, error: string): void {
@@ -193,7 +201,7 @@ export class DrillRun implements Drill, Disposable {
     return this.#programs?.admits(findCaller(call).programName) ?? true;
   }
 
-  /** Finds the request behind a KMS action. It has another name if S3 calls KMS for it. */
+  /** Finds the request behind a KMS action. It has another name if it only refers to a key. */
   #findRequest(action: string): ApplicationCall | undefined {
     const running = [...this.#running];
     return running.findLast(({ name }) => name === action) ?? running.at(-1);
@@ -213,14 +221,15 @@ export class DrillRun implements Drill, Disposable {
 
   #noteStrike(call: ApplicationCall, site: FiredFailure): void {
     this.counter?.recall();
+    this.#injected.add(call);
     if (this.#struck) {
-      if (this.#relate(call) !== 'other') this.#struck.recovery.noteStrike();
+      if (this.#relate(call)?.endsWith('process')) this.#struck.aftermath.noteStrike();
       return;
     }
     const caller = findCaller(call);
     const fired = { ...site, program: caller.programName };
-    const recovery = new RecoveryWatch(call, { calls: this.#counts, losesLogin: this.#losesLogin });
-    this.#struck = { call, caller, fired, atMs: Date.now(), recovery };
+    const aftermath = new AftermathLog(call, { calls: this.#counts, losesLogin: this.#losesLogin });
+    this.#struck = { call, caller, fired, atMs: Date.now(), aftermath };
   }
 
   /** @returns undefined before the failure */
@@ -238,15 +247,15 @@ export class DrillRun implements Drill, Disposable {
     if (caller.programName !== programName) return 'other';
     // a healthy worker says nothing about the one beside it, but may replace one that has exited
     struck.hasExited ||= typeof program !== 'number' || startTime(program) === undefined;
-    return struck.hasExited ? 'new process' : 'other';
+    return struck.hasExited ? 'new process' : 'sibling';
   }
 
   #noteLater(call: ApplicationCall, relation: Relation, error: string | undefined): void {
     this.#strikes?.noteProgress();
     if (!error && !CLEANS_UP.test(call.name)) this.#hasContinued = true;
-    if (relation === 'other' || (call.isLengthQuery && !error)) return;
-    if (error) this.#struck?.recovery.noteFailure(call, error);
-    else this.#struck?.recovery.noteSuccess(call, relation);
+    if (call.isLengthQuery && !error) return;
+    if (error) this.#struck?.aftermath.noteFailure(call, error, relation, this.#injected.has(call));
+    else this.#struck?.aftermath.noteSuccess(call, relation);
     if (relation === 'same process') this.#group(call, error);
   }
 

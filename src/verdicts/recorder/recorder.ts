@@ -68,6 +68,7 @@ export class Recorder implements AsyncDisposable {
   async #open(plan: RecordPlan, changes: Partial<RecordingParts>): Promise<Recording> {
     // most daemons never need the rules of the check
     const { Recording } = await import('./recording.js');
+    if (plan.programs || plan.drill) await (await import('./socket-inode.js')).openSocketLookup();
     await this.#parts.tracer.settle();
     return new Recording(plan, { ...this.#parts, ...changes });
   }

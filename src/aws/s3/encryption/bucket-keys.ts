@@ -50,7 +50,7 @@ export class BucketKeys implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const watches = this.#watches;
     this.#watches = undefined;
-    this.#forgetAll();
+    this.forgetAll();
     for (const watch of (await watches?.catch(() => [])) ?? []) await watch[Symbol.asyncDispose]();
   }
 
@@ -79,7 +79,7 @@ export class BucketKeys implements AsyncDisposable {
     this.#cached.delete(id);
   }
 
-  #forgetAll(): void {
+  forgetAll(): void {
     this.#generation += 1;
     for (const id of this.#cached.keys()) this.#forget(id);
   }
@@ -103,7 +103,7 @@ export class BucketKeys implements AsyncDisposable {
 
   async #follow(watch: Watch): Promise<void> {
     for await (const { events, isComplete } of watch) {
-      if (events.length > 0 || isComplete) this.#forgetAll();
+      if (events.length > 0 || isComplete) this.forgetAll();
     }
   }
 }

@@ -39,7 +39,7 @@ bool tally_admits(const struct watched_call *call, unsigned role) {
 void tally_count(const struct watched_call *call, unsigned role) {
   if (!(role & ROLE_COUNTS)) return;
   bool has_failed = !has_results(call);
-  if (has_failed && is_struck(role)) {
+  if (has_failed && (is_struck(role) || role & ROLE_REPORTS_ERRORS)) {
     link_report_failure(call);
   } else if (!call->is_length_query) {
     control->tallies[call->id][has_failed ? TALLY_FAILED : find_tally(call, role)]++;

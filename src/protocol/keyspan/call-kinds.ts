@@ -1,0 +1,39 @@
+// What a drill needs to know about a call from its name, such as `C_Sign` or `kms:Decrypt`.
+import { isCryptographic, isMutating } from '../aws/kms.js';
+
+/** A test of a call's name. */
+export type Kind = Pick<RegExp, 'test'>;
+
+const ofKms = (test: (action: string) => boolean): Kind => ({
+  test: (name) => name.startsWith('kms:') && test(name.slice('kms:'.length)),
+});
+
+/** The calls that create another object each time. */
+export const PKCS11_CREATIONS =
+  /^C_(?:(?:Generate|Unwrap|Derive|(?:En|De)capsulate)Key|GenerateKeyPair|(?:Create|Copy)Object)$/;
+const PKCS11_OPERATIONS =
+  /^C_(?:Sign|Decrypt|Encrypt|Verify|VerifySignature)(?:Final|Message|MessageNext)?$/;
+const PKCS11_KEY_USES = /^C_(?:(?:Wrap|Unwrap|Extract|(?:En|De)capsulate)Key|Derive\w+)$/;
+
+// in each list, a drill prefers the earlier kinds
+export const PKCS11_CHANGES = [PKCS11_CREATIONS, /^C_(?:DestroyObject|SetAttributeValue)$/];
+export const PKCS11_WORK: readonly Kind[] = [
+  { test: (name) => PKCS11_OPERATIONS.test(name) || PKCS11_KEY_USES.test(name) },
+  ...PKCS11_CHANGES,
+  /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
+  /^C_FindObjectsInit$/,
+];
+export const KMS_WORK: readonly Kind[] = [ofKms(isCryptographic), /^kms:/];
+export const KMS_CHANGES: readonly Kind[] = [/^kms:CreateKey$/, /^kms:Create/, ofKms(isMutating)];
+
+export const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSessionInfo)/;
+
+/** Whether a call does a program's work, as opposed to preparing for it or cleaning up after it. */
+export const isOperation = (name: string): boolean =>
+  !CLEANS_UP.test(name) && [...PKCS11_WORK, ...KMS_WORK].some((kind) => kind.test(name));
+
+/** An operation may be repeated in parts, or at once, so C_SignFinal counts as C_Sign does. */
+export const nameOperation = (name: string): string => name.replace(/Final$/, '');
+
+/** The errors that tell a program that a session is gone for good. */
+export const LOST_SESSION = /^CKR_(?:SESSION_HANDLE_INVALID|SESSION_CLOSED|DEVICE_REMOVED)$/;

@@ -1,0 +1,43 @@
+// Signs that a test has passed without testing what it was meant to.
+import { readFileSync, realpathSync } from 'node:fs';
+import { tryOr } from '../core/fallback.js';
+import type { Home } from '../core/system/home.js';
+import { locateSoftHsm } from '../core/system/softhsm-library.js';
+import { line } from '../core/text/printable-text.js';
+import { callOperator } from '../installation/operator-client.js';
+
+/** Describes the faults of a test that have never fired. */
+export async function listIdleFaults(
+  home: Home,
+  test: { readonly id: number; readonly name: string },
+): Promise<string[]> {
+  const { faults } = await callOperator(home, 'FaultList');
+  return faults
+    .filter((fault) => fault.test === test.id)
+    .filter((fault) => ('fired' in fault ? fault.fired === 0 : fault.seen < fault.nth))
+    .map(({ operation, seen, nth }) => {
+      const why = seen === 0 ? 'saw no such call' : `saw ${seen} such calls, and waited for ${nth}`;
+      return line`Warning: the fault for ${operation} in ${test.name} never fired. Keyspan ${why}.`;
+    });
+}
+
+/**
+ * Only a process that starts with the installation's variables is watched.
+ * @returns a warning if the tests' process has loaded the watched library past Keyspan
+ */
+export function warnOfUnwatched(
+  pid: number,
+  env: Readonly<Record<string, string>>,
+): string | undefined {
+  const { KEYSPAN_SOFTHSM_LIBRARY: library, KEYSPAN_SOFTHSM_MODULE: watcher } = env;
+  if (!library || !watcher) return undefined;
+  const maps = tryOr(() => readFileSync(`/proc/${pid}/maps`, 'utf8'), '');
+  const isLoaded = (path: string): boolean =>
+    tryOr(() => maps.includes(` ${realpathSync(path)}\n`), false);
+  if (!isLoaded(library) || isLoaded(watcher) || locateSoftHsm(library).isInstalled)
+    return undefined;
+  return (
+    line`Warning: the tests' own process has loaded ${library}, but is not watched, so it gets ` +
+    'no faults. Start the tests with keyspan run, and give it the same options.'
+  );
+}

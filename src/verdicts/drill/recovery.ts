@@ -1,0 +1,109 @@
+// Whether a program has recovered from a failure (docs/drills.md). Pure.
+import { sum, type Counts } from '../../core/counts.js';
+import type { Aftermath, DrillObservation, ErrorSeries } from '../../protocol/keyspan/drill.js';
+import { isOperation, LOST_SESSION, nameOperation } from '../../protocol/keyspan/call-kinds.js';
+
+export interface Recovery {
+  readonly recovered: boolean;
+  /** the calls that failed until the operation worked again, and later ones in lost sessions */
+  readonly failedCalls: number;
+  /** set if the process exited, and another with the same name succeeded */
+  readonly restarted?: true | undefined;
+  /** set if other sessions work, but the program keeps returning to one that it has lost */
+  readonly keepsDeadSession?: true | undefined;
+  /** an error that the normal run did not have, and that went on until the end */
+  readonly lastingError?: Pick<ErrorSeries, 'call' | 'error' | 'count'> | undefined;
+  /** the operation that fell furthest behind, if that is why the program has not recovered */
+  readonly shortfall?: Shortfall | undefined;
+}
+
+interface Shortfall {
+  readonly call: string;
+  /** how often it succeeded in this run, and in the normal one */
+  readonly succeeded: number;
+  readonly of: number;
+}
+
+type Run = Pick<DrillObservation, 'calls' | 'completed' | 'completedLater' | 'fired' | 'aftermath'>;
+
+/** How often each operation has succeeded. */
+export function countOperations(completed: Counts): Counts {
+  const counts: Record<string, number> = {};
+  for (const [call, count] of Object.entries(completed)) {
+    counts[nameOperation(call)] = (counts[nameOperation(call)] ?? 0) + count;
+  }
+  return counts;
+}
+
+/** @param lasts whether the failure lasts for a time, during which a program may refuse requests */
+export function judgeRecovery(run: Run, normal: Run, lasts: boolean): Recovery | undefined {
+  const { aftermath, fired, completedLater = {} } = run;
+  if (!aftermath || !fired) return undefined;
+  const { failedCalls, successes } = aftermath;
+  const worksLater = (countOperations(completedLater)[nameOperation(fired.call)] ?? 0) > 0;
+  const worksIn = aftermath.worksIn ?? (worksLater ? 'new process' : undefined);
+  if (!worksIn) return { recovered: false, failedCalls };
+
+  const base = { failedCalls, restarted: worksIn === 'new process' || undefined };
+  const shortfall = findShortfall(run, normal);
+  const missing = shortfall ? shortfall.of - shortfall.succeeded : 0;
+  const errors = aftermath.errors.filter((series) => isNew(series, normal));
+  const after = successes + sum(Object.values(pickOperations(completedLater)));
+  const lasting = errors.filter((one) => lastsUntilEnd(one, { successes: after, missing }));
+  const [worst] = lasting.toSorted((a, b) => b.relapses - a.relapses);
+  if (!worst) {
+    const hasGivenUp = !lasts && missing - sum(errors.map(({ count }) => count)) > 3 * after + 1;
+    return hasGivenUp ? { ...base, recovered: false, shortfall } : { ...base, recovered: true };
+  }
+  const recovered = keepsUp(missing, { worst, errors });
+  return {
+    ...base,
+    recovered,
+    keepsDeadSession: lasting.some(({ error }) => LOST_SESSION.test(error)) || undefined,
+    lastingError: { call: worst.call, error: worst.error, count: worst.count },
+    shortfall: recovered ? undefined : shortfall,
+  };
+}
+
+const pickOperations = (completed: Counts): Counts =>
+  countOperations(
+    Object.fromEntries(Object.entries(completed).filter(([call]) => isOperation(call))),
+  );
+
+function findShortfall(run: Run, normal: Run): Shortfall | undefined {
+  const done = pickOperations(run.completed);
+  return Object.entries(pickOperations(normal.completed))
+    .map(([call, of]) => ({ call, succeeded: done[call] ?? 0, of }))
+    .filter(({ succeeded, of }) => succeeded < of)
+    .toSorted((a, b) => b.of - b.succeeded - (a.of - a.succeeded))[0];
+}
+
+/** The normal run's errors are known only by their calls. */
+const isNew = ({ call, error, count }: ErrorSeries, { calls, completed }: Run): boolean =>
+  LOST_SESSION.test(error) || count > (calls[call] ?? 0) - (completed[call] ?? 0);
+
+/** A quiet end shows that an error is over, unless the error has had such pauses before. */
+function lastsUntilEnd(
+  { count, unavoidable, relapses, firstAt, lastAt, longestGap }: ErrorSeries,
+  { successes, missing }: Pick<Aftermath, 'successes'> & { readonly missing: number },
+): boolean {
+  if (count - unavoidable < 2) return false;
+  const quiet = successes - lastAt;
+  const due = successes + missing;
+  if (quiet < due / 10) return true;
+  const usualGap = relapses > 1 ? (lastAt - firstAt) / (relapses - 1) : 0;
+  return quiet < due / 3 && quiet <= Math.max(longestGap, 5 * usualGap);
+}
+
+/**
+ * Whether the lasting error costs no operations. Those that are missing must be few enough to have
+ * been lost to the unavoidable errors, and too few for each relapse to have cost one.
+ */
+function keepsUp(
+  missing: number,
+  { worst, errors }: { readonly worst: ErrorSeries; readonly errors: readonly ErrorSeries[] },
+): boolean {
+  // the call that the failure hit is not among the errors
+  const unavoidable = 1 + sum(errors.map((series) => series.unavoidable));
+  return missing <= unavoidable + worst.relapses / 20 && missing < worst.relapses;
+}
