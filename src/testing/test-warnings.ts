@@ -16,8 +16,8 @@ export async function listIdleFaults(
     .filter((fault) => fault.test === test.id)
     .filter((fault) => ('fired' in fault ? fault.fired === 0 : fault.seen < fault.nth))
     .map(({ operation, seen, nth }) => {
-      const why = seen === 0 ? 'saw no such call' : `saw ${seen} such calls, and waited for ${nth}`;
-      return line`Warning: the fault for ${operation} in ${test.name} never fired. Keyspan ${why}.`;
+      const why = seen === 0 ? 'Keyspan saw no such call' : `It was due only for call ${nth}`;
+      return line`Warning: the fault for ${operation} in ${test.name} never fired. ${why}.`;
     });
 }
 

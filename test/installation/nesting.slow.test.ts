@@ -1,9 +1,13 @@
+import { execSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
+import { findHome } from '../../src/core/system/home.js';
+import { findRunning } from '../../src/core/system/process-identity.js';
 import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
+import { freePort } from '../support/free-port.js';
 import { prepareToken } from '../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -13,16 +17,31 @@ const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
 async function surround(command: 'check' | 'drill', script: string, ...options: string[]) {
   using directory = new RunDirectory(command);
   const words = ['--hsms', '1', ...options, '--', 'sh', '-c', script];
-  return await directory.run(words, prepareToken(temporaryDirectory()));
+  // with SOFTHSM2_CONF, a check expects PKCS #11 calls
+  const env = script.includes(TOOL) ? prepareToken(temporaryDirectory()) : {};
+  return await directory.run(words, { SOFTHSM2_CONF: undefined, ...env });
 }
 
-test('a check sees the calls of an inner run, which adds its seed', async () => {
+test('a check sees the calls of an inner run, which has its own seed', async () => {
+  const inner = `${TOOL} -k --key-type rsa:1024 && ${KEYSPAN} call ListAliases {}`;
   const script = `echo 'keys: [{ aliases: [inner] }]' |
-    ${KEYSPAN} run --softhsm --hsms 1 --seed /dev/stdin -- ${TOOL} -k --key-type rsa:1024 &&
-    ${KEYSPAN} call ListAliases '{}'`;
+    ${KEYSPAN} run --softhsm --hsms 1 --seed /dev/stdin -- sh -c '${inner}'`;
   const { code, stdout, stderr } = await surround('check', script);
   expect(stdout, stderr).toContain('alias/inner');
   expect([code, stderr]).toEqual([1, expect.stringContaining('1024')]);
+});
+
+test.each([
+  ['a copy', ''],
+  ['the same installation, whose port is fixed', `--port ${await freePort()}`],
+])("an inner run gets the script's keys, but not an earlier run's, on %s", async (_, options) => {
+  const script = `${KEYSPAN} key create --alias outside >&2
+    for run in 1 2; do ${KEYSPAN} run -- ${KEYSPAN} key create --alias inside >&2 || exit; done
+    ${KEYSPAN} run -- ${KEYSPAN} call ListAliases {}`;
+  const words = options.split(' ').filter(Boolean);
+  const { code, stdout, stderr } = await surround('check', script, ...words);
+  expect([code, stdout.match(/alias\/\w+side"/)?.[0]], stderr).toEqual([0, 'alias/outside"']);
+  expect(stdout).not.toContain('alias/inside');
 });
 
 test('a drill hits the calls of an inner run', async () => {
@@ -31,24 +50,49 @@ test('a drill hits the calls of an inner run', async () => {
   expect(stdout).toContain('C_GenerateRandom got CKR_SESSION_HANDLE_INVALID');
 });
 
-test('an inner command refuses what the surrounding installation cannot do', async () => {
+test('an inner run gets the settings that it asks for', async () => {
   const folder = temporaryDirectory();
   writeFileSync(join(folder, 'keyspan.config.yaml'), 'grantDelayMs: 5');
-  const script = `${KEYSPAN} check -- true; echo $?
-    cd ${folder}; ${KEYSPAN} run --hsms 2 --home other --keep-aws -- true; echo $?`;
-  const { stdout, stderr } = await surround('check', script);
-  expect(stdout).toBe('252\n252\n');
-  expect(stderr).toContain('cannot run inside');
-  expect(stderr).toContain('cannot apply --hsms, --home, --keep-aws, grantDelayMs.');
+  const inner = `${KEYSPAN} call ListKeys {} >&2; ${KEYSPAN} status --json`;
+  const script = `cd ${folder}; ${KEYSPAN} run --hsms 2 --region eu-west-1 -- sh -c '${inner}'`;
+  const { code, stdout, stderr } = await surround('check', script);
+  expect([code, stderr]).toEqual([0, expect.stringContaining('no findings in 1 AWS request')]);
+  expect(JSON.parse(stdout)).toMatchObject({
+    region: 'eu-west-1',
+    settings: { hsms: 2, grantDelayMs: 5 },
+  });
 });
 
-test('up refuses to start an installation that would take calls away from a check', async () => {
-  const home = `--home ${temporaryDirectory()}`;
-  const script = `${KEYSPAN} up -d >&2; echo $?
-    ${KEYSPAN} up -d --port 0 --hsms 1 ${home} >&2; echo $?; ${KEYSPAN} down ${home} >&2`;
-  const { stdout, stderr } = await surround('check', script);
-  expect(stdout).toBe('0\n252\n');
-  expect(stderr).toContain('would miss the calls');
+test('a drill cannot run inside another', async () => {
+  const { stdout } = await surround('drill', `${KEYSPAN} drill -- true`);
+  expect(stdout).toContain('A drill cannot run inside another');
+});
+
+test('a check stops the installation that the script leaves running, and judges it', async () => {
+  const home = temporaryDirectory();
+  const script = `${KEYSPAN} up -d --port 0 --hsms 1 --home ${home} >&2
+    ${KEYSPAN} call --home ${home} ListKeys {}`;
+  const { code, stderr } = await surround('check', script);
+  expect([code, stderr]).toEqual([0, expect.stringContaining('kms:ListKeys (1)')]);
+  expect(findRunning(findHome(home).daemonRecord)).toBeUndefined();
+});
+
+test('a check fails if an inner daemon is killed with its record', async () => {
+  const home = temporaryDirectory();
+  const script = `${KEYSPAN} call ListKeys {}; ${KEYSPAN} up -d --port 0 --hsms 1 --home ${home}
+    kill -9 $(${KEYSPAN} status --json --home ${home} | jq .pid)`;
+  const { code, stderr } = await surround('check', script);
+  expect([code, stderr]).toEqual([1, expect.stringContaining(home)]);
+});
+
+test('an installation that was already running is checked, but cannot be drilled', async () => {
+  const home = temporaryDirectory();
+  execSync(`${KEYSPAN} up -d --port 0 --hsms 1 --home ${home} 2>&1`);
+  onTestFinished(() => void execSync(`${KEYSPAN} down --home ${home} 2>&1`));
+  const script = `${KEYSPAN} call --home ${home} ListKeys {}; ${KEYSPAN} call ListAliases {}`;
+  expect((await surround('check', script)).stderr).toContain('no findings in 2 AWS requests');
+  const { code, stdout } = await surround('drill', script);
+  expect([code, stdout]).toEqual([1, expect.stringContaining(home)]);
 });
 
 test('only the surrounding command explains a failure', async () => {

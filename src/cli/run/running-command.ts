@@ -1,4 +1,5 @@
 // What `keyspan run`, `check`, `drill` and `permissions` have in common on the command line.
+import { listInheritedDescriptors } from '../../core/system/inherited-descriptors.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
@@ -9,6 +10,9 @@ import type { Command } from '../command.js';
 import { shortenHelp } from '../help/layout.js';
 import { withRouting } from '../shared-options.js';
 import { MACHINE_OPTIONS, withStartOptions } from '../start-options.js';
+
+/** The command line loads this file before it uses any stream. */
+const descriptors = listInheritedDescriptors();
 
 /** The options that all four commands have. */
 export type RunOptions = EphemeralOptions &
@@ -21,7 +25,7 @@ export function toRunPlan(
   own: Pick<RunPlan, 'command' | 'watchesSoftHsm'>,
 ): RunPlan {
   const routing = { perService, except, with: extras };
-  return { ...own, home, as, keepLogs, keepAws, settings, routing };
+  return { ...own, home, as, keepLogs, keepAws, settings, routing, descriptors };
 }
 
 /** Leaves out the options before the command's name, which select the caller's installation. */

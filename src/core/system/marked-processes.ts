@@ -38,8 +38,8 @@ const signal = (pid: number, name: NodeJS.Signals): boolean =>
   tryOr(() => process.kill(pid, name), false);
 
 /**
- * Kills what `findProcesses` finds, and the leader's process group. It first stops them all, so that
- * none can fork a child that would be missed.
+ * Kills what `findProcesses` finds, and the leader's process group. It first stops them all, so
+ * that none can fork a child that would be missed.
  * @returns their names
  */
 export async function killProcesses(mark: string, leader?: number): Promise<string[]> {

@@ -30,10 +30,13 @@ export const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSess
 
 /** Whether a call does a program's work, as opposed to preparing for it or cleaning up after it. */
 export const isOperation = (name: string): boolean =>
-  !CLEANS_UP.test(name) && [...PKCS11_WORK, ...KMS_WORK].some((kind) => kind.test(name));
+  name.startsWith('kms:') || (PKCS11_WORK.some((kind) => kind.test(name)) && !CLEANS_UP.test(name));
 
 /** An operation may be repeated in parts, or at once, so C_SignFinal counts as C_Sign does. */
 export const nameOperation = (name: string): string => name.replace(/Final$/, '');
+
+/** Names the call with which an operation begins, if it has several. */
+export const nameInit = (name: string): string => name.replace(/(?:Init|Update|Final)?$/, 'Init');
 
 /** The errors that tell a program that a session is gone for good. */
 export const LOST_SESSION = /^CKR_(?:SESSION_HANDLE_INVALID|SESSION_CLOSED|DEVICE_REMOVED)$/;

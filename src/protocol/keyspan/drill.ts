@@ -60,7 +60,7 @@ export interface ErrorSeries {
   readonly call: string;
   readonly error: string;
   count: number;
-  /** those that a correct program cannot avoid: during the failure, and once in each lost session */
+  /** those that no program can avoid: during the failure, and once in each lost session */
   unavoidable: number;
   /** the other errors. Several count as one if no operation succeeded between them */
   relapses: number;

@@ -1,7 +1,12 @@
 // Whether a program has recovered from a failure (docs/drills.md). Pure.
-import { sum, type Counts } from '../../core/counts.js';
+import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import type { Aftermath, DrillObservation, ErrorSeries } from '../../protocol/keyspan/drill.js';
-import { isOperation, LOST_SESSION, nameOperation } from '../../protocol/keyspan/call-kinds.js';
+import {
+  isOperation,
+  LOST_SESSION,
+  nameInit,
+  nameOperation,
+} from '../../protocol/keyspan/call-kinds.js';
 
 export interface Recovery {
   readonly recovered: boolean;
@@ -27,13 +32,8 @@ interface Shortfall {
 type Run = Pick<DrillObservation, 'calls' | 'completed' | 'completedLater' | 'fired' | 'aftermath'>;
 
 /** How often each operation has succeeded. */
-export function countOperations(completed: Counts): Counts {
-  const counts: Record<string, number> = {};
-  for (const [call, count] of Object.entries(completed)) {
-    counts[nameOperation(call)] = (counts[nameOperation(call)] ?? 0) + count;
-  }
-  return counts;
-}
+export const countOperations = (completed: Counts): Counts =>
+  sumCounts(Object.entries(completed).map(([call, count]) => ({ [nameOperation(call)]: count })));
 
 /** @param lasts whether the failure lasts for a time, during which a program may refuse requests */
 export function judgeRecovery(run: Run, normal: Run, lasts: boolean): Recovery | undefined {
@@ -55,7 +55,7 @@ export function judgeRecovery(run: Run, normal: Run, lasts: boolean): Recovery |
     const hasGivenUp = !lasts && missing - sum(errors.map(({ count }) => count)) > 3 * after + 1;
     return hasGivenUp ? { ...base, recovered: false, shortfall } : { ...base, recovered: true };
   }
-  const recovered = keepsUp(missing, { worst, errors });
+  const recovered = keepsUp(missing, errors, lasting);
   return {
     ...base,
     recovered,
@@ -96,14 +96,23 @@ function lastsUntilEnd(
 }
 
 /**
- * Whether the lasting error costs no operations. Those that are missing must be few enough to have
- * been lost to the unavoidable errors, and too few for each relapse to have cost one.
+ * Whether the lasting errors cost no operations. Those that are missing must be few enough to have
+ * been lost to the other errors, and too few for each relapse to have cost one.
  */
 function keepsUp(
   missing: number,
-  { worst, errors }: { readonly worst: ErrorSeries; readonly errors: readonly ErrorSeries[] },
+  errors: readonly ErrorSeries[],
+  lasting: readonly ErrorSeries[],
 ): boolean {
-  // the call that the failure hit is not among the errors
-  const unavoidable = 1 + sum(errors.map((series) => series.unavoidable));
-  return missing <= unavoidable + worst.relapses / 20 && missing < worst.relapses;
+  const relapses = Math.max(...lasting.map((one) => one.relapses));
+  // one lost request may have had errors in several kinds of calls
+  const byKind = sumCounts(
+    errors.map((one) => ({
+      [nameInit(one.call)]: lasting.includes(one) ? one.unavoidable : one.count,
+    })),
+  );
+  // the first call that the failure hit is not among the errors
+  const others = 1 + Math.max(...Object.values(byKind));
+  // and its request may have had several operations
+  return missing <= Math.max(others, relapses / 20) && missing < relapses;
 }

@@ -22,7 +22,7 @@ const countCalls = (run: DrillObservation | undefined): number =>
 
 /**
  * A watched call that fails takes much longer than one that succeeds, because it is reported.
- * @returns a test, for each second, of whether a run is still working through the normal run's calls
+ * @returns a test for each second: is the run still working through the normal run's calls?
  */
 export function watchProgress(normal: DrillObservation): (all: readonly RunRecord[]) => boolean {
   const usual = countCalls(normal);

@@ -6,6 +6,7 @@ import {
   CLEANS_UP,
   isOperation,
   LOST_SESSION,
+  nameInit,
   nameOperation,
 } from '../../protocol/keyspan/call-kinds.js';
 
@@ -16,8 +17,6 @@ type Call = Pick<ApplicationCall, 'name' | 'session'>;
 
 /** How a later call's process relates to the one that got the failure. */
 export type Relation = 'same process' | 'new process' | 'sibling' | 'other';
-
-const nameInit = ({ name }: Call): string => name.replace(/(?:Init|Update|Final)?$/, 'Init');
 
 interface Circumstances {
   /** the names of the calls that the drill has seen so far */
@@ -41,7 +40,7 @@ export class AftermathLog {
 
   constructor(struck: Call, { calls, losesLogin }: Circumstances) {
     this.#struck = struck;
-    this.#awaitsInit = calls.has(nameInit(struck));
+    this.#awaitsInit = calls.has(nameInit(struck.name));
     this.#login = losesLogin ? 'lost' : 'present';
   }
 
@@ -61,7 +60,7 @@ export class AftermathLog {
       return;
     this.#addError(call, error, isInjected);
     if (relation === 'sibling') return;
-    const isSameKind = nameInit(call) === nameInit(this.#struck);
+    const isSameKind = nameInit(call.name) === nameInit(this.#struck.name);
     if (this.#login === 'lost' && isSameKind && error === 'CKR_USER_NOT_LOGGED_IN') {
       // another thread may have succeeded just before the logout took effect
       this.#login = 'needed';
@@ -76,7 +75,7 @@ export class AftermathLog {
     if (isOperation(call.name)) this.#successes += times;
     if (relation === 'other' || relation === 'sibling') return;
     if (call.name.startsWith('C_Login')) this.#login = 'present';
-    if (call.name === nameInit(this.#struck)) this.#awaitsInit = false;
+    if (call.name === nameInit(this.#struck.name)) this.#awaitsInit = false;
     if (nameOperation(call.name) !== nameOperation(this.#struck.name)) return;
     const isOld = this.#awaitsInit && call.session !== this.#struck.session;
     if (relation === 'same process' && (isOld || this.#login === 'needed')) return;

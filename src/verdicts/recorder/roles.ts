@@ -30,7 +30,8 @@ const FAILURE = /"errorCode":.*?,"requestParameters":/;
 
 const TWO_ROLES =
   'Another run has joined this installation with another role, and --auth any could not tell ' +
-  'their requests apart. Give the surrounding command no fixed port, so that each run gets its own.';
+  'their requests apart. Give the surrounding command no fixed port, so that each run gets an ' +
+  'installation of its own.';
 
 /** The commands that are running as a role or a user, and the requests that have failed. */
 export class Roles {

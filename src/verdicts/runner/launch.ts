@@ -1,7 +1,6 @@
 // The environment and the descriptors that the command starts with.
 import { spawn, type ChildProcess, type IOType } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { listInheritedDescriptors } from '../../core/system/inherited-descriptors.js';
 import { environmentWith } from '../../installation/child.js';
 import { installTemporaryClient } from '../../cloudhsm-client/temporary-client.js';
 import {
@@ -16,9 +15,6 @@ import type { JoinedInstallation } from '../../installation/joining.js';
 import { describeToInnerRuns } from '../../installation/nesting.js';
 import type { PreparedCommand } from './prepared-command.js';
 import { unlessInterrupted } from './signals.js';
-
-/** The command line loads this file before it uses any stream. */
-const INHERITED = listInheritedDescriptors();
 
 export type Installation = EphemeralInstallation | JoinedInstallation;
 
@@ -41,6 +37,7 @@ export async function prepareLaunch(
     isForSoftHsm,
     watchesLibrary,
     routing,
+    descriptors,
   }: PreparedCommand,
   start: () => Promise<unknown>,
 ): Promise<Launch> {
@@ -64,16 +61,16 @@ export async function prepareLaunch(
   return (options, variables) =>
     spawn(program, args, {
       ...options,
-      stdio: [...options.stdio, ...passDescriptors()],
+      stdio: [...options.stdio, ...passDescriptors(descriptors)],
       argv0,
       env: { ...env, ...defeatGoCache(env), ...variables },
     });
 }
 
 /** The entries of `stdio` from 3 on, which give each inherited descriptor its own number. */
-const passDescriptors = (): (number | 'ignore')[] =>
-  Array.from({ length: Math.max(2, ...INHERITED) - 2 }, (_, i) =>
-    INHERITED.includes(i + 3) ? i + 3 : 'ignore',
+const passDescriptors = (inherited: readonly number[]): (number | 'ignore')[] =>
+  Array.from({ length: Math.max(2, ...inherited) - 2 }, (_, i) =>
+    inherited.includes(i + 3) ? i + 3 : 'ignore',
   );
 
 const RUN_ID = randomUUID();

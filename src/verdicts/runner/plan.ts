@@ -9,6 +9,8 @@ export type Words = readonly string[];
 /** What to run, and on which installation. */
 export interface RunPlan {
   readonly command: Words;
+  /** those above 2 that the command inherits */
+  readonly descriptors: readonly number[];
   readonly settings: EphemeralOptions;
   readonly routing: RoutingOptions;
   readonly home: string | undefined;

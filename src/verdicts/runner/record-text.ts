@@ -22,9 +22,9 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     case 'missed-failures':
       return `${UNANSWERED}.`;
     case 'unreached-installation':
-      return line`Keyspan could not reach the installation in ${subject}, so its calls were not judged.`;
+      return line`Keyspan could not reach the installation in ${subject} to judge its calls.`;
     case 'bypassed-role':
-      return line`${count(times, 'request')} for ${subject} came from ${caller}, and not from the role.`;
+      return line`${caller} bypassed the role with ${subject} (${count(times, 'request')}).`;
     case 'unserved-request':
       return line`Keyspan does not emulate ${subject}, which got ${count(times, 'request')}.`;
   }

@@ -34,7 +34,7 @@ console.log(env.AWS_ACCESS_KEY_ID, aws.credentials.accessKeyId);"`;
   const [key, kit = '', separate, library] = stdout.split('\n');
   const account = { aws: { accessKeyId: 'test' }, env: { AWS_ACCESS_KEY_ID: key } };
   expect(JSON.parse(kit)).toMatchObject({ result: { account } });
-  expect(separate).toContain('--separate cannot be used');
+  expect(JSON.parse(separate)).toMatchObject({ result: { account } });
   expect(library).toBe(`${key} test`);
 });
 

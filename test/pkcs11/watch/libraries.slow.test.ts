@@ -8,8 +8,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { DrillReport } from '../../../src/verdicts/drill/rows.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { callOperator } from '../../../src/installation/operator-client.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
+import { finishRecord, startRecord } from '../../support/daemon/records.js';
 import { RunDirectory, RunningCommand } from '../../support/daemon/run-directory.js';
 import {
   copySoftHsm,
@@ -172,10 +172,10 @@ test("the check reads a key's real attributes", async () => {
   expect(await check(prepareNss(temporaryDirectory()))).not.toContain('CKA_EXTRACTABLE left out');
 });
 
-test('an inner run cannot ask for SoftHSM2 while another library is checked', async () => {
+test('an inner run may ask for SoftHSM2 while another library is checked', async () => {
   const script = `${KEYSPAN} run --softhsm -- true`;
   const { stderr } = await watch(copySoftHsm(temporaryDirectory()), script, 'check');
-  expect(stderr).toContain('cannot apply --softhsm');
+  expect(stderr).toContain('its own build or copy of SoftHSM2');
   expect(stderr).toMatch(/it loads a file other than .*own\.so/);
 });
 
@@ -216,9 +216,9 @@ describe('on a library with PKCS #11 3.2', () => {
     const home = findHome(token.home);
     await watcher.fault({ call: 'C_EncryptUpdate', error: 'CKR_DEVICE_ERROR', times: 2 });
     // a run without a failure counts the calls that reach the token
-    await callOperator(home, 'DrillStart', {});
+    await startRecord(home, { drill: {} });
     await execute(portable, (library) => ['twice', library]);
-    const { calls } = await callOperator(home, 'DrillFinish');
+    const { calls } = (await finishRecord(home)).drill;
     expect(calls).toMatchObject({ C_EncryptInit: 2, C_SessionCancel: 2 });
     expect(Object.keys(calls).filter((name) => name.startsWith('C_Encrypt'))).toHaveLength(1);
   });

@@ -49,7 +49,7 @@ test('a drill hits exactly its call, although few calls reach the daemon', async
   expect(run).toMatchObject({
     fired: { call: 'C_Digest', nth: 2_500 },
     calls: { C_Digest: 10_000 + THROTTLED, C_Encrypt: 10_000 },
-    recovery: { recovered: true, failedCalls: THROTTLED },
+    aftermath: { worksIn: 'same process', failedCalls: THROTTLED },
   });
   expect(run.later).toContainEqual({ call: 'C_Digest', sameSession: true, count: 7_501 });
   expect(run.records).toBeLessThan(100);
@@ -65,7 +65,7 @@ test('it sees every error of a program that never recovers', async () => {
   const run = await drill({ failure: { ...failure, name: 'session-lost' } }, 'cheap 20000 1 1');
   expect(run).toMatchObject({
     hasContinued: false,
-    recovery: { recovered: false, failedCalls: 100 },
+    aftermath: { successes: 0, failedCalls: 100 },
   });
 });
 

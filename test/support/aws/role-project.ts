@@ -33,11 +33,16 @@ export const ENCRYPT = encryptWith('alias/app');
 export const LIST_KEYS = curlKms('ListKeys', '{}');
 
 /** Runs `keyspan WORDS` with a seed and a shell script, in a project that has the package. */
-export function runScript(words: string, seed: object, script: string): Promise<RunOutcome> {
+export function runScript(
+  words: string,
+  seed: object,
+  script: string,
+  variables: NodeJS.ProcessEnv = {},
+): Promise<RunOutcome> {
   const cwd = temporaryDirectory();
   writeFileSync(join(cwd, 'seed.json'), JSON.stringify(seed));
   symlinkSync(packageFile('.'), join(cwd, 'package'));
   const args = [...`${words} --hsms 1 --seed seed.json -- bash -ec`.split(' '), script];
-  const env = { ...process.env, ...withoutNpm(), AWS_EC2_METADATA_DISABLED: 'true' };
+  const env = { ...process.env, ...withoutNpm(), AWS_EC2_METADATA_DISABLED: 'true', ...variables };
   return new RunningCommand(spawn('keyspan', args, { cwd, env })).ended;
 }

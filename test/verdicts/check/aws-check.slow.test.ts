@@ -10,7 +10,7 @@ import { RunDirectory, RunningCommand } from '../../support/daemon/run-directory
 import { withoutNpm } from '../../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const CORRECT = 'keyspan key create';
+const CORRECT = 'keyspan call CreateKey {}';
 const WRONG = 'keyspan key create --user arn:aws:iam::123456789012:role/team/absent';
 const CLOSING_LINE = 'AWS would refuse 1 of these requests; keyspan check says why.\n';
 
@@ -36,7 +36,7 @@ test('a finding goes away with its advice, or with a baseline', async () => {
     ['--seed', seed],
     ['--baseline', report],
   ]) {
-    const { code, stderr } = await run('check', options, WRONG);
+    const { code, stderr } = await run('check', options, `${WRONG}; ${CORRECT}`);
     expect(stderr).toMatch(/^No PKCS #11 call arrived\. AWS check: no (new )?findings/);
     expect(code).toBe(0);
   }

@@ -253,7 +253,13 @@ test('the report shows an exception that has a long stack trace', () => {
   const frames = Array.from({ length: 20 }, (_, i) => `\tat Service.step(Service.java:${i})`);
   const output = ['InternalException: throttled', ...frames, 'Caused by: a fault', ...frames];
   const normal = { code: 1, ms: 0, calls: {}, output: output.join('\n') };
-  const report = { stopped: 'It failed.', normal, rows: [] } as unknown as DrillReport;
+  const report = {
+    stopped: 'It failed.',
+    normal,
+    rows: [],
+    denials: [],
+    gaps: [],
+  } as unknown as DrillReport;
   const trace = [...frames.slice(0, 2), '\t...'].map((one) => one.replace('\t', '      '));
   expect(formatReport(report).split('\n').slice(2)).toEqual([
     '    InternalException: throttled',

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { RecoveryWatch } from '../../../src/verdicts/recorder/recovery.js';
+import { judgeRecovery } from '../../../src/verdicts/drill/recovery.js';
+import { AftermathLog } from '../../../src/verdicts/recorder/aftermath.js';
 
 // The calls are another thread's. One with a ! gets CKR_USER_NOT_LOGGED_IN.
 test.each([
@@ -11,11 +12,54 @@ test.each([
   ['later tests a call without a login', 'Login SignInit Sign Logout SignInit!', true],
 ])('after a lost login, a program that %s', (_, calls, recovered) => {
   const circumstances = { calls: new Set(['C_SignInit']), losesLogin: true };
-  const watch = new RecoveryWatch({ name: 'C_Sign', session: 'a' }, circumstances);
+  const log = new AftermathLog({ name: 'C_Sign', session: 'a' }, circumstances);
   for (const word of calls.split(' ')) {
     const call = { name: `C_${word.replace('!', '')}`, session: 'b' };
-    if (word.endsWith('!')) watch.noteFailure(call, 'CKR_USER_NOT_LOGGED_IN');
-    else watch.noteSuccess(call, 'same process');
+    if (word.endsWith('!')) log.noteFailure(call, 'CKR_USER_NOT_LOGGED_IN', 'same process');
+    else log.noteSuccess(call, 'same process');
   }
-  expect(watch.verdict.recovered).toBe(recovered);
+  expect(log.worksIn !== undefined).toBe(recovered);
+});
+
+/**
+ * Judges the calls of C_Sign after a lost session. A dot is a success, an x an error in that
+ * session, and a ! an error that the program means to get.
+ */
+function judge(calls: string, normal: { succeeded: number; failed?: number }) {
+  const struck = { name: 'C_Sign', session: 'a' };
+  const log = new AftermathLog(struck, { calls: new Set(), losesLogin: false });
+  for (const mark of calls) {
+    if (mark === '.') log.noteSuccess({ ...struck, session: 'b' }, 'same process');
+    else if (mark === '!') log.noteFailure(struck, 'CKR_DATA_LEN_RANGE', 'same process');
+    else log.noteFailure(struck, 'CKR_SESSION_HANDLE_INVALID', 'same process');
+  }
+  const count = (succeeded: number, failed = 0) => ({
+    calls: { C_Sign: succeeded + failed },
+    completed: { C_Sign: succeeded },
+  });
+  const run = { ...count(log.summary.successes), fired: { call: 'C_Sign', nth: 1 } };
+  const usual = count(normal.succeeded, normal.failed);
+  return judgeRecovery({ ...run, aftermath: log.summary }, usual, false);
+}
+
+test.each([
+  ['replaces its session', `x${'.'.repeat(39)}`, true, false],
+  ['replaces it late', `${'x.'.repeat(15)}${'.'.repeat(10)}`, true, false],
+  ['tries it first for each request', 'x.'.repeat(40), true, true],
+  ['fails three requests in four', 'xxx.'.repeat(10), false, true],
+  ['fails one request in twelve', `x${'.'.repeat(11)}`.repeat(3).padEnd(40, 'x...'), false, true],
+  ['serves one request in between', `${'x'.repeat(9)}.${'x'.repeat(30)}`, false, true],
+  ['serves only the last request', `${'x'.repeat(39)}.`, false, true],
+  ['stops calling after two requests', '..', false, false],
+])('a server that %s', (_, calls, recovered, keepsDeadSession) => {
+  const recovery = judge(calls, { succeeded: 40 });
+  expect([recovery?.recovered, !!recovery?.keepsDeadSession]).toEqual([
+    recovered,
+    keepsDeadSession,
+  ]);
+});
+
+test('errors that the normal run had too do not count', () => {
+  expect(judge('.!'.repeat(20), { succeeded: 25, failed: 25 })?.recovered).toBe(true);
+  expect(judge('.!'.repeat(20), { succeeded: 40 })?.recovered).toBe(false);
 });

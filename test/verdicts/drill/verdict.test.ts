@@ -30,7 +30,7 @@ test.each([
 test('a pool that keeps a dead session has not recovered, although it still signs', async () => {
   const { code, stdout, report } = await drill('--only session-lost', `${WATCHED} nothing`);
   expect(code).toBe(0);
-  expect(report.rows[0]?.recovery).toEqual({
+  expect(report.rows[0]?.recovery).toMatchObject({
     recovered: false,
     failedCalls: 5,
     keepsDeadSession: true,

@@ -19,6 +19,8 @@ async function follow(script: string): Promise<string> {
 test('the tutorial works as it says', () =>
   expectWalkthrough(['docs/tutorial-permissions.md'], follow));
 
+test('the page on nesting works as it says', () => expectWalkthrough(['docs/nesting.md'], follow));
+
 test('the guide works as it says', { tags: 'aws-cli' }, () =>
   expectWalkthrough(['docs/permissions.md'], follow),
 );

@@ -40,3 +40,27 @@ test.each([
   },
   120_000,
 );
+
+test.each([
+  [3, 'passed'],
+  [1, 'failed'],
+])(
+  'with %i attempts, an upload whose call to KMS is throttled has %s',
+  async (attempts, result) => {
+    const seed = join(temporaryDirectory(), 'seed.json');
+    const buckets = [{ name: 'letters', kmsKey: 'alias/app', bucketKey: true }];
+    writeFileSync(seed, JSON.stringify({ keys: [{ aliases: ['app'] }], buckets }));
+    const program = `import os, boto3, botocore.config
+config = botocore.config.Config(retries={"total_max_attempts": ${attempts}})
+s3 = boto3.client("s3", endpoint_url=os.environ["AWS_ENDPOINT_URL"], config=config)
+s3.put_object(Bucket="letters", Key="one", Body=b"x")`;
+    const options = `--seed ${seed} --only kms-throttles --must-recover`;
+    const { report } = await drill(options, `${PYTHON} -c '${program}'`);
+    const injected = {
+      call: 'kms:GenerateDataKey',
+      nth: 1,
+      program: expect.stringMatching(/^python/),
+    };
+    expect(report.rows).toMatchObject([{ result, injected }]);
+  },
+);

@@ -1,0 +1,122 @@
+// Generates shell scripts that start installations in every way that the manual offers.
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { packageFile } from '../../../src/core/package-file.js';
+import { findModuleLibrary } from '../../../src/core/system/module-profile.js';
+
+const STARTER = `node ${packageFile('test/support/verdicts/starter.mjs')}`;
+const UP = 'keyspan up -d --port 0 --hsms 1 --home "$home" >&2';
+const USE = (script: string) =>
+  `(eval "$(keyspan env --home "$home")"; export KEYSPAN_HOME="$home"; sh -e ${script})`;
+
+/** Each way runs a script on an installation that it starts. */
+const WAYS = {
+  run: (script: string) => `keyspan run --hsms 1 -- sh -e ${script}`,
+  region: (script: string) => `keyspan run --hsms 1 --region eu-west-1 -- sh -e ${script}`,
+  token: (script: string) => `keyspan run --hsms 2 --token test:1234 -- sh -e ${script}`,
+  role: (script: string) =>
+    `keyspan run --hsms 1 --seed "$SEED" --as role/admin -- sh -e ${script}`,
+  // an inner check must not hide a finding from the outer one
+  check: (script: string) => `keyspan check --hsms 1 -- sh -e ${script} || [ -e ${script}.ran ]`,
+  startKeyspan: (script: string) => `${STARTER} ${script} startKeyspan`,
+  kit: (script: string) => `${STARTER} ${script} kit`,
+  separate: (script: string) => `${STARTER} ${script} kit --separate`,
+  up: (script: string) => `(home=$(mktemp -d); trap 'keyspan down --home "$home" >&2' EXIT
+    ${UP}; ${USE(script)})`,
+};
+type Way = keyof typeof WAYS;
+
+interface Step {
+  readonly way: Way;
+  readonly steps: readonly Step[];
+  readonly isParallel: boolean;
+}
+
+const step = (steps: fc.Arbitrary<Step[]>): fc.Arbitrary<Step> =>
+  fc.record({
+    way: fc.constantFrom(...(Object.keys(WAYS) as Way[])),
+    steps,
+    isParallel: fc.boolean(),
+  });
+
+const scripts = fc.record({
+  steps: fc.array(step(fc.array(step(fc.constant([])), { maxLength: 1 })), {
+    minLength: 1,
+    maxLength: 2,
+  }),
+  isParallel: fc.boolean(),
+  judge: fc.constantFrom('check', 'check', 'drill'),
+  /** which step has the part that may be wrong */
+  place: fc.nat(11),
+  door: fc.constantFrom('aws', 'softhsm', 'module'),
+  hasViolation: fc.boolean(),
+});
+export type Script = typeof scripts extends fc.Arbitrary<infer T> ? T : never;
+
+export const sampleScripts = (count: number, seed: number): Script[] =>
+  fc.sample(scripts, { numRuns: count, seed, unbiased: true });
+
+const KMS = `kms() {
+  curl -sS --fail-with-body --noproxy '*' --aws-sigv4 "aws:amz:$AWS_REGION:kms" \\
+    -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \\
+    \${AWS_SESSION_TOKEN:+-H "X-Amz-Security-Token: $AWS_SESSION_TOKEN"} \\
+    -H 'Content-Type: application/x-amz-json-1.1' -H "X-Amz-Target: TrentService.$1" \\
+    -d "$2" "\${AWS_ENDPOINT_URL:?}/"
+}`;
+const ALLOW = {
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }],
+};
+const SEED = { accounts: { 123456789012: { roles: [{ name: 'admin', policies: { ALLOW } }] } } };
+
+function plant({ judge, door, hasViolation }: Script): string {
+  if (judge === 'drill') {
+    const request = `kms GenerateRandom '{"NumberOfBytes":1}'`;
+    return hasViolation ? request : `${request} || ${request}`;
+  }
+  // CloudHSM refuses an RSA key of this size
+  const work = hasViolation ? '-k --key-type rsa:1024' : '--generate-random 1 -o /dev/null';
+  if (door === 'softhsm') return `pkcs11-tool --module ${findModuleLibrary()} -l -p 1234 ${work}`;
+  if (door === 'module')
+    return `pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -l -p "$KEYSPAN_P11_PIN" ${work} || true`;
+  const grantee = `arn:aws:iam::123456789012:${hasViolation ? 'role/nobody' : 'root'}`;
+  const grant = { KeyId: 'KEY', Operations: ['Decrypt'], GranteePrincipal: grantee };
+  return `kms CreateGrant '${JSON.stringify(grant).replace('KEY', `'$key'`)}'`;
+}
+
+/** @returns the command, and how many keys it creates */
+export function writeScript(script: Script, folder: string) {
+  mkdirSync(folder, { recursive: true });
+  const count = (steps: readonly Step[]): number =>
+    steps.reduce((sum, one) => sum + 1 + count(one.steps), 0);
+  const keys = count(script.steps);
+  let written = 0;
+  const combine = ({ steps, isParallel }: Omit<Step, 'way'>, depth: number): string => {
+    const commands = steps.map((one) => WAYS[one.way](write(one, depth)));
+    if (!isParallel) return commands.join('\n');
+    const starts = commands.map((command, at) => `{ ${command}; } & job${at}=$!`);
+    return [...starts, ...commands.map((_, at) => `wait $job${at}`)].join('\n');
+  };
+  const write = (one: Step, depth: number): string => {
+    const at = written++;
+    const path = join(folder, `step-${at}.sh`);
+    // each alias exists only once in an installation, and only kits may share one
+    const alias = one.way === 'kit' ? `kit-${at}` : `depth-${depth}`;
+    const lines = [
+      KMS,
+      `key=$(kms CreateKey '{}' | sed 's/.*"KeyId":"\\([^"]*\\)".*/\\1/')`,
+      `kms CreateAlias '{"AliasName":"alias/${alias}","TargetKeyId":"'$key'"}'`,
+      `rm -f ${path}.ran`,
+      at === script.place % keys ? plant(script) : '',
+      combine(one, depth + 1),
+      `touch ${path}.ran`,
+    ];
+    writeFileSync(path, lines.join('\n'));
+    return path;
+  };
+  writeFileSync(join(folder, 'seed.json'), JSON.stringify(SEED));
+  const main = join(folder, 'main.sh');
+  writeFileSync(main, `export SEED=${join(folder, 'seed.json')}\n${combine(script, 0)}\n`);
+  return { command: ['sh', '-e', main], keys };
+}
