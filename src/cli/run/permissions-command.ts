@@ -18,7 +18,7 @@ export function define(program: Command): void {
     as: 'compare instead: print what role/NAME or a user lacks, and what it does not use',
     common: 'as json seed account region keep-logs',
   });
-  handleRun<RunOptions & { readonly json?: boolean }>(command, async ({ json, ...rest }, words) => {
+  handleRun(command, async ({ json, ...rest }: RunOptions & { readonly json?: boolean }, words) => {
     const { runPermissions } = await import('../../verdicts/permissions/permissions.js');
     const run = toRunPlan(rest, { command: words, watchesSoftHsm: false });
     return await runPermissions(run, { json });

@@ -29,12 +29,12 @@ export function toRunPlan(
 }
 
 /** Leaves out the options before the command's name, which select the caller's installation. */
-export function handleRun<Options extends RunOptions>(
+export function handleRun(
   command: Command,
-  run: (options: Options, words: Words) => Promise<ExitStatus>,
+  run: (options: never, words: Words) => Promise<ExitStatus>,
 ): void {
   command.handle(({ command: words }: { command: Words }) =>
-    exitAs(() => run(command.opts<Options>(), words)),
+    exitAs(() => run(command.opts<never>(), words)),
   );
 }
 

@@ -143,7 +143,7 @@ function describeRunning(names: readonly string[]): string {
 
 /** What the check saw, and what it could not see. */
 export function listCoverage(verdict: Verdict): string[] {
-  const { calls, requests, actions, programs, mechanisms, unchecked, running = [] } = verdict;
+  const { calls, requests, actions, programs, mechanisms, unchecked, running } = verdict;
   const { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
   const ignored = verdict.selection?.ignored ?? [];
   const unjudged = [

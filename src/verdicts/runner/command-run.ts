@@ -78,10 +78,10 @@ function abortWhenSettled(work: Promise<unknown>): AbortSignal {
 /** Waits until the command has ended, or has reached its time limit. */
 async function reachesLimit(
   ended: AbortSignal,
-  { limitMs, isBusy }: CaptureOptions,
+  { limitMs, isBusy = async () => false }: CaptureOptions,
 ): Promise<boolean> {
   if (limitMs !== undefined) await pause(limitMs, ended);
   else if (!ended.aborted) await once(ended, 'abort');
-  while (!ended.aborted && (await isBusy?.())) await pause(BUSY_POLL_MS, ended);
+  while (!ended.aborted && (await isBusy())) await pause(BUSY_POLL_MS, ended);
   return !ended.aborted;
 }

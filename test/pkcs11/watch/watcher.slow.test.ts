@@ -124,7 +124,7 @@ describe("a program gets SoftHSM2's results", () => {
       process.kill(pid, 'SIGCONT'),
     );
     expect(output).toMatch(/^0,/);
-    const { calls, unseen = 0 } = await readCheck(findHome(keyspan.home));
+    const { calls, unseen } = await readCheck(findHome(keyspan.home));
     expect(unseen).toBeGreaterThan(0);
     expect(calls + unseen).toBe(40_006);
   });

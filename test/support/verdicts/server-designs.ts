@@ -1,5 +1,5 @@
 // Generates the designs of server.mjs, and reads the truth from a server's own answers.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export const serverDesigns = fc.record({
   seed: fc.noBias(fc.nat(1e9)),
