@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import type { Plugin } from 'vitest/node';
 import { defineConfig } from 'vitest/config';
-import { findRun } from './scripts/test-tools.mjs';
+import { belongsTo } from './scripts/test-tools.mjs';
 import { findAwsCli } from './test/support/aws/aws-cli.js';
 import { ARCHIVE_SAMPLE } from './test/support/runner/archive-tests.js';
 import { resetEnvironment } from './test/support/runner/environment.js';
@@ -33,7 +33,7 @@ type Kind = 'mocking' | 'alone' | 'sharing' | 'follower' | 'archive';
 /** Set by `scripts/test --follower`. */
 const isFollowerRun = Boolean(process.env['TESTS_FOLLOWER']);
 
-/** Set by `scripts/test`: quick, slow, all or archive. Without it, each file is run once. */
+/** Set by `scripts/test`: quick, slow, all, containers or archive. Without it, each file is run once. */
 const RUN = process.env['TESTS_RUN'];
 
 /**
@@ -49,7 +49,7 @@ function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
 
 function isWanted({ path }: SourceFile): boolean {
   if (RUN === 'archive') return ARCHIVE_SAMPLE.includes(path);
-  return path.endsWith('.test.ts') && (!RUN || RUN === 'all' || RUN === findRun(path));
+  return path.endsWith('.test.ts') && belongsTo(RUN ?? 'all', path);
 }
 
 /** The paths of the wanted tests, by their kind. */

@@ -105,6 +105,8 @@ async function showKeys(page, keyspan) {
   await shoot('user-keys');
   await page.getByRole('link', { name: 'tls', exact: true }).click();
   await shoot('user-key');
+  await go('report');
+  await shoot('report');
   await go('faults');
   await shoot('faults');
   await go('clock');

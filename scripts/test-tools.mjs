@@ -8,7 +8,11 @@ import { listTests } from './changed-tests.mjs';
 const ROOT = dirname(import.meta.dirname);
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 
-export const findRun = (path) => (path.endsWith('.slow.test.ts') ? 'slow' : 'quick');
+export const findRun = (path) => /\.(slow|containers)\.test\.ts$/.exec(path)?.[1] ?? 'quick';
+
+/** `all` leaves out the tests that need a container engine. */
+export const belongsTo = (run, path) =>
+  run === 'all' ? findRun(path) !== 'containers' : run === findRun(path);
 
 /** The lines of scripts/test-tools.txt. */
 export const TOOL_LINES = read('scripts/test-tools.txt')
@@ -71,7 +75,7 @@ export function listNeededLines(test) {
   return TOOL_LINES.filter(({ kind, programs }) => {
     if (kind === 'given' || kind === 'always') return true;
     if (kind.startsWith('tag:')) return hasTag(read(test), kind.slice('tag:'.length));
-    return (kind === 'quick' || findRun(test) === 'slow') && programs.some(isNamed);
+    return (kind === 'quick' || findRun(test) !== 'quick') && programs.some(isNamed);
   });
 }
 
@@ -80,7 +84,7 @@ const TAKES_VALUE = /^(?:-t|--testNamePattern|--exclude|--project|--reporter|--m
 
 /** As in vitest, an argument that is not an option selects the paths that contain it. */
 export function chooseTests(run, args) {
-  const tests = listTests().filter((test) => run === 'all' || run === findRun(test));
+  const tests = listTests().filter((test) => belongsTo(run, test));
   const filters = args
     .filter((word, at) => !word.startsWith('-') && !TAKES_VALUE.test(args[at - 1] ?? ''))
     .map((word) =>

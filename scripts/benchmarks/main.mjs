@@ -35,6 +35,7 @@ import { soak } from './soak.mjs';
 import { softhsm } from './softhsm.mjs';
 import { subnets } from './subnets.mjs';
 import { users } from './users.mjs';
+import { verdicts } from './verdicts.mjs';
 import { xks } from './xks.mjs';
 
 // Node reads these certificates on every start, which takes longer than the rest of its startup
@@ -186,6 +187,7 @@ const BENCHMARKS = {
 
 BENCHMARKS.run = () => runs({ root, program: CLI });
 BENCHMARKS.first = () => firstEncrypt({ root, program: CLI });
+BENCHMARKS.verdicts = () => verdicts({ root, program: CLI });
 BENCHMARKS.drill = () => drill({ root, program: CLI });
 BENCHMARKS.snapshot = () => snapshots({ program: CLI });
 BENCHMARKS.ceremony = () => ceremonies({ root, cli: cliAt, bareLogins });

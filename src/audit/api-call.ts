@@ -30,6 +30,7 @@ export interface ApiCaller {
         readonly sourceIp?: string | undefined;
         readonly userAgent?: string | undefined;
         readonly viaService?: string | undefined;
+        readonly isSetUp?: boolean | undefined;
       }
     | undefined;
   readonly credentials?: CredentialAttributes | undefined;

@@ -1,5 +1,5 @@
 import { StoredAccessKeys, type AccessKeyPair } from './callers/access-keys.js';
-import { PermissiveKeys, CallerKeys } from './callers/caller-keys.js';
+import { PermissiveKeys, CallerKeys, type PermissiveSettings } from './callers/caller-keys.js';
 import { Directory } from './directory/directory.js';
 import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
@@ -7,14 +7,10 @@ import { listEnforcedKinds, type EnforcementSettings } from './rules/enforcement
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 
-export interface CallersOptions extends EnforcementSettings {
+export interface CallersOptions extends EnforcementSettings, PermissiveSettings {
   readonly store: Store;
   readonly sealer: Sealer;
   readonly deriveSecret: (purpose: string) => Uint8Array;
-  /** the account whose root initially has an access key */
-  readonly account: string;
-  /** the region assumed for unsigned requests when `auth` is `any` */
-  readonly region: string;
   /** the root's access key, if configured */
   readonly accessKey?: AccessKeyPair | undefined;
   /**
@@ -35,7 +31,7 @@ export class Callers implements AsyncDisposable {
   readonly real: () => number;
 
   private constructor(directory: Directory, options: CallersOptions) {
-    const { sealer, account, region, auth, real } = options;
+    const { sealer, auth, real } = options;
     this.directory = directory;
     this.acceptsAny = auth === 'any';
     this.real = real;
@@ -48,7 +44,7 @@ export class Callers implements AsyncDisposable {
     this.roleKeys = new RoleKeys({ secret, directory, sessions: this.sessions });
     const { keys } = directory;
     this.keys = this.acceptsAny
-      ? new PermissiveKeys(keys, this.sessions, { account, region }, this.roleKeys)
+      ? new PermissiveKeys(keys, this.sessions, options, this.roleKeys)
       : new CallerKeys(keys, this.sessions, this.roleKeys);
   }
 

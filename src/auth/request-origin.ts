@@ -17,4 +17,6 @@ export interface RequestOrigin {
   readonly sourceArn?: string | undefined;
   /** aws:SourceVpc */
   readonly sourceVpc?: string | undefined;
+  /** whether it comes from a hook, and so shows nothing of the program under test */
+  readonly isSetUp?: boolean | undefined;
 }

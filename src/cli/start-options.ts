@@ -18,10 +18,11 @@ const GROUPS: OptionGroups = [
   ],
   ['Checking against CloudHSM:', 'check check-fail check-report check-baseline'],
   ['Drills:', 'drill drill-report drill-junit drill-timeout'],
-  ['PKCS #11:', 'fips pkcs11-profile pkcs11-group pkcs11-port'],
+  ['PKCS #11:', 'fips pkcs11-profile pkcs11-group pkcs11-port record-calls'],
   [
     'AWS:',
-    'account auth no-cluster enforce check-principals no-closing-line s3-require-tls time-scale',
+    'account auth no-cluster enforce check-principals no-closing-line reports s3-require-tls ' +
+      'time-scale',
   ],
   ['Beside another emulator:', 'per-service except with keep-aws'],
   ['Network:', 'bind name eni-mode xks-port metrics faults'],

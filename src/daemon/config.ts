@@ -9,7 +9,13 @@ import { areValidQuotas } from '../aws/kms/requests/request-quotas.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
 import { readSettings, type Source } from '../settings/read-settings.js';
-import { ALL_SETTINGS, SETTINGS, type SettingName, type Settings } from '../settings/settings.js';
+import {
+  ALL_SETTINGS,
+  nameVariable,
+  SETTINGS,
+  type SettingName,
+  type Settings,
+} from '../settings/settings.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
@@ -92,7 +98,7 @@ function listOrigins(
     flags: pick('flag'),
     file: pick('file'),
     variables: Object.fromEntries(variables),
-    ...(isGuarded && { secretVariables: [SETTINGS.pkcs11Secret.variable] }),
+    ...(isGuarded && { secretVariables: [nameVariable('pkcs11Secret')] }),
   };
 }
 

@@ -16,6 +16,7 @@ import type { DaemonConfig } from './config.js';
 import type { CallFaults } from '../faults/server/call-faults.js';
 import type { OperatorClock } from './operator-clock.js';
 import type { RunningTests } from '../testing/server/running-tests.js';
+import type { PermissionLog } from '../verdicts/recorder/permission-log.js';
 
 /** What an endpoint contributes to `keyspan status` and to the metrics. */
 export interface Endpoint {
@@ -49,6 +50,10 @@ export interface DaemonContext extends SimulatedTime {
   readonly clock: OperatorClock;
   readonly events: Events;
   readonly tests: RunningTests;
+  /** those that all callers have used, for `keyspan report` */
+  readonly permissions: PermissionLog;
+  /** writes a line to the log, and to the terminal or container that the daemon runs in */
+  readonly announce: (text: string) => void;
   /** absent if the closing line is switched off */
   readonly leniencies: Leniencies | undefined;
   /** absent in a leader's services, because its follower injects the faults */

@@ -18,6 +18,7 @@ import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
 import { warnOfSeed } from '../seeds/seed-warnings.js';
+import { PermissionLog } from '../verdicts/recorder/permission-log.js';
 import { startJobs, startServices } from './services.js';
 
 export interface Daemon {
@@ -37,6 +38,7 @@ const countRequestBreaches = (leniencies: Leniencies): CallWatcher => ({
 
 /**
  * Starts the daemon and returns once it is serving requests.
+ * @param tellOwner passes a line to the command that runs the daemon in the foreground
  * @param ending aborted to stop the daemon, either by the daemon or by the caller
  */
 export async function startDaemon(
@@ -44,6 +46,7 @@ export async function startDaemon(
   log: Logger,
   ending: AbortController,
   { parts, cleanup }: OpenedHome,
+  tellOwner?: (text: string) => void,
 ): Promise<Daemon> {
   reportRefusedConnections((message) => log.warn(message));
   let state: DaemonState = 'STARTING';
@@ -75,6 +78,11 @@ export async function startDaemon(
       ...pickSimulatedTime(clock),
       events,
       tests,
+      permissions: new PermissionLog(),
+      announce: (text) => {
+        log.warn(text);
+        tellOwner?.(text);
+      },
       leniencies,
       faults: new CallFaults({
         events,

@@ -29,7 +29,9 @@ function guessHsms(): number {
   try {
     return readdirSync(findHome(getOption('--home')).hsms).length;
   } catch {
-    return argv.includes('--no-cluster') ? 0 : Number(getOption('--hsms') ?? 3);
+    return argv.includes('--no-cluster')
+      ? 0
+      : Number(getOption('--hsms') ?? process.env['KEYSPAN_HSMS'] ?? 3);
   }
 }
 
@@ -43,7 +45,7 @@ function report(message: object, option = '--ready-fd'): void {
   if (fd < 0) return;
   try {
     writeSync(fd, `${JSON.stringify(message)}\n`);
-    closeSync(fd);
+    if (option === '--ready-fd') closeSync(fd);
   } catch {
     // the parent process has exited
   }
@@ -78,7 +80,9 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
       log.fatal({ err: failed.reason }, 'the store can no longer be used');
     ending.abort(failed.reason);
   });
-  const daemon = await startDaemon(config, log, ending, opened);
+  const daemon = await startDaemon(config, log, ending, opened, (text) =>
+    report({ text }, '--closing-fd'),
+  );
   const status = await daemon.status();
   report({ ready: status, warnings: daemon.warnings });
   await dismiss();
@@ -86,7 +90,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   if (!ending.signal.aborted) await once(ending.signal, 'abort');
   log.info('the daemon is stopping');
   await daemon.stop();
-  report({ ...daemon.leniencies }, '--closing-fd');
+  report({ leniencies: daemon.leniencies }, '--closing-fd');
   return ending.signal.reason instanceof KeyspanError ? 1 : 0;
 }
 

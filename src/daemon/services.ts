@@ -68,7 +68,7 @@ export async function startServices(
     injection: context.faults && { faults: context.faults, hsms: new HsmTrouble(clusters) },
   });
 
-  if (!context.isUnlisted) await cleanup.use(recorder).recordForOuterCommands();
+  if (!context.isUnlisted) await cleanup.use(recorder).begin();
 
   const early = { hsms, dataPlane, xks, tracing, recorder, status };
   const operator = await openOperatorSocket(context, early);

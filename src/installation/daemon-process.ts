@@ -2,9 +2,9 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import { json } from 'node:stream/consumers';
 import type { Readable } from 'node:stream';
 import { deadlineIn, pause, remainingMs, within } from '../core/deadline.js';
+import { tryOr } from '../core/fallback.js';
 import { DAEMON_FLAGS } from '../core/node-flags.js';
 import { packageFile } from '../core/package-file.js';
 import { isErrorCode, KeyspanError } from '../core/errors.js';
@@ -13,8 +13,9 @@ import { isPermanent } from './home/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import { ownNode } from '../core/system/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';
-import type { Leniencies } from '../protocol/keyspan/request-check.js';
+import { formatClosingLine, type Leniencies } from '../protocol/keyspan/request-check.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
+import { resolvePathVariables } from '../settings/variables.js';
 import { DaemonFile } from './daemon-file.js';
 import type { TokenOption } from './softhsm/token-option.js';
 import { note } from '../terminal/output.js';
@@ -23,7 +24,7 @@ import { note } from '../terminal/output.js';
 const READY_FD = 3;
 /** The file descriptor through which the daemon detects that its owning process has exited. */
 const LIFELINE_FD = 4;
-/** A daemon in the foreground has no lifeline, and writes its last report there instead. */
+/** A daemon in the foreground has no lifeline, and writes its findings there instead. */
 const CLOSING_FD = LIFELINE_FD;
 const POLL_MS = 50;
 
@@ -85,6 +86,7 @@ export function startDaemon(
       // Node.js does not let other child processes inherit our end of a pipe
       stdio: ['ignore', log, log, 'pipe', ...(hasSecondPipe ? ['pipe' as const] : [])],
       cwd: home.root,
+      env: { ...process.env, ...resolvePathVariables() },
     });
     const ready = readReady(child);
     // callers that await `ready` still see the failure
@@ -155,9 +157,15 @@ async function readReady(child: ChildProcess): Promise<StatusDocument> {
   }
 }
 
-/** Waits until a daemon in the foreground stops. One that was killed reports nothing. */
-export const readLeniencies = (child: ChildProcess): Promise<Leniencies | undefined> =>
-  (json(child.stdio[CLOSING_FD] as Readable) as Promise<Leniencies>).catch(() => undefined);
+/** Prints the findings of a daemon in the foreground, and at last its closing line. */
+export async function followDaemon(child: ChildProcess): Promise<void> {
+  const input = child.stdio[CLOSING_FD] as Readable;
+  for await (const line of createInterface({ input: input.on('error', () => undefined) })) {
+    const said = tryOr(() => JSON.parse(line) as { text?: string; leniencies?: Leniencies }, null);
+    const text = said?.text ?? formatClosingLine(said?.leniencies);
+    if (text !== undefined) note(text);
+  }
+}
 
 /**
  * Reads the daemon's report of its start, and prints its warnings.

@@ -3,12 +3,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import { FLAGS } from '../settings/flags.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
 import type { StartOptions } from './daemon-process.js';
 import { answersForSoftHsm } from './native/redirect-variables.js';
 import { callLongRunning, callOperator } from './operator-client.js';
+import { listGivenFlags } from './project-settings.js';
 import { createTokens } from './softhsm/create-tokens.js';
 import { parseTokens } from './softhsm/token-option.js';
 
@@ -16,13 +16,6 @@ export interface RunningInstallation {
   readonly home: Home;
   readonly status: InstallationStatus;
 }
-
-/** The flags that the user has given. The command line also fills in the defaults of switches. */
-export const listGivenFlags = (options: StartOptions): typeof FLAGS =>
-  FLAGS.filter(({ option, type, default: standard }) => {
-    const value = options[option];
-    return value !== undefined && !(type.kind === 'switch' && value === standard);
-  });
 
 /** Lists the flags that ask for something other than what the installation was started with. */
 export const listUnmetFlags = ({ settings }: InstallationStatus, options: StartOptions): string[] =>

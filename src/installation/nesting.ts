@@ -8,9 +8,14 @@ import { FLAGS } from '../settings/flags.js';
 import { port } from '../settings/setting-types.js';
 import type { EphemeralOptions } from './ephemeral-installation.js';
 import { listOuterCommands } from './home/record-folder.js';
-import { listGivenFlags, listUnmetFlags, type RunningInstallation } from './joining.js';
+import { listUnmetFlags, type RunningInstallation } from './joining.js';
 import { callOperator, findStatus } from './operator-client.js';
-import { addProjectSettings, findProjectFile } from './project-settings.js';
+import {
+  addProjectSettings,
+  addVariables,
+  findProjectFile,
+  listGivenFlags,
+} from './project-settings.js';
 
 /** Names the home of the nearest surrounding run. */
 const OUTER_HOME = 'KEYSPAN_OUTER_HOME';
@@ -49,7 +54,7 @@ export async function planNesting(
   if (!outer) return { options: await addProjectSettings(given, home) };
   // the surrounding installation has those settings, or its own flags instead
   const isSameProject = findProjectFile() === readVariable(OUTER_PROJECT);
-  const own = isSameProject ? given : await addProjectSettings(given, home);
+  const own = isSameProject ? addVariables(given) : await addProjectSettings(given, home);
   const started = await callOperator(outer.home, 'StartSettings');
   const unmet = listUnmet(own, { ...outer, started }, home);
   // `check --fips` reports the rules of FIPS mode, although its cluster is not in that mode

@@ -6,6 +6,7 @@ import { tryOr } from '../core/fallback.js';
 import { newHome, type Home } from '../core/system/home.js';
 import { line } from '../core/text/printable-text.js';
 import { FLAGS, type DaemonOptions } from '../settings/flags.js';
+import { readSettingVariable } from '../settings/variables.js';
 import { DaemonFile } from './daemon-file.js';
 import { note } from '../terminal/output.js';
 
@@ -54,14 +55,30 @@ function listStrayFiles(home: string | undefined): string[] {
   return found.filter((name) => !isHome || name !== 'keyspan.yaml');
 }
 
+/** The flags that the user has given. The command line also fills in the defaults of switches. */
+export const listGivenFlags = (options: DaemonOptions): typeof FLAGS =>
+  FLAGS.filter(({ option, type, default: standard }) => {
+    const value = options[option];
+    return value !== undefined && !(type.kind === 'switch' && value === standard);
+  });
+
+/** The daemon reads the variables too, but a run must know what they ask for. */
+export function addVariables<T extends DaemonOptions>(options: T): T {
+  const given = listGivenFlags(options);
+  const open = FLAGS.filter((flag) => flag.help !== undefined && !given.includes(flag));
+  const entries = open.map((flag) => [flag.option, readSettingVariable(flag)] as const);
+  return { ...options, ...Object.fromEntries(entries.filter(([, value]) => value !== undefined)) };
+}
+
 /**
- * Adds the project's settings to the options, which override them.
+ * Adds the variables and then the project's settings to the options, which override them.
  * @throws KeyspanError KeyspanConfig with a message that names the file and the setting
  */
 export async function addProjectSettings<T extends DaemonOptions>(
-  options: T,
+  given: T,
   home?: string,
 ): Promise<T & ProjectOptions> {
+  const options = addVariables(given);
   for (const name of listStrayFiles(home)) {
     note(`Warning: ./${name} is not read. A project's settings go in ${PROJECT_FILE}.`);
   }

@@ -3,7 +3,6 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
 import { packageFile } from '../core/package-file.js';
-import { readVariable } from '../core/system/environment.js';
 import { expandTilde, type Home } from '../core/system/home.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
@@ -11,6 +10,7 @@ import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { FLAGS } from './flags.js';
 import { ALL_SETTINGS, type Setting, type SettingName, type Settings } from './settings.js';
+import { readSettingVariable } from './variables.js';
 
 type Values = Partial<Record<SettingName, unknown>>;
 
@@ -35,10 +35,10 @@ export async function readSettings(
   const settings: Values = {};
   const sources: Partial<Record<SettingName, Source>> = {};
   for (const setting of ALL_SETTINGS) {
-    const { name, variable } = setting;
+    const { name } = setting;
     const candidates = [
       ['flag', flags[name]],
-      ['variable', variable && readVariable(variable)],
+      ['variable', readSettingVariable(setting)],
       ['file', file[name]],
       ['default', setting.default],
     ] as const;

@@ -7,7 +7,7 @@ import { list, oneOf, SchemaError, text, type Schema } from '../protocol/schema.
 export interface SettingType<T = unknown> {
   readonly schema: Schema<T>;
   /** a switch takes no value, a list's flag is repeatable, and a path is relative to the home */
-  readonly kind?: 'switch' | 'list' | 'path';
+  readonly kind?: 'switch' | 'list' | 'map' | 'path';
   /** with one of these three, the CLI rejects an invalid flag before it starts the daemon */
   readonly range?: readonly [min: number, max: number];
   readonly choices?: readonly string[];

@@ -19,6 +19,7 @@ export interface Setting {
   readonly flag?: string;
   /** a flag without a help text is only known to the daemon */
   readonly help?: string;
+  /** by default the name in upper case, such as `KEYSPAN_XKS_PORT` */
   readonly variable?: string;
   /** applies to one start, so `keyspan.yaml` cannot set it */
   readonly flagOnly?: true;
@@ -95,6 +96,9 @@ export const SETTINGS = {
     flagOnly: true,
   },
 
+  /** the file in which LocalStack's entry point keeps the state of its hooks */
+  hookState: { type: types.path, variable: 'KEYSPAN_HOOK_STATE', flagOnly: true },
+
   // cluster
   /** An existing cluster keeps its HSMs. */
   hsms: {
@@ -120,7 +124,7 @@ export const SETTINGS = {
    * Stores the KMS keys of these regions in [separate
    * clusters](docs/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
    */
-  regions: { type: { schema: clustersByRegion }, default: {} },
+  regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
   /** An existing cluster keeps it. [local-kms](docs/migrating.md#free-ids) allows other ids. */
   account: {
     type: { schema: accountOfKeys, expected: '12 digits' },
@@ -228,14 +232,12 @@ export const SETTINGS = {
   /** The access key id of the account's root user, by default `test`. */
   accessKeyId: {
     type: types.matching(isAccessKeyId, '3 to 128 letters and digits'),
-    variable: 'KEYSPAN_ACCESS_KEY_ID',
     secret: true,
     pairedWith: 'secretAccessKey',
   },
   /** The secret of that access key, by default `test`. */
   secretAccessKey: {
     type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
-    variable: 'KEYSPAN_SECRET_ACCESS_KEY',
     secret: true,
   },
   /** See [any credentials](docs/aws.md#any-credentials). */
@@ -250,6 +252,10 @@ export const SETTINGS = {
    * through. Any caller can forge it.
    */
   trustServiceHeader: { type: types.boolean, default: false },
+  /** With `auth: any`, every request is in the installation's region, as in local-kms. */
+  singleRegion: { type: types.boolean, default: false },
+  /** With `auth: any`, an unknown access key of twelve digits does not select that account. */
+  singleAccount: { type: types.boolean, default: false },
 
   /** See [Differences from AWS](docs/aws-differences.md). */
   enforce: {
@@ -263,8 +269,13 @@ export const SETTINGS = {
     type: types.boolean,
     default: true,
     flag: '--no-closing-line',
-    variable: 'KEYSPAN_CLOSING_LINE',
     help: 'do not say at the end how many requests AWS would refuse',
+  },
+  /** See [Verdicts without wrapping](docs/reports.md#after-the-container-is-gone). */
+  reports: {
+    type: types.path,
+    flag: '--reports <dir>',
+    help: 'keep a current record in this folder, for keyspan report DIR',
   },
 
   // KMS
@@ -281,7 +292,7 @@ export const SETTINGS = {
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
   /** The root certificates for [attestation documents](docs/kms.md#nitro-enclaves). */
   attestationRoots: { type: types.path, default: 'attestation-root.pem' },
-  kms: { type: { schema: kmsSettings }, default: {} },
+  kms: { type: { schema: kmsSettings, kind: 'map' }, default: {} },
 
   // S3
   /**
@@ -329,7 +340,7 @@ export const SETTINGS = {
   /** The private key of that certificate. */
   keyStorePrivateKey: { type: types.path },
   /** Where the proxy behind a VPC endpoint service listens: `{ PRIVATE-DNS-NAME: 'HOST:PORT' }`. */
-  keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema) }, default: {} },
+  keyStoreTargets: { type: { schema: mapOf(hostAndPort.schema), kind: 'map' }, default: {} },
   /** How long a proxy has to respond. The default is what AWS allows. */
   keyStoreTimeoutMs: { type: types.integer(1, 10_000), default: XKS_BOUNDS.answer_ms },
 
@@ -390,6 +401,13 @@ export const SETTINGS = {
     flag: '--cloudhsm',
     help: "for programs that load AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli",
   },
+  /** Every call then passes through the daemon, which is slower. */
+  recordCalls: {
+    type: types.boolean,
+    default: false,
+    flag: '--record-calls',
+    help: 'record every PKCS #11 call, for keyspan report',
+  },
   /** The user to log in as when a PIN has no user name, by default the crypto-user of `up`. */
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
@@ -408,7 +426,6 @@ export const SETTINGS = {
       (secret) => /^[!-~]+$/.test(secret) && secret.length <= LIMITS.p11_port_secret_max_chars,
       `1 to ${LIMITS.p11_port_secret_max_chars} visible characters`,
     ),
-    variable: 'KEYSPAN_PKCS11_SECRET',
     secret: true,
   },
 } as const satisfies Record<string, Setting>;
@@ -426,9 +443,13 @@ export type Settings = { readonly [N in WithDefault]: SettingValue<N> } & {
   readonly [N in Exclude<SettingName, WithDefault>]?: SettingValue<N>;
 };
 
+export const nameVariable = (name: SettingName): string =>
+  `KEYSPAN_${name.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}`;
+
 /** The table as a list. */
 export const ALL_SETTINGS = Object.entries(SETTINGS).map(
   ([name, setting]): Setting & { readonly name: SettingName } => ({
+    ...(!('flagOnly' in setting) && { variable: nameVariable(name as SettingName) }),
     ...setting,
     name: name as SettingName,
   }),

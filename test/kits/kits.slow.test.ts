@@ -135,12 +135,13 @@ describe('the Python kit', () => {
     const source = packageFile('kits/python');
     const run = (tool: string, ...words: string[]): Promise<string> =>
       outputIn(source, [join(tools, 'bin/python'), '-m', tool, ...words]);
-    const files = ['--no-cache', '--config=pyproject.toml', '.', join(PUPPETS, 'python')];
+    const ofImage = packageFile('container/localstack/install-wheels.py');
+    const files = ['--no-cache', '--config=pyproject.toml', '.', join(PUPPETS, 'python'), ofImage];
     const ruff = join(tools, 'bin/ruff');
     expect(await outputIn(source, [ruff, 'check', ...files])).toContain('All checks passed');
     await outputIn(source, [ruff, 'format', '--diff', ...files]);
     const cache = `--cache-dir=${packageFile('node_modules/.cache/keyspan/mypy')}`;
-    expect(await run('mypy', cache, 'src')).toContain('Success');
+    expect(await run('mypy', cache, 'src', ofImage)).toContain('Success');
   });
 });
 

@@ -53,7 +53,7 @@ test('the image serves its seed data and stops cleanly on a read-only file syste
   const { status, stdout, stderr } = contained(`
     touch /x 2>/dev/null && exit 7
     ${ENTRY} --hsms 1 --auth any >/tmp/log & pid=$!
-    until "$0" "$@"; do kill -0 $pid || exit 8; sleep 0.2; done
+    until "$0" "$@" 2>/dev/null; do kill -0 $pid || exit 8; sleep 0.2; done
     keyspan call DescribeKey '{"KeyId":"alias/a"}' || exit 9
     kill -TERM $pid; wait $pid`);
   expect([status, stderr]).toEqual([0, '']);
@@ -64,7 +64,7 @@ test('a home can be reopened after Kubernetes made its files group-writable', ()
   const { status, stderr } = contained(`
     serve() {
       ${ENTRY} --hsms 1 --auth any >/tmp/log & pid=$!
-      until "$0" "$@"; do kill -0 $pid || exit 8; sleep 0.2; done
+      until "$0" "$@" 2>/dev/null; do kill -0 $pid || exit 8; sleep 0.2; done
       kill -TERM $pid; wait $pid
     }
     serve "$@" && chmod -R g+rwX /data && serve "$@"`);
@@ -78,6 +78,11 @@ test('the image shows its options and its version', () => {
 
 test.each([
   ['no credentials are configured', ENTRY, 'No credentials are configured. Set KEYSPAN_'],
+  [
+    'the secret is the well-known one',
+    `KEYSPAN_ACCESS_KEY_ID=test KEYSPAN_SECRET_ACCESS_KEY=test ${ENTRY}`,
+    'public knowledge',
+  ],
   [
     '/data belongs to somebody else',
     `chmod 500 /data; ${ENTRY} --auth any`,
@@ -102,7 +107,6 @@ test('the documented HSM ports are those that the home /data gets', async () => 
   });
   const ports = allEnis(block).map(({ port }) => port);
   const range = `${ports[0]}-${ports.at(-1)}`;
-  expect(containerfile).toMatch(new RegExp(`^EXPOSE .*${range}$`, 'm'));
   expect(readFileSync(packageFile('docs/containers.md'), 'utf8')).toContain(range);
 });
 

@@ -38,7 +38,8 @@ test(
     expect(await outputIn(packageFile('.'), ['actionlint', ...files], env)).toBe('');
     const scripts = ['release', 'package', 'try-package', 'install-action']
       .concat('archive/launcher', 'archive/start-node')
-      .map((name) => `scripts/${name}`);
+      .map((name) => `scripts/${name}`)
+      .concat(['entry', 'local-kms', 'localstack/awslocal'].map((name) => `container/${name}`));
     expect(await outputIn(packageFile('.'), ['shellcheck', '-x', ...scripts], env)).toBe('');
   },
   INSTALL_TIMEOUT_MS,
@@ -114,8 +115,11 @@ function publish(
   return outputIn(checkout, words, { PATH, GITHUB_REPOSITORY: 'Owner/Keyspan' });
 }
 
-test('a release gets the image, the files, their checksums and its notes', async () => {
-  const [docker, gh, notes, ...sums] = (await publish('v1.2.3', '1.2.3')).trim().split('\n');
+test('a release gets the images, the files, their checksums and its notes', async () => {
+  const lines = (await publish('v1.2.3', '1.2.3')).trim().split('\n');
+  const [docker, localKms, localStack, gh, notes, ...sums] = lines;
+  expect(localKms).toMatch(/keyspan-local-kms:1\.2\.3 .* --target local-kms /);
+  expect(localStack).toMatch(/keyspan-localstack:4[\d.]+-keyspan\.1\.2\.3 .* --target localstack /);
   expect(docker).toContain('--tag ghcr.io/owner/keyspan:1.2.3 --tag ghcr.io/owner/keyspan:latest');
   expect(docker).toContain('--platform linux/amd64,linux/arm64 ');
   expect(docker).toMatch(/--build-context release=\S+\/out /);

@@ -1,7 +1,7 @@
 import { isAccount, rootArn } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import type { StoredAccessKeys } from './access-keys.js';
+import { KNOWN_ACCESS_KEY, type StoredAccessKeys } from './access-keys.js';
 import type { AccessKey, AccessKeys, Signer } from './credentials.js';
 import { parsePrincipal } from '../principal.js';
 import type { RoleKeys } from './role-keys.js';
@@ -22,12 +22,27 @@ export class CallerKeys implements AccessKeys {
   find(id: string, token?: string): AccessKey | undefined {
     // only temporary keys have a token, and they are invalid without it
     if (token !== undefined) return this.#sessions.find(id, token);
-    return this.#stored.find(id) ?? this.roleKeys?.find(id);
+    const key = this.#stored.find(id) ?? this.roleKeys?.find(id);
+    const role = id === KNOWN_ACCESS_KEY.accessKeyId && this.roleKeys?.testKeyHolder;
+    return key && role ? { ...key, principal: role } : key;
   }
 }
 
+const isBuiltIn = ({ id, secret }: AccessKey): boolean =>
+  id === KNOWN_ACCESS_KEY.accessKeyId &&
+  Buffer.from(secret).toString() === KNOWN_ACCESS_KEY.secretAccessKey;
+
 /** The access key id of unsigned requests in audit records. */
 const UNSIGNED = 'unsigned';
+
+export interface PermissiveSettings {
+  /** the account whose root initially has an access key */
+  readonly account: string;
+  /** the region assumed for unsigned requests when `auth` is `any` */
+  readonly region: string;
+  readonly singleAccount?: boolean;
+  readonly singleRegion?: boolean;
+}
 
 /**
  * Like CallerKeys, but accepts any credentials, for tests that use made-up ones. An unknown access
@@ -39,16 +54,26 @@ export class PermissiveKeys extends CallerKeys {
   readonly #account: string;
   readonly #unknownKeys = new BoundedMap<AccessKey>(LIMITS.unknown_access_keys_max);
   readonly #region: string;
+  readonly #isSingleAccount: boolean;
+  readonly isSingleRegion: boolean;
 
   constructor(
     stored: StoredAccessKeys,
     sessions: Sessions,
-    own: { readonly account: string; readonly region: string },
+    own: PermissiveSettings,
     roleKeys?: RoleKeys,
   ) {
     super(stored, sessions, roleKeys);
     this.#account = own.account;
     this.#region = own.region;
+    this.#isSingleAccount = own.singleAccount === true;
+    this.isSingleRegion = own.singleRegion === true;
+  }
+
+  /** The built-in key is not verified, because tests pair its id with any secret. */
+  override find(id: string, token?: string): AccessKey | undefined {
+    const key = super.find(id, token);
+    return key && isBuiltIn(key) ? undefined : key;
   }
 
   get unsigned(): Signer {
@@ -56,10 +81,13 @@ export class PermissiveKeys extends CallerKeys {
   }
 
   unknownKey(id: string): AccessKey {
+    const builtIn = id === KNOWN_ACCESS_KEY.accessKeyId && super.find(id);
+    if (builtIn) return builtIn;
     const role = this.roleKeys?.fallback;
     if (role) return { id, secret: new Uint8Array(), principal: role };
     return this.#unknownKeys.getOrCreate(id, () => {
-      const principal = parsePrincipal(rootArn(isAccount(id) ? id : this.#account));
+      const namesAccount = isAccount(id) && !this.#isSingleAccount;
+      const principal = parsePrincipal(rootArn(namesAccount ? id : this.#account));
       return { id, secret: new Uint8Array(), principal };
     });
   }

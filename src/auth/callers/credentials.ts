@@ -48,6 +48,8 @@ export interface AccessKeys<Key extends SigningKey = AccessKey> {
   unknownKey?(id: string): Key;
   /** The signer assumed for unsigned requests. If absent, they are rejected. */
   readonly unsigned?: Signer<Key>;
+  /** whether every request is in the region of `unsigned` */
+  readonly isSingleRegion?: boolean;
 }
 
 /**
@@ -55,7 +57,7 @@ export interface AccessKeys<Key extends SigningKey = AccessKey> {
  * made-up region such as `local` stands for the installation's.
  */
 export const resolveRegion = (keys: AccessKeys<SigningKey>, signed: string): string | undefined =>
-  isRegion(signed) ? signed : keys.unsigned?.region;
+  isRegion(signed) && !keys.isSingleRegion ? signed : keys.unsigned?.region;
 
 export const INVALID_TOKEN = 'The security token included in the request is invalid.';
 

@@ -36,6 +36,8 @@ export class RoleKeys {
   readonly #known = new BoundedMap<AccessKey>(LIMITS.session_cache_max);
   /** whom unknown keys act as under `--auth any`, instead of a root */
   fallback: Principal | undefined;
+  /** whom the access key `test` acts as, instead of the root */
+  testKeyHolder: Principal | undefined;
 
   constructor(options: RoleKeysOptions) {
     this.#options = options;

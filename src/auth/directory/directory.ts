@@ -69,6 +69,7 @@ export class Directory implements Identities, AsyncDisposable {
   readonly enforced: readonly AwsRuleKind[];
   observer: PermissionObserver | undefined;
   isUnderTest = false;
+  #lastingObserver: PermissionObserver | undefined;
   #added: AddedPolicy | undefined;
   readonly #store: Store;
   readonly #cache: WatchCache<DirectoryEntry>;
@@ -147,9 +148,15 @@ export class Directory implements Identities, AsyncDisposable {
     return hasRoles || this.users(account).length > 0;
   }
 
+  /** Sets the observer of the installation's own record. */
+  observeAlways(observer: PermissionObserver): void {
+    this.observer = this.#lastingObserver = observer;
+  }
+
   /** Begins or ends a run of `keyspan permissions`. */
   observe(observer: PermissionObserver | undefined, added?: AddedPolicy): void {
-    this.observer = observer;
+    const all = [this.#lastingObserver, observer];
+    this.observer = observer ? { note: (asked) => all.forEach((one) => one?.note(asked)) } : all[0];
     this.#added = added;
     this.#changes.count += 1;
   }

@@ -47,7 +47,7 @@ export type LinkedService =
 
 /** What other services need from IAM. */
 export interface Identities {
-  /** set while `keyspan permissions` records */
+  /** records the permissions that are used */
   readonly observer?: PermissionObserver | undefined;
   /** true while a command runs with `--as`, when every caller is treated as under test */
   readonly isUnderTest?: boolean;

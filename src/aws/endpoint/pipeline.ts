@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Events } from '../../audit/events.js';
 import type { AccessKeys } from '../../auth/callers/credentials.js';
 import { DroppedResponse, type ApplicationFaults } from '../../core/faults/application-faults.js';
@@ -30,6 +31,8 @@ export interface PipelineOptions {
    * tests only
    */
   readonly trustServiceHeader?: boolean | undefined;
+  /** whether a connection comes from one of LocalStack's hooks */
+  readonly isFromHook?: (socket: Socket) => boolean;
   readonly faults?: ApplicationFaults | undefined;
   readonly clock: Pick<Clock, 'real'>;
   readonly events: Events;
@@ -71,7 +74,8 @@ export class Pipeline {
   ): Promise<void> {
     const requestId = newRequestId();
     this.#options.events.arrivalEvent(requestId, request.socket);
-    const origin = readOrigin(request.socket, head.headers, this.#options);
+    const read = readOrigin(request.socket, head.headers, this.#options);
+    const origin = this.#options.isFromHook?.(request.socket) ? { ...read, isSetUp: true } : read;
     const exchange = { request, response, requestId, head, origin, body: NO_BODY as Uint8Array };
     const load = streaming ? this.#streamed : this.#buffered;
     load.inflight += 1;

@@ -1,39 +1,57 @@
-// The routes that load balancers and start scripts poll, including those of LocalStack and moto.
+// The routes that load balancers and start scripts poll, including those of other emulators.
 import type { ServerResponse } from 'node:http';
+import {
+  HOOK_STAGES,
+  SERVICE_NAMES,
+  type HookStage,
+  type HookState,
+} from '../../protocol/aws/hooks.js';
 import type { RequestHead } from './request-head.js';
 
 interface State {
   readonly isReady: boolean;
   readonly version: string | undefined;
+  /** present in the image that replaces LocalStack */
+  readonly hooks: HookState | undefined;
 }
 
-const SERVICES = ['cloudhsmv2', 'cloudtrail', 'ec2', 'iam', 'kms', 'logs', 's3', 'sts'];
-const all = (state: string): object => Object.fromEntries(SERVICES.map((name) => [name, state]));
+const all = (state: string): object =>
+  Object.fromEntries(SERVICE_NAMES.map((name) => [name, state]));
 
 /** Scripts search the text for either word, because LocalStack changes one into the other. */
-const describeHealth = ({ isReady, version }: State): object => ({
-  services: all(isReady ? 'running' : 'starting'),
+const describeHealth = ({ isReady, version, hooks }: State, ready = 'running'): object => ({
+  services: all(isReady ? ready : 'starting'),
   availability: all(isReady ? 'available' : 'starting'),
+  features: hooks && { initScripts: hooks.completed.READY ? 'initialized' : 'initializing' },
   edition: 'keyspan',
   version,
 });
+
+const describeHooks = ({ isReady: READY, hooks }: State): HookState =>
+  hooks ?? { completed: { BOOT: true, START: true, READY, SHUTDOWN: false }, scripts: [] };
+
+const describeStage = (stage: HookStage) => (state: State) => {
+  const { completed, scripts } = describeHooks(state);
+  return { completed: completed[stage], scripts: scripts.filter((one) => one.stage === stage) };
+};
 
 /** The body of each route, if it has one. */
 const ROUTES = new Map<string, ((state: State) => object) | undefined>([
   ['/ping', undefined],
   ['/health', describeHealth],
   ['/_localstack/health', describeHealth],
+  ['/_floci/health', describeHealth],
+  ['/_ministack/health', (state) => describeHealth(state, 'available')],
   ['/_localstack/info', ({ version }) => ({ edition: 'keyspan', version })],
-  [
-    '/_localstack/init',
-    ({ isReady: READY }) => ({ completed: { BOOT: true, START: true, READY }, scripts: [] }),
-  ],
-  ['/_localstack/init/ready', ({ isReady: completed }) => ({ completed, scripts: [] })],
+  ['/_localstack/init', describeHooks],
+  ...HOOK_STAGES.map(
+    (stage) => [`/_localstack/init/${stage.toLowerCase()}`, describeStage(stage)] as const,
+  ),
   ['/moto-api', undefined],
   ['/moto-api/data.json', () => ({})],
 ]);
 
-const OF_OTHER_EMULATORS = /^\/(?:_localstack|moto-api)\//;
+const OF_OTHER_EMULATORS = /^\/(?:_localstack|_floci|_ministack|moto-api)\//;
 /** Other host names may belong to a bucket, which may have a public object named `health`. */
 const PLAIN_HOST =
   /^(?:[^.]*|[\d.]+|localhost\.localstack\.cloud|host\.docker\.internal)(?::\d+)?$/;

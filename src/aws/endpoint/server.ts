@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
+import type { HookState } from '../../protocol/aws/hooks.js';
 import type { Codec } from './codec.js';
 import { Listener, type ListenerOptions } from './listener.js';
 import { Pipeline, type PipelineOptions } from './pipeline.js';
@@ -20,6 +21,7 @@ export interface AwsServerOptions extends PipelineOptions, PublicFiles {
   readonly identity: ListenerOptions['identity'];
   /** determines the response to `GET /ping` and the other routes of readiness.ts */
   readonly isReady: () => boolean;
+  readonly readHooks?: () => HookState;
   /** Keyspan's, which some of those routes report */
   readonly version?: string | undefined;
   /** sees each request first, and returns true if it has passed it on to another daemon */
@@ -94,7 +96,11 @@ export class AwsServer implements AsyncDisposable {
     if (isPublicRequest(request)) {
       servePublicFile(this.#options, request, response).catch(() => response.destroy());
     } else if (isPolling) {
-      answerProbe(head, response, { isReady: isReady(), version });
+      const hooks = this.#options.readHooks?.();
+      // a hook may itself wait for the services
+      const isSetUp =
+        hooks?.completed.READY !== false || this.#options.isFromHook?.(request.socket);
+      answerProbe(head, response, { isReady: isReady() && isSetUp === true, version, hooks });
     } else if (!allowLocalPage(head, response)) {
       void this.#pipeline.serve(request, response, head);
     }

@@ -6,14 +6,13 @@ import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { FLAGS } from '../../settings/flags.js';
 import { warnOfProjectFiles } from '../../installation/project-settings.js';
 import type { Command } from '../command.js';
 import {
   checkEphemeral,
+  followDaemon,
   openSeed,
-  readLeniencies,
   startDaemon,
   startTimeoutMs,
   startWithin,
@@ -45,6 +44,14 @@ const TRIES_MAX = 5;
 
 export interface UpOptions extends SharedOptions, StartOptions {
   readonly detach?: boolean;
+  /** for the entry points of containers */
+  readonly stages?: Stages;
+}
+
+interface Stages {
+  /** takes the place of the usual status and first steps. An error stops the daemon */
+  readonly whenReady: (status: InstallationStatus) => void | Promise<void>;
+  readonly beforeStop?: () => Promise<void>;
 }
 
 export function define(program: Command): void {
@@ -161,8 +168,8 @@ async function start(
   const ended = new Promise<number>((resolve) => {
     child.once('exit', (code) => resolve(code ?? EXIT.failed));
   });
-  const leniencies = detached ? undefined : readLeniencies(child);
-  const release = forwardSignals(child, { detached });
+  const following = detached ? undefined : followDaemon(child).catch(() => undefined);
+  const release = forwardSignals(child, { detached, beforeStop: options.stages?.beforeStop });
   // the foreground process must keep running with the daemon even if its output is closed
   if (!detached) ignoreOutputErrors();
   try {
@@ -172,7 +179,9 @@ async function start(
     // the daemon has recorded where its sockets are
     const started = findHome(options.home);
     if (status.settings?.['cloudhsm'] === true) await installClient(started);
-    announce(home, await addTokens(tokens, started, status), options);
+    const whole = await addTokens(tokens, started, status);
+    if (options.stages) await options.stages.whenReady(whole);
+    else announce(home, whole, options);
   } catch (error) {
     await stopDaemon(child);
     release();
@@ -190,8 +199,7 @@ async function start(
   }
   const code = await ended;
   release();
-  const closingLine = formatClosingLine(await leniencies);
-  if (closingLine !== undefined) note(closingLine);
+  await following;
   return code;
 }
 
@@ -204,14 +212,15 @@ async function installClient(home: Home): Promise<void> {
 /** Forwards signals to the daemon, which then stops gracefully. */
 function forwardSignals(
   child: { kill(signal: NodeJS.Signals): boolean },
-  settings: { readonly detached: boolean },
+  settings: { readonly detached: boolean; readonly beforeStop: Stages['beforeStop'] },
 ): () => void {
   // a terminal also sends Ctrl-C to a daemon in the same foreground group
   const daemonGetsCtrlC = process.stdin.isTTY && !settings.detached;
   const forward = (signal: NodeJS.Signals): void => {
     if (signal === 'SIGINT' && daemonGetsCtrlC) return;
     // a closed terminal should also stop the daemon gracefully
-    child.kill(signal === 'SIGHUP' ? 'SIGTERM' : signal);
+    const kill = (): boolean => child.kill(signal === 'SIGHUP' ? 'SIGTERM' : signal);
+    void Promise.resolve(settings.beforeStop?.()).then(kill, kill);
   };
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   for (const signal of signals) process.on(signal, forward);

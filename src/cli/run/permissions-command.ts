@@ -16,7 +16,7 @@ export function define(program: Command): void {
   );
   withInstallationOptions(command, {
     as: 'compare instead: print what role/NAME or a user lacks, and what it does not use',
-    common: 'as json seed account region keep-logs',
+    common: 'as include-test-key json seed account region keep-logs',
   });
   handleRun(command, async ({ json, ...rest }: RunOptions & { readonly json?: boolean }, words) => {
     const { runPermissions } = await import('../../verdicts/permissions/permissions.js');

@@ -17,15 +17,16 @@ const descriptors = listInheritedDescriptors();
 /** The options that all four commands have. */
 export type RunOptions = EphemeralOptions &
   RoutingOptions &
-  Partial<Pick<RunPlan, 'home' | 'as' | 'keepLogs' | 'keepAws'>>;
+  Partial<Pick<RunPlan, 'home' | 'as' | 'includeTestKey' | 'keepLogs' | 'keepAws'>>;
 
 /** @param options without those of the command itself */
 export function toRunPlan(
-  { home, as, keepLogs, keepAws, perService, except, with: extras, ...settings }: RunOptions,
+  { home, as, includeTestKey, keepLogs, keepAws, ...others }: RunOptions,
   own: Pick<RunPlan, 'command' | 'watchesSoftHsm'>,
 ): RunPlan {
+  const { perService, except, with: extras, ...settings } = others;
   const routing = { perService, except, with: extras };
-  return { ...own, home, as, keepLogs, keepAws, settings, routing, descriptors };
+  return { ...own, home, as, includeTestKey, keepLogs, keepAws, settings, routing, descriptors };
 }
 
 /** Leaves out the options before the command's name, which select the caller's installation. */
@@ -55,6 +56,7 @@ const HELP = {
 export function withInstallationOptions(command: Command, help = HELP): Command {
   command
     .option('--as <who>', help.as)
+    .option('--include-test-key', 'let clients with the access key test act as the role too')
     .option('--home <path>', 'home of the cluster; by default a temporary folder')
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
     .option('--keep-aws', "leave the job's own AWS variables as they are");

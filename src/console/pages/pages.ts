@@ -94,6 +94,13 @@ export const PAGES: readonly [PageEntry, ...PageEntry[]] = [
     load: async () => (await import('./trace/trace-page.js')).TracePage,
   },
   {
+    path: 'report',
+    title: 'Report',
+    group: 'Applications',
+    icon: 'M3 1.8h10v12.4H3zM5.5 8l1.8 1.8L10.5 6',
+    load: async () => (await import('./report/report-page.js')).ReportPage,
+  },
+  {
     path: 'faults',
     title: 'Faults',
     group: 'Applications',

@@ -39,6 +39,10 @@ export const IAM_LIMITS = {
   records_max: 256,
   /** how often it looks for records whose reader has ended */
   record_sweep_ms: 5_000,
+  /** how often the counts in the file of `--reports` are brought up to date */
+  record_refresh_ms: 1_000,
+  /** the size of such a file that `keyspan report` reads */
+  record_file_max_bytes: 256 << 20,
   /** the callers, the denials and the gaps that one record lists */
   record_entries_max: 100,
   /** the combinations of an action and a resource that `keyspan permissions` records in one run */

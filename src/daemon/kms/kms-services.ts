@@ -49,6 +49,7 @@ export async function openKms(
   readAttestationRoots(config.attestationRoots);
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
   const callers = cleanup.use(await Callers.open({ ...callerOptions, deriveSecret }));
+  callers.directory.observeAlways(context.permissions);
   const kms = await Kms.open({
     forward,
     collectUsage: context.collectUsage,

@@ -178,7 +178,7 @@ async function serveApplications(
   const recorder = new Recorder({ ...context, tracer, isFips, injection: undefined });
   context.cleanup.use(tracer);
   const pkcs11 = await openPkcs11(context, { clusters, changes }, tracer);
-  await context.cleanup.use(recorder).recordForOuterCommands();
+  await context.cleanup.use(recorder).begin();
   operator.add({
     ...tracing.handlers,
     ...recorder.handlers(),

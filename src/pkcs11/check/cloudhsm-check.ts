@@ -57,6 +57,11 @@ export class CloudHsmCheck {
     };
   }
 
+  /** grows whenever the report gains more than a count */
+  get size(): number {
+    return this.#findings.size + this.#programs.size;
+  }
+
   /** Waits for the objects that are being read to judge earlier calls. */
   async settle(): Promise<void> {
     await Promise.all(this.#pending);

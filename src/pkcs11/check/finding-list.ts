@@ -12,6 +12,11 @@ export class FindingList<F extends AnyFinding> {
     return { findings, notes, omitted: this.#omitted };
   }
 
+  /** grows with each new finding, and with the first one that is omitted */
+  get size(): number {
+    return this.#findings.size + this.#notes.size + Math.min(this.#omitted, 1);
+  }
+
   /** @param describe called only the first time */
   add({ subject, outcome }: Pick<F, 'subject' | 'outcome'>, describe: () => F): void {
     const isNote = outcome === 'uncertain' || outcome === 'tolerated';

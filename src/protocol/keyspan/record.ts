@@ -4,7 +4,12 @@ import { int, list, object, oneOf, optional, text, type Infer } from '../schema.
 import { drillRequest, type DrillObservation } from './drill.js';
 import { CHECK_TARGETS, type CheckReport } from './pkcs11-trace.js';
 import type { RequestReport } from './request-check.js';
-import { roleRequest, type ActionCounts, type RoleObservation } from './role-actions.js';
+import {
+  roleRequest,
+  type ActionCounts,
+  type RoleObservation,
+  type UsedPermissions,
+} from './role-actions.js';
 
 const id = text({ max: 64 });
 
@@ -30,6 +35,10 @@ export const RECORD_ACTIONS = {
   RoleStart: object({ id }),
   RecordRead: object({ id }),
   RecordFinish: object({ id }),
+  /** the record that the daemon has kept since its start, or since `OwnRecordReset` */
+  OwnRecordRead: object({}),
+  OwnRecordSummary: object({}),
+  OwnRecordReset: object({}),
 };
 
 export interface RecordResults {
@@ -38,6 +47,24 @@ export interface RecordResults {
   RoleStart: { readonly role: string };
   RecordRead: RunRecord;
   RecordFinish: RunRecord;
+  OwnRecordRead: OwnRecord;
+  OwnRecordSummary: RecordSummary;
+  OwnRecordReset: Record<string, never>;
+}
+
+/** What an installation has seen, without a command around the programs. */
+export interface OwnRecord {
+  readonly record: RunRecord;
+  /** of all callers, without those of seeds, hooks and set-up commands */
+  readonly permissions: Pick<UsedPermissions, 'uses' | 'isTruncated' | 'hasUploads'>;
+}
+
+/** The same for the console, with policies in place of their uses. */
+export interface RecordSummary extends Pick<OwnRecord, 'record'> {
+  readonly policies: readonly { readonly holder: string; readonly text: string }[];
+  readonly isTruncated: boolean;
+  /** those of the record, in words */
+  readonly gaps: readonly string[];
 }
 
 export interface RunRecord {
@@ -47,6 +74,8 @@ export interface RunRecord {
   /** present if the plan has `check` */
   readonly calls?: CheckReport | undefined;
   readonly requests: RequestReport;
+  /** the ARNs of those who have caused each finding about requests, by its subject */
+  readonly callersOfFindings: Readonly<Record<string, readonly string[]>>;
   readonly denials: readonly Denial[];
   readonly gaps: readonly Gap[];
   /** the names of the programs that were still running, whose later calls are missing */
@@ -82,8 +111,10 @@ export interface Gap {
     | 'missed-failures'
     | 'unreached-installation'
     | 'bypassed-role'
-    | 'unserved-request';
-  /** a home, an action or a service; empty for calls */
+    | 'unserved-request'
+    | 'unrecorded-calls'
+    | 'other-machine';
+  /** a home, an action, a service or a machine; empty for calls */
   readonly subject: string;
   /** who has bypassed the role */
   readonly caller?: string | undefined;

@@ -9,6 +9,8 @@ const principal = text({ max: 2_048 });
 export const roleRequest = object({
   /** if absent, a new role that has no policies */
   principal: optional(principal),
+  /** whether the access key `test` acts as it too */
+  includesTestKey: optional(flag),
   /** whether to record the permissions that are used */
   record: optional(flag),
   /** an identity policy that the principal has in addition, until the record is finished */

@@ -12,7 +12,7 @@ import type { RunPlan } from '../runner/plan.js';
 import { clearReports, writeReport } from '../runner/report-file.js';
 import type { AttachedRun } from '../runner/runner.js';
 import { runOnce } from '../runner/single-run.js';
-import { toReport } from './report.js';
+import { toReport, type WholeReport } from './report.js';
 import { isClean, judgeReport, readBaseline, type Demands, type Verdict } from './verdict.js';
 
 export interface CheckPlan {
@@ -48,9 +48,8 @@ async function conclude(
 ): Promise<ExitStatus> {
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
-    const { formatJobSummary, formatJunit, formatLostJunit, formatLostSummary } =
-      await import('./report-markup.js');
     if (!record) {
+      const { formatLostJunit, formatLostSummary } = await import('./report-markup.js');
       const message = `The check has no result, because ${loss}.`;
       note(message);
       addToJobSummary(() => formatLostSummary(message));
@@ -62,14 +61,23 @@ async function conclude(
     const { calls, requests, gaps, selection, running } = report;
     if (calls + requests + gaps.length + running.length > 0 || selection)
       await printReport(verdict, plan);
-    addToJobSummary(() => formatJobSummary(verdict));
-    if (plan.report !== undefined) writeReport(plan.report, report);
-    if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(verdict, ended));
+    await writeReports({ report, verdict, ended }, plan);
     return plan.fails && !isClean(verdict) ? failed : ended;
   } catch (error) {
     printError(error);
     return failed;
   }
+}
+
+/** Writes the files for CI. */
+export async function writeReports(
+  { report, verdict, ended }: { report: WholeReport; verdict: Verdict; ended: ExitStatus },
+  plan: Pick<CheckPlan, 'report' | 'junit'>,
+): Promise<void> {
+  const { formatJobSummary, formatJunit } = await import('./report-markup.js');
+  addToJobSummary(() => formatJobSummary(verdict));
+  if (plan.report !== undefined) writeReport(plan.report, report);
+  if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(verdict, ended));
 }
 
 async function printReport(verdict: Verdict, { all, report }: CheckPlan): Promise<void> {

@@ -25,11 +25,20 @@ const ALL_RULES = { ...RULES, ...AWS_RULES };
 export const nameOutcome = ({ outcome }: Finding): string =>
   outcome.charAt(0).toUpperCase() + outcome.slice(1);
 
-export function formatHeadline({ target, calls, requests, fresh, hasBaseline }: Verdict): string {
+export function formatHeadline({
+  target,
+  calls,
+  requests,
+  fresh,
+  hasBaseline,
+  gaps,
+}: Verdict): string {
   const noun = hasBaseline ? 'new finding' : 'finding';
   const found = fresh.length === 0 ? `no ${noun}s` : count(fresh.length, noun);
   const mode = target === 'cloudhsm-fips' ? ' (FIPS mode)' : '';
   const [ofCalls, ofRequests] = [count(calls, 'PKCS #11 call'), count(requests, 'AWS request')];
+  const isUnrecorded = calls === 0 && gaps.some(({ kind }) => kind === 'unrecorded-calls');
+  if (isUnrecorded) return `AWS check: ${found} in ${ofRequests}.`;
   if (requests === 0) return `CloudHSM check${mode}: ${found} in ${ofCalls}.`;
   if (calls === 0) return `No PKCS #11 call arrived. AWS check: ${found} in ${ofRequests}.`;
   return `CloudHSM check${mode}: ${found} in ${ofCalls} and ${ofRequests}.`;

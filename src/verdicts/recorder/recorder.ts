@@ -4,7 +4,8 @@ import { hasEnded, identify, ownIdentity } from '../../core/system/process-ident
 import { listOuterCommands, register } from '../../installation/home/record-folder.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { RecordPlan, RecordResults, RunRecord } from '../../protocol/keyspan/record.js';
-import type { Recording, RecordingParts } from './recording.js';
+import { OwnRecording, type OwnRecordingParts } from './own-recording.js';
+import { Recording } from './recording.js';
 import type { Roles } from './roles.js';
 
 interface Started {
@@ -18,12 +19,14 @@ interface Started {
 export class Recorder implements AsyncDisposable {
   /** set once IAM is there */
   roles: Roles | undefined;
-  readonly #parts: RecordingParts;
+  readonly #parts: OwnRecordingParts;
+  readonly #own: OwnRecording;
   readonly #started = new Map<string, Started>();
   readonly #timer = setInterval(() => this.#sweep(), LIMITS.record_sweep_ms).unref();
 
-  constructor(parts: RecordingParts) {
+  constructor(parts: OwnRecordingParts) {
     this.#parts = parts;
+    this.#own = new OwnRecording(parts);
   }
 
   handlers(): Pick<OperatorHandlers, keyof RecordResults> {
@@ -32,17 +35,25 @@ export class Recorder implements AsyncDisposable {
       RoleStart: async ({ id }) => ({ role: await (await this.#find(id)).startRole(this.roles) }),
       RecordRead: async ({ id }) => await (await this.#find(id)).read(),
       RecordFinish: ({ id }) => this.#finish(id),
+      OwnRecordRead: () => this.#own.read(),
+      OwnRecordSummary: () => this.#own.summarize(),
+      OwnRecordReset: () => this.#own.restart().then(() => ({})),
     };
   }
 
-  /** Begins a record for each command inside which the daemon was started. */
-  async recordForOuterCommands(): Promise<void> {
+  /**
+   * Begins the daemon's own record, and one for each command inside which it was started.
+   * @throws KeyspanError KeyspanConfig if the folder of `--reports` cannot be written
+   */
+  async begin(): Promise<void> {
+    await this.#own.restart();
     for (const { plan } of listOuterCommands()) await this.#start(plan, { isInner: true });
   }
 
   /** Saves the records that nobody has read yet. */
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer);
+    await this.#own[Symbol.asyncDispose]();
     for (const { recording, save } of this.#started.values())
       save?.(await (await recording).read());
   }
@@ -60,17 +71,12 @@ export class Recorder implements AsyncDisposable {
     // an owner in another container cannot be seen from here
     const isAbandoned = (): boolean => !!owner?.startedAt && hasEnded(owner);
     // a drill must not disturb an installation that someone else may be using
-    const recording = this.#open(plan, isInner || ephemeral ? {} : { injection: undefined });
+    const recording = Recording.start(plan, {
+      ...this.#parts,
+      ...(!isInner && !ephemeral && { injection: undefined }),
+    });
     this.#started.set(plan.id, { recording, save, isAbandoned });
     return recording;
-  }
-
-  async #open(plan: RecordPlan, changes: Partial<RecordingParts>): Promise<Recording> {
-    // most daemons never need the rules of the check
-    const { Recording } = await import('./recording.js');
-    if (plan.programs || plan.drill) await (await import('./socket-inode.js')).openSocketLookup();
-    await this.#parts.tracer.settle();
-    return new Recording(plan, { ...this.#parts, ...changes });
   }
 
   #sweep(): void {

@@ -5,18 +5,18 @@ import { tryOr } from '../../core/fallback.js';
 import { createExclusively } from '../../core/system/exclusive-file.js';
 import type { Home } from '../../core/system/home.js';
 import type { CallFaults } from '../../faults/server/call-faults.js';
-import { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
+import type { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { CallerCounts, Gap, RecordPlan, RunRecord } from '../../protocol/keyspan/record.js';
 import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import type { RunningTests } from '../../testing/server/running-tests.js';
-import { DrillRun } from './drill-run.js';
+import type { DrillRun } from './drill-run.js';
 import type { HsmTrouble } from './hsm-trouble.js';
-import { KeyJournal } from './key-journal.js';
 import { ProgramFilter } from './program-filter.js';
 import { RequestLog } from './request-log.js';
 import { RoleRun } from './role-run.js';
 import type { Roles } from './roles.js';
+import { openSocketLookup } from './socket-inode.js';
 
 export interface RecordingParts {
   readonly config: { readonly home: Home; readonly ephemeral: boolean };
@@ -27,6 +27,14 @@ export interface RecordingParts {
   /** absent if a drill cannot inject its failures here */
   readonly injection: { readonly faults: CallFaults; readonly hsms: HsmTrouble } | undefined;
 }
+
+/** Every daemon keeps a record, but few need this. */
+const loadOptionalCode = async () => ({
+  ...(await import('../../pkcs11/check/cloudhsm-check.js')),
+  ...(await import('./drill-run.js')),
+  ...(await import('./key-journal.js')),
+});
+type OptionalCode = Awaited<ReturnType<typeof loadOptionalCode>>;
 
 /** One record while it is being written. */
 export class Recording {
@@ -43,8 +51,7 @@ export class Recording {
   readonly #noRole = new RoleRun({ arn: '', caller: undefined, permissions: undefined });
   #role: RoleRun | undefined;
 
-  /** The tracer must have settled, or the record would get earlier calls. */
-  constructor(plan: RecordPlan, parts: RecordingParts) {
+  private constructor(plan: RecordPlan, parts: RecordingParts, code: OptionalCode | undefined) {
     const { events, tests, tracer } = parts;
     this.#plan = plan;
     this.#parts = parts;
@@ -53,8 +60,21 @@ export class Recording {
     this.#requests = new RequestLog(tests, this.#programs);
     this.#stops = [events.watchCalls(this.#requests)];
     if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
-    this.#check = this.#startCheck();
-    this.#drill = this.#startDrill();
+    this.#check = code && this.#startCheck(code);
+    this.#drill = code && this.#startDrill(code);
+  }
+
+  static async start(plan: RecordPlan, parts: RecordingParts): Promise<Recording> {
+    const code = plan.check || plan.drill ? await loadOptionalCode() : undefined;
+    if (plan.programs || plan.drill) await openSocketLookup();
+    // otherwise the record would get earlier calls
+    await parts.tracer.settle();
+    return new Recording(plan, parts, code);
+  }
+
+  /** grows whenever the record gains more than a count */
+  get size(): number {
+    return this.#requests.size + (this.#check?.size ?? 0);
   }
 
   /** the ARN of its role or user, after `startRole` */
@@ -72,14 +92,20 @@ export class Recording {
   }
 
   async read(): Promise<RunRecord> {
-    const { tracer } = this.#parts;
-    await tracer.settle();
+    await this.#parts.tracer.settle();
     await this.#check?.settle();
+    return this.content;
+  }
+
+  /** Unlike `read`, it does not wait for the calls that programs have sent. */
+  get content(): RunRecord {
+    const { tracer } = this.#parts;
     return {
       version: 1,
       callCount: tracer.total - this.#before.total,
       calls: this.#check?.report,
       requests: this.#requests.report,
+      callersOfFindings: this.#requests.callersOfFindings,
       denials: this.#requests.denials,
       gaps: this.#listGaps().filter(({ count }) => count > 0),
       running: (tracer.source?.listPrograms() ?? []).map(({ program }) => program),
@@ -94,12 +120,12 @@ export class Recording {
     for (const stop of this.#stops.splice(0)) await stop();
   }
 
-  #startCheck(): CloudHsmCheck | undefined {
+  #startCheck(code: OptionalCode): CloudHsmCheck | undefined {
     const { check: target, folder } = this.#plan;
     if (!target) return undefined;
     const { tracer, tests, isFips } = this.#parts;
-    const journal = folder === undefined ? undefined : new KeyJournal(join(folder, 'keys'));
-    const check = new CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests, journal);
+    const journal = folder === undefined ? undefined : new code.KeyJournal(join(folder, 'keys'));
+    const check = new code.CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests, journal);
     const stop = tracer.listen((call) => {
       if (this.#programs?.admits(call.application.program?.program) ?? true) check.check(call);
     });
@@ -107,7 +133,7 @@ export class Recording {
     return check;
   }
 
-  #startDrill(): DrillRun | undefined {
+  #startDrill(code: OptionalCode): DrillRun | undefined {
     const { events, injection } = this.#parts;
     const { drill: request, folder } = this.#plan;
     if (!request || !injection || injection.faults.drill) return undefined;
@@ -115,7 +141,12 @@ export class Recording {
     // all installations of a run wait for the same call, and the first one to get it fails it
     const claim = (): boolean =>
       folder === undefined || tryOr(() => createExclusively(join(folder, 'struck'), ''), false);
-    const drill = new DrillRun(request.failure, { hsms, events, claim, programs: this.#programs });
+    const drill = new code.DrillRun(request.failure, {
+      hsms,
+      events,
+      claim,
+      programs: this.#programs,
+    });
     faults.drill = drill;
     this.#stops.push(() => {
       faults.drill = undefined;

@@ -8,7 +8,6 @@ import { BoundedMap } from '../../core/memo.js';
 import { FindingList } from '../../pkcs11/check/finding-list.js';
 import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
 import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
-import { DIRECT_USER_AGENT, SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 import type { Denial, Gap } from '../../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
@@ -16,26 +15,23 @@ import type {
   RequestReport,
 } from '../../protocol/keyspan/request-check.js';
 import type { RunningTests } from '../../testing/server/running-tests.js';
-import { CallerCounter, findPlace, nameAction } from './caller-counts.js';
+import {
+  CallerCounter,
+  findPlace,
+  INTERNAL,
+  isDenied,
+  isSetUp,
+  nameAction,
+} from './caller-counts.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
 import { findSocketOwner } from './socket-owner.js';
 
-/** The endpoints through which Keyspan calls KMS itself. */
-const INTERNAL: ReadonlySet<string> = new Set(['seed', 's3', 'load']);
 /** The actions that change what no snapshot restores. */
 const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;
 
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
-
-const isSetUp = ({ door, caller: { origin } }: ApiCallEvent): boolean =>
-  door === 'operator'
-    ? origin?.userAgent !== DIRECT_USER_AGENT
-    : origin?.userAgent === SET_UP_USER_AGENT;
-
-const isDenied = ({ code = '', message }: ApiCallEvent): boolean =>
-  /AccessDenied|UnauthorizedOperation/.test(code) && !message?.startsWith('injected by');
 
 /** The part of a record that is about AWS requests. */
 export class RequestLog implements CallWatcher {
@@ -48,6 +44,8 @@ export class RequestLog implements CallWatcher {
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
   readonly #denials = new Map<string, Denial>();
   readonly #unserved = new Map<string, number>();
+  readonly #callersOfFindings = new Map<string, string[]>();
+  #hasEvidence = false;
   #failed = 0;
   #setUp = 0;
 
@@ -62,6 +60,16 @@ export class RequestLog implements CallWatcher {
     const requests = sum(Object.values(actions));
     const counts = { requests, failedRequests: this.#failed, setUpRequests: this.#setUp };
     return { ...counts, actions, callers, ...this.#findings.content };
+  }
+
+  /** grows whenever the record gains more than a count */
+  get size(): number {
+    const entries = this.#findings.size + this.#callers.size + this.#denials.size;
+    return entries + this.#unserved.size + Number(this.#hasEvidence);
+  }
+
+  get callersOfFindings(): Record<string, string[]> {
+    return Object.fromEntries(this.#callersOfFindings);
   }
 
   get denials(): Denial[] {
@@ -82,7 +90,7 @@ export class RequestLog implements CallWatcher {
   }
 
   noteRequest(event: ApiCallEvent): void {
-    this.hasLastingChange ||= LASTING.test(nameAction(event));
+    this.hasLastingChange ||= !event.isReadOnly && LASTING.test(nameAction(event));
     if (this.#isSelected(event)) this.#list(event);
   }
 
@@ -112,6 +120,7 @@ export class RequestLog implements CallWatcher {
     if (!INTERNAL.has(event.door)) {
       this.#callers.add(event);
       if (isSetUp(event)) this.#setUp += 1;
+      else this.#hasEvidence = true;
       if (isDenied(event)) this.#addDenial(event);
       if (event.code !== undefined && event.code !== 'DryRunOperationException') this.#failed += 1;
     }
@@ -141,9 +150,13 @@ export class RequestLog implements CallWatcher {
       advice,
     } = { ...AWS_RULES[rule], ...breach };
     this.#findings.add({ subject, outcome }, () => {
+      this.#callersOfFindings.set(subject, []);
       const test = request.test?.slice(0, LIMITS.p11_check_test_name_max_chars);
       const firstCall = { time: new Date().toISOString(), ...request, test };
       return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
     });
+    const callers = this.#callersOfFindings.get(subject);
+    const hasRoom = callers && callers.length < LIMITS.record_entries_max;
+    if (hasRoom && !callers.includes(request.caller)) callers.push(request.caller);
   }
 }

@@ -1,4 +1,4 @@
-// The uncertain rules that a request's parameters decide. Only a running check looks for them.
+// The uncertain rules that a request's parameters decide.
 import { ENABLED_REGIONS, OPT_IN_REGIONS } from '../../protocol/aws/regions.js';
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import { findAwsPartition, getAwsPartition } from '../../core/arn.js';

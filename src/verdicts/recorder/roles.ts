@@ -10,7 +10,7 @@ import { BoundedMap } from '../../core/memo.js';
 import { requirePrincipal } from '../../operator/operator-caller.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { RoleRequest, RoleResults } from '../../protocol/keyspan/role-actions.js';
-import type { PermissionLog } from './permission-log.js';
+import { PermissionLog } from './permission-log.js';
 import { RoleRun } from './role-run.js';
 
 interface RoleParts {
@@ -39,6 +39,7 @@ export class Roles {
   /** there are several if inner runs have joined this installation */
   readonly #runs = new Map<RoleRun, () => void>();
   readonly #failures = new BoundedMap<string>(LIMITS.aws_failures_kept_max);
+  #testKeyRun: RoleRun | undefined;
 
   constructor(parts: RoleParts) {
     this.#parts = parts;
@@ -78,8 +79,9 @@ export class Roles {
       throw new KeyspanError('KeyspanRefused', TWO_ROLES);
     }
     const caller = roleKeys.find(roleKeys.issue(principal, id).accessKeyId)?.principal;
-    const permissions = params.record ? await this.#record(principal, params.policy) : undefined;
+    const permissions = params.record ? this.#record(principal, params.policy) : undefined;
     const run = new RoleRun({ arn: principal.arn, caller, permissions });
+    if (params.includesTestKey) this.#testKeyRun = run;
     this.#runs.set(run, this.#parts.events.watchCalls(run));
     this.#applyRuns();
     return run;
@@ -88,6 +90,7 @@ export class Roles {
   end(run: RoleRun): void {
     this.#runs.get(run)?.();
     this.#runs.delete(run);
+    if (this.#testKeyRun === run) this.#testKeyRun = undefined;
     if (run.permissions) this.#parts.callers.directory.observe(undefined);
     this.#applyRuns();
   }
@@ -99,8 +102,7 @@ export class Roles {
     return `role/${LEARNER}`;
   }
 
-  async #record(principal: Principal, policy: string | undefined): Promise<PermissionLog> {
-    const { PermissionLog } = await import('./permission-log.js');
+  #record(principal: Principal, policy: string | undefined): PermissionLog {
     const { directory } = this.#parts.callers;
     const added = policy === undefined ? undefined : parsePolicy(policy, 'identity');
     const { arn } = principal;
@@ -113,6 +115,7 @@ export class Roles {
   #applyRuns(): void {
     const { roleKeys, directory } = this.#parts.callers;
     roleKeys.fallback = [...this.#runs.keys()].at(-1)?.caller;
+    roleKeys.testKeyHolder = this.#testKeyRun?.caller;
     directory.isUnderTest = this.#runs.size > 0;
   }
 

@@ -34,6 +34,11 @@ function mergeEntries<T extends { readonly count: number }>(
   return [...merged.values()];
 }
 
+function mergeLists(all: readonly RunRecord['callersOfFindings'][]): Record<string, string[]> {
+  const names = unite(all.map((lists) => Object.keys(lists)));
+  return Object.fromEntries(names.map((name) => [name, unite(all.map((one) => one[name] ?? []))]));
+}
+
 export function mergeRecords(all: Parts<RunRecord>): RunRecord {
   if (all.length === 1) return all[0];
   return {
@@ -41,6 +46,7 @@ export function mergeRecords(all: Parts<RunRecord>): RunRecord {
     callCount: sum(all.map((one) => one.callCount)),
     calls: mergeField(all, (one) => one.calls, mergeCalls),
     requests: mergeRequests(all.map((one) => one.requests)),
+    callersOfFindings: mergeLists(all.map((one) => one.callersOfFindings)),
     denials: mergeEntries(
       all.flatMap((one) => one.denials),
       ({ action, caller }) => `${action} ${caller}`,

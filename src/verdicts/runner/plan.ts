@@ -16,6 +16,8 @@ export interface RunPlan {
   readonly home: string | undefined;
   /** the role or user that the command runs as */
   readonly as: string | undefined;
+  /** whether clients with the access key `test` act as the role too */
+  readonly includeTestKey: boolean | undefined;
   /** directory for the logs of a failed run */
   readonly keepLogs: string | undefined;
   /** leaves the job's own AWS variables as they are */
@@ -34,8 +36,12 @@ export function refuseInside(part: 'drill' | 'role', message: string): void {
 }
 
 /** @throws KeyspanError KeyspanUsage */
-export function validatePlan({ keepAws, routing, as }: RunPlan, { hasRole = false } = {}): void {
+export function validatePlan(
+  { keepAws, routing, as, includeTestKey }: RunPlan,
+  { hasRole = false } = {},
+): void {
   if (as === '') refuse('--as is empty. Give role/NAME, a user or an ARN.');
+  if (includeTestKey && as === undefined && !hasRole) refuse('--include-test-key needs --as.');
   if (keepAws && routing.perService) refuse('--keep-aws cannot be combined with --per-service.');
   if (keepAws && (as !== undefined || hasRole)) {
     refuse('--keep-aws cannot be combined with --as or permissions, which set the AWS variables.');

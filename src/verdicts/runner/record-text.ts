@@ -13,7 +13,7 @@ export const UNANSWERED =
 
 /** The other gaps are only listed. */
 export const isFatal = ({ kind }: Gap): boolean =>
-  kind !== 'bypassed-role' && kind !== 'unserved-request';
+  kind === 'lost-calls' || kind === 'missed-failures' || kind === 'unreached-installation';
 
 export function describeGap({ kind, subject, caller = '', count: times }: Gap): string {
   switch (kind) {
@@ -27,6 +27,12 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       return line`${caller} bypassed the role with ${subject} (${count(times, 'request')}).`;
     case 'unserved-request':
       return line`Keyspan does not emulate ${subject}, which got ${count(times, 'request')}.`;
+    case 'unrecorded-calls': {
+      const seen = times > 0 ? `, of which at least ${times} were made` : '';
+      return `PKCS #11 calls${seen}. To record them, start Keyspan with --record-calls.`;
+    }
+    case 'other-machine':
+      return line`The clients of the machine ${subject}, which keeps a record of its own.`;
   }
 }
 

@@ -7,6 +7,8 @@ const OWN_CREDENTIALS =
   "They came from a client with its own access key, such as test/test or a kit's root client.\n" +
   'That is fine for set-up. The code under test must take its credentials from the environment.';
 
+const INCLUDE_TEST_KEY = 'If your code has the access key test, add --include-test-key.';
+
 const listBypasses = ({ gaps }: RunRecord): Gap[] =>
   gaps.filter(({ kind }) => kind === 'bypassed-role');
 
@@ -30,11 +32,12 @@ export function explainIdleRole(record: RunRecord): string | undefined {
   const hasOthers = listBypasses(record).length > 0;
   if (hasOthers && requests > 0 && requests === identityRequests) {
     const name = shortenArn(arn);
-    return line`Only sts:GetCallerIdentity arrived as ${name}, so no permission was tested.`;
+    const message = line`Only sts:GetCallerIdentity arrived as ${name}`;
+    return `${message}, so no permission was tested. ${INCLUDE_TEST_KEY}`;
   }
   if (requests > 0) return undefined;
   const message = line`No request arrived as ${shortenArn(arn)}, so no permission was tested.`;
-  if (hasOthers) return message;
+  if (hasOthers) return `${message} ${INCLUDE_TEST_KEY}`;
   return `${message} Either:
   - the command sends nothing to $AWS_ENDPOINT_URL, or its runner took the results from a cache.
   - it uses only keyspan's own commands, which act as the root.

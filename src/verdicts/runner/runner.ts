@@ -13,7 +13,10 @@ import { JoinedInstallation } from '../../installation/joining.js';
 import type { InnerKind } from '../../installation/nesting.js';
 import { OUTER_ROLE } from '../../installation/role-variables.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
+import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import { note } from '../../terminal/output.js';
+import { warnOnce } from '../../terminal/warn-once.js';
+import { adviseOnContainers } from './call-advice.js';
 import { runCommand, type CaptureOptions, type CommandRun } from './command-run.js';
 import { rememberState } from './first-state.js';
 import { copyLogs, directoryFor } from './kept-logs.js';
@@ -88,6 +91,7 @@ export class Runner implements AsyncDisposable {
     if (!recording) return { ended };
     await recording.finishOthers();
     const { record, loss } = await recording.finish();
+    this.#adviseOnSilence(record);
     if (!request) return { ended, record, loss };
     await recording.stopOthers();
     const left = await killProcesses(recording.folder);
@@ -117,6 +121,7 @@ export class Runner implements AsyncDisposable {
       },
     });
     const recorded = await recording.finish();
+    this.#adviseOnSilence(recorded.record);
     if (recorded.record?.hasLastingChange) this.#reusable = undefined;
     return { ...run, ...recorded };
   }
@@ -138,6 +143,11 @@ export class Runner implements AsyncDisposable {
     using _signals = this.#signals;
     using _seed = this.#seed;
     await this.#installation?.[Symbol.asyncDispose]();
+  }
+
+  #adviseOnSilence(record: RunRecord | undefined): void {
+    if (!record || record.callCount + countEvidence(record.requests) > 0) return;
+    warnOnce(adviseOnContainers(this.plan.command));
   }
 
   /** what inner installations may inherit */
@@ -169,10 +179,11 @@ export class Runner implements AsyncDisposable {
 
   /** Adds the role of `--as`, unless the surrounding command has already chosen one. */
   #addRole(request: RecordRequest | undefined): RecordRequest | undefined {
-    const { as } = this.plan;
-    if (as === undefined) return request;
+    const { as, includeTestKey: includesTestKey } = this.plan;
+    const withRole = { ...request, role: { ...request?.role, principal: as, includesTestKey } };
+    if (as === undefined) return request?.role ? withRole : request;
     const hasRole = listOuterCommands().some(({ plan }) => plan.role);
-    if (!hasRole) return { ...request, role: { ...request?.role, principal: as } };
+    if (!hasRole) return withRole;
     const arn = readVariable(OUTER_ROLE) ?? '';
     const name = shortenArn(arn);
     if (as !== arn && as !== name && `user/${as}` !== name) {

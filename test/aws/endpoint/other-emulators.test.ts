@@ -1,6 +1,7 @@
 import { CreateKeyCommand, ListKeysCommand } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { wire } from '../../support/aws/aws-request.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { kmsClient } from '../../support/kms/kms-client.js';
@@ -28,10 +29,15 @@ test.each(['local', 'test'])(
   },
 );
 
-test('a made-up region does not excuse the wrong secret of a known key', async () => {
-  const credentials = { accessKeyId: 'test', secretAccessKey: 'wrong' };
-  const kms = await kmsClient(daemon, { region: 'local', credentials });
-  await expect(kms.send(new ListKeysCommand())).rejects.toThrow('does not match');
+test('the built-in key takes any secret, but no other known key does', async () => {
+  const listKeys = async (accessKeyId: string) => {
+    const credentials = { accessKeyId, secretAccessKey: 'wrong' };
+    const kms = await kmsClient(daemon, { region: 'local', credentials });
+    return await kms.send(new ListKeysCommand());
+  };
+  expect(await listKeys('test')).toHaveProperty('Keys');
+  const { accessKeyId } = await callOperator(daemon.home, 'RoleKey', {});
+  await expect(listKeys(accessKeyId)).rejects.toThrow('does not match');
 });
 
 test.each(['/kms', '/aws/a b/'])('the endpoint may have the path %s', async (path) => {
@@ -45,6 +51,8 @@ test.each([
   ['/health', '"s3": "running"'],
   ['/_localstack/init', '"READY": true'],
   ['/_localstack/init/ready', '"completed": true'],
+  ['/_floci/health', '"kms": "running"'],
+  ['/_ministack/health', '"services": {"cloudhsmv2": "available"'],
   ['/moto-api/', ''],
   ['/', ''],
 ])('a start script can poll %s', async (path, wanted) => {

@@ -3,6 +3,8 @@ const KEPT = [
   /^(?:PATH|HOME|USER|LOGNAME|TMPDIR|XDG_CACHE_HOME|CI|JAVA_HOME|KEYSPAN_HSM_MODULE)$/,
   // settings of the tests and of vitest
   /^(?:TESTS_|FUZZ_|VITEST)|_ROUNDS$|^(?:TEST|NODE_ENV|NODE_V8_COVERAGE)$/,
+  // how this machine reaches its container engine
+  /^DOCKER_/,
   // how this machine reaches the package registries
   /^(?:https?|no|all)_proxy$|^npm_config_/i,
   /^(?:PIP|UV|CONDA|MAMBA|MAVEN|SSL_CERT)_|^(?:CURL|REQUESTS)_CA_BUNDLE$/,

@@ -255,7 +255,7 @@ export function brokenReferences(
   });
 }
 
-const KEBAB = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:(?:\.slow)?\.test)?\.(?:ts|mjs|sh|json)$/;
+const KEBAB = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:(?:\.slow|\.containers)?\.test)?\.(?:ts|mjs|sh|json)$/;
 const BANNED_NAMES = /^(?:utils?|helpers?|common|misc|types|index|managers?)\./;
 
 /**

@@ -82,3 +82,22 @@ for role in none all; do keyspan run --as role/$role -- sh job $role & done; wai
   const { stdout } = await runScript('check --auth any', seed, script);
   expect(stdout.trim().split('\n').sort()).toEqual(['all 0', 'none 22']);
 });
+
+test('permissions suggests --include-test-key, which makes that key the role', async () => {
+  const script = `export ${AS_ROOT}; ${LIST_KEYS}`;
+  const without = await runScript('permissions', SEED, script);
+  expect([without.code, without.stderr]).toEqual([1, expect.stringMatching(/--include-test-key/)]);
+  for (const auth of ['verify', 'any']) {
+    const { stdout } = await runScript(
+      `permissions --include-test-key --auth ${auth}`,
+      SEED,
+      script,
+    );
+    expect(JSON.parse(stdout).Statement).toMatchObject([{ Action: ['kms:ListKeys'] }]);
+  }
+});
+
+test('a wrapped docker command that sends nothing gets a pointer to the recipes', async () => {
+  const { stderr } = await runScript('check', SEED, 'echo docker compose run tests');
+  expect(stderr).toContain('Wrapping containers');
+});

@@ -91,10 +91,10 @@ async function commitKey(
   given?: Uint8Array,
 ): Promise<KmsResponse> {
   const inKeyStore = requireKeyStore(kms, request);
-  if (key.origin === 'EXTERNAL') return await createEmptyKey(kms, request, key);
+  if (key.origin === 'EXTERNAL' && !given) return await createEmptyKey(kms, request, key);
   let created: KeyRecord | undefined;
   const complete = (material: { readonly id: MaterialId }): { part: CommitPart } => {
-    created = { ...key, currentMaterial: material.id };
+    created = withMaterial(key, material.id);
     const { id, createdAt } = key;
     const kept = { id, createdAt, material: material.id };
     const creation = joinParts(createKeyPart(created), inKeyStore);
@@ -103,6 +103,13 @@ async function commitKey(
   await addMaterial(kms, { call: request.call, given }, key, complete, keyQuota(kms.records, key));
   return { KeyMetadata: created && withKeyStore(kms, created, toKeyMetadata(created)) };
 }
+
+/** With the origin EXTERNAL, the material of LocalStack's tag counts as imported for good. */
+const withMaterial = (key: KeyRecord, currentMaterial: MaterialId): KeyRecord => ({
+  ...key,
+  currentMaterial,
+  ...(key.origin === 'EXTERNAL' && { state: 'Enabled', imported: { isComplete: true } }),
+});
 
 /**
  * Checks the custom key store of a new key.
@@ -262,5 +269,7 @@ export function createdKey(
   request.resource = keyArn(record.region, record.account, key);
   // a key that is pending import has no material
   if (!isMaterialId(currentMaterial)) return { KeyMetadata: toKeyMetadata(record) };
-  return { KeyMetadata: withKeyStore(kms, record, toKeyMetadata({ ...record, currentMaterial })) };
+  return {
+    KeyMetadata: withKeyStore(kms, record, toKeyMetadata(withMaterial(record, currentMaterial))),
+  };
 }

@@ -73,7 +73,8 @@ export function readCustomMaterial(
   value: string,
   { spec, origin }: { readonly spec: VaultKeySpec; readonly origin: string },
 ): Uint8Array {
-  if (origin !== 'AWS_KMS') throw refuse(MATERIAL_TAG, `is not valid with Origin ${origin}`);
+  if (origin !== 'AWS_KMS' && origin !== 'EXTERNAL')
+    throw refuse(MATERIAL_TAG, `is not valid with Origin ${origin}`);
   // `base64` breaks long lines
   const bytes = parseBase64(value.replaceAll(/\s/g, ''));
   if (!bytes?.length) throw refuse(MATERIAL_TAG, 'must be base64, and not empty');

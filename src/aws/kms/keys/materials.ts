@@ -111,6 +111,7 @@ export async function addMaterial(
       vault,
       hsmKey: first.id,
       ...(first.publicKey && { publicKey: first.publicKey }),
+      ...(key.origin === 'EXTERNAL' && { imported: {} }),
       createdAt: simulatedSeconds(kms.clock),
     };
     const { rotation, part } = complete(material);

@@ -1,8 +1,5 @@
-import {
-  formatFields,
-  type CheckReport,
-  type Finding,
-} from '../../../protocol/keyspan/pkcs11-trace.js';
+import { formatFields, type CheckReport } from '../../../protocol/keyspan/pkcs11-trace.js';
+import type { AnyFinding } from '../../../protocol/keyspan/request-check.js';
 import { Checkbox } from '../components/fields.js';
 import { Details, Empty, Notice, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
@@ -49,7 +46,7 @@ export function Findings({ report }: { report: CheckReport }) {
   );
 }
 
-const FindingList = ({ findings }: { findings: readonly Finding[] }) => (
+export const FindingList = ({ findings }: { findings: readonly AnyFinding[] }) => (
   <ul class="findings">
     {findings.map((finding) => (
       <FindingItem key={finding.subject} {...finding} />
@@ -57,15 +54,20 @@ const FindingList = ({ findings }: { findings: readonly Finding[] }) => (
   </ul>
 );
 
-function FindingItem({ outcome, subject, count, reason, advice, firstCall }: Finding) {
-  const first = (
-    <details>
-      <summary>
-        <code>{firstCall.function}</code> of {nameApplication(firstCall)}
-      </summary>
-      <code>{formatFields(firstCall.arguments)}</code>
-    </details>
-  );
+function FindingItem({ outcome, subject, count, reason, advice, firstCall }: AnyFinding) {
+  const first =
+    'caller' in firstCall ? (
+      <>
+        <code>{firstCall.function}</code> by {firstCall.caller}
+      </>
+    ) : (
+      <details>
+        <summary>
+          <code>{firstCall.function}</code> of {nameApplication(firstCall)}
+        </summary>
+        <code>{formatFields(firstCall.arguments)}</code>
+      </details>
+    );
   return (
     <li class="stack">
       <div class="row">

@@ -81,7 +81,6 @@ describe('the tag _custom_key_material_', () => {
       await at.refused('CreateKey', { Tags: [tag, tag] }),
       await at.refused('CreateKey', { Tags: [tag, { TagKey: '' }] }),
       await at.refused('CreateKey', { Tags: [{ TagKey: MATERIAL_TAG, TagValue: '!' }] }),
-      await at.refused('CreateKey', { Tags, Origin: 'EXTERNAL' }),
       await at.refused('CreateKey', { Tags, KeySpec: 'RSA_2048', KeyUsage: 'SIGN_VERIFY' }),
       await at.refused('TagResource', { KeyId, Tags }),
       await at.refused('ReplicateKey', { KeyId, ReplicaRegion: 'us-west-2', Tags }),
@@ -94,7 +93,6 @@ describe('the tag _custom_key_material_', () => {
       'TagException: Duplicate tag keys',
       expect.stringMatching(/^ValidationException/),
       'must be base64, and not empty.',
-      'is not valid with Origin EXTERNAL.',
       expect.stringMatching(/^must be a private key of spec RSA_2048: /),
       'is only valid for CreateKey.',
       'is only valid for CreateKey.',
@@ -126,6 +124,22 @@ describe('the tag _custom_key_material_, on an HSM,', () => {
       const { Mac } = await real.call('GenerateMac', { KeyId, Message, MacAlgorithm });
       expect(Buffer.from(Mac)).toEqual(expected);
     }
+  });
+
+  test('counts as imported with the origin EXTERNAL', async () => {
+    const created = await real.createKey({
+      Origin: 'EXTERNAL',
+      Tags: [withMaterial(randomBytes(32))],
+    });
+    const { KeyId } = created;
+    expect(created).toMatchObject({
+      KeyState: 'Enabled',
+      ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE',
+    });
+    const request = { KeyId, Plaintext: Buffer.from('letter') };
+    expect(await real.call('Encrypt', request)).toHaveProperty('CiphertextBlob');
+    await real.call('DeleteImportedKeyMaterial', { KeyId });
+    expect(await real.refused('Encrypt', request)).toMatch(/^KMSInvalidStateException/);
   });
 
   const curve = (namedCurve: string) => () => generateKeyPairSync('ec', { namedCurve });

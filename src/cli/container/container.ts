@@ -1,0 +1,33 @@
+// The entry points and the health check of the images (docs/containers.md).
+import { existsSync } from 'node:fs';
+import { findHome } from '../../core/system/home.js';
+import { callOperator } from '../../installation/operator-client.js';
+import { FLAGS } from '../../settings/flags.js';
+import { EXIT, note } from '../../terminal/output.js';
+import type { Command } from '../command.js';
+import type { UpOptions } from '../installation/up.js';
+import { withStartOptions } from '../start-options.js';
+
+type EntryPoint = (options: UpOptions) => Promise<number>;
+
+export function define(program: Command): void {
+  const container = program.command('container', { hidden: true });
+  container.command('health').handle(checkHealth);
+  const add = (name: string, load: () => Promise<EntryPoint>): void => {
+    const command = container.command(name).allowExcessArguments();
+    withStartOptions(command, FLAGS).handle(async (options: UpOptions) => {
+      if (existsSync('/reports')) process.env['KEYSPAN_REPORTS'] ||= '/reports';
+      return await (
+        await load()
+      )(options);
+    });
+  };
+  add('localstack', async () => (await import('./localstack.js')).replaceLocalStack);
+  add('local-kms', async () => (await import('./local-kms.js')).replaceLocalKms);
+}
+
+async function checkHealth(): Promise<number> {
+  const { aws, awsNotice } = (await callOperator(findHome(), 'Status')).endpoints;
+  if (awsNotice !== undefined) note(awsNotice);
+  return awsNotice === undefined && (await fetch(`${aws}/ping`)).ok ? EXIT.ok : EXIT.failed;
+}

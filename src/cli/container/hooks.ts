@@ -1,0 +1,110 @@
+// LocalStack's initialization hooks.
+import { spawn } from 'node:child_process';
+import {
+  accessSync,
+  constants,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
+import { tryOr } from '../../core/fallback.js';
+import { line } from '../../core/text/printable-text.js';
+import { waitForExit } from '../../installation/child.js';
+import {
+  HOOK_STAGES,
+  SET_UP_VARIABLE,
+  type HookStage,
+  type HookState,
+} from '../../protocol/aws/hooks.js';
+import { print } from '../../terminal/output.js';
+
+type Variables = Readonly<Record<string, string>>;
+
+const ROOT = '/etc/localstack/init';
+const CREDENTIALS = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' };
+
+/** A folder's own files come first. Kubernetes keeps the copies of a ConfigMap in `..data`. */
+function listFiles(folder: string): string[] {
+  const names = tryOr(() => readdirSync(folder), []).filter((name) => !name.startsWith('.'));
+  const paths = names.sort().map((name) => join(folder, name));
+  const folders = paths.filter((path) => tryOr(() => statSync(path).isDirectory(), false));
+  return [...paths.filter((path) => !folders.includes(path)), ...folders.flatMap(listFiles)];
+}
+
+/** Projects often lose a script's mode, or leave out its first line. */
+function findCommand(path: string): [string, string[]] {
+  if (path.endsWith('.py')) return ['python3', [path]];
+  const canRun = (): boolean => {
+    accessSync(path, constants.X_OK);
+    return readFileSync(path, 'latin1').startsWith('#!');
+  };
+  return tryOr(canRun, false) ? [path, []] : ['bash', [path]];
+}
+
+export class Hooks {
+  readonly #file: string;
+  readonly #completed = { BOOT: false, START: false, READY: false, SHUTDOWN: false };
+  readonly #scripts: (HookState['scripts'][number] & { readonly path: string })[];
+  readonly #stopping = new AbortController();
+  #variables: Variables = {};
+  #shutdown: Promise<unknown> | undefined;
+
+  /**
+   * @param file gets their state, for the daemon
+   * @param olderFolder has more hooks for the stage READY, as before LocalStack 2
+   */
+  constructor(file: string, olderFolder = '/docker-entrypoint-initaws.d') {
+    this.#file = file;
+    this.#scripts = HOOK_STAGES.flatMap((stage) => {
+      const folders = [join(ROOT, `${stage.toLowerCase()}.d`)];
+      if (stage === 'READY') folders.push(olderFolder);
+      return [...new Set(folders.flatMap(listFiles))].flatMap((path) => {
+        if (path.endsWith('.tf')) print(line`Warning: Keyspan does not run the hook ${path}.`);
+        if (!/\.(?:sh|py)$/.test(path)) return [];
+        return { stage, name: basename(path), state: 'UNKNOWN' as const, path };
+      });
+    });
+  }
+
+  /**
+   * As in LocalStack, the other hooks still run after one has failed.
+   * @param variables for this stage and the later ones, unless the container has its own
+   * @returns false if the container is being stopped
+   */
+  async run(stage: HookStage, variables = this.#variables): Promise<boolean> {
+    this.#variables = variables;
+    const env = { ...CREDENTIALS, ...variables, ...process.env, [SET_UP_VARIABLE]: '1' };
+    const signal = stage === 'SHUTDOWN' ? undefined : this.#stopping.signal;
+    for (const script of this.#scripts.filter((one) => one.stage === stage)) {
+      script.state = 'RUNNING';
+      this.#save();
+      const [program, words] = findCommand(script.path);
+      const child = spawn(program, words, { env, signal, stdio: ['ignore', 'inherit', 'inherit'] });
+      const failure = await waitForExit(child).then(
+        ({ code }) => code !== 0 && `exit code ${code}`,
+        (error: Error) => error.message,
+      );
+      if (signal?.aborted) return false;
+      script.state = failure ? 'ERROR' : 'SUCCESSFUL';
+      if (failure) print(line`Error: the hook ${script.path} failed (${failure}).`);
+    }
+    this.#completed[stage] = true;
+    this.#save();
+    return true;
+  }
+
+  /** Ends a hook that is running, and runs those of the stage SHUTDOWN. */
+  async shutDown(): Promise<void> {
+    this.#stopping.abort();
+    await (this.#shutdown ??= this.run('SHUTDOWN'));
+  }
+
+  #save(): void {
+    const scripts = this.#scripts.map(({ path: _, ...script }) => script);
+    writeFileSync(`${this.#file}.new`, JSON.stringify({ completed: this.#completed, scripts }));
+    renameSync(`${this.#file}.new`, this.#file);
+  }
+}

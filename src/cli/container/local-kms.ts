@@ -1,0 +1,31 @@
+// The entry point of the image that replaces local-kms, with the variables of its README.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { readVariable } from '../../core/system/environment.js';
+import { line } from '../../core/text/printable-text.js';
+import { print } from '../../terminal/output.js';
+import { up, type UpOptions } from '../installation/up.js';
+import { describeStart, placeHome, standIn } from './stand-in.js';
+
+/** Older versions had the names without `KMS_`. */
+const read = (name: string): string | undefined =>
+  readVariable(`KMS_${name}`) ?? readVariable(name);
+
+export async function replaceLocalKms(options: UpOptions): Promise<number> {
+  const [account, region] = [read('ACCOUNT_ID') ?? '111122223333', read('REGION') ?? 'eu-west-2'];
+  const [seed, data] = [read('SEED_PATH') ?? '/init/seed.yaml', read('DATA_PATH') ?? '/data'];
+  standIn('local-kms', options, {
+    port: readVariable('PORT') ?? '8080',
+    account,
+    region,
+    singleAccount: 'true',
+    singleRegion: 'true',
+    seed: existsSync(seed) ? seed : undefined,
+  });
+  if (!existsSync(seed) && read('SEED_PATH')) print(line`Warning: there is no seed at ${seed}.`);
+  if (existsSync(join(data, 'CURRENT')))
+    print(line`Warning: Keyspan cannot read the keys that local-kms has stored in ${data}.`);
+  // local-kms does not find its keys either once their account or region has changed
+  placeHome(join(data, `keyspan-${account}-${region}`));
+  return await up({ ...options, stages: { whenReady: (status) => print(describeStart(status)) } });
+}

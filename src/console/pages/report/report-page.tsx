@@ -1,0 +1,101 @@
+import { shortenArn } from '../../../core/arn.js';
+import type { ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import { ActionButton } from '../components/action-button.js';
+import { CopyButton } from '../components/command.js';
+import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
+import { Table, type Column } from '../components/table.js';
+import { defineAction } from '../state/actions.js';
+import { plural } from '../state/format.js';
+import { useQuery } from '../state/query.js';
+import { FindingList } from '../trace/findings.js';
+
+type Summary = ConsoleResults['OwnRecordSummary'];
+
+const DENIALS: readonly Column<Summary['record']['denials'][number]>[] = [
+  { title: 'Action', class: 'mono', cell: ({ action }) => action },
+  { title: 'Caller', class: 'wide', cell: ({ caller }) => shortenArn(caller) },
+  { title: 'Why', class: 'fill wrap', cell: ({ reason }) => reason },
+  { title: 'Times', class: 'wide end', cell: ({ count }) => count },
+];
+
+export function ReportPage() {
+  const { data, error } = useQuery('OwnRecordSummary', {});
+  const reset = (
+    <ActionButton action={defineAction('keyspan report --reset', 'OwnRecordReset', {})}>
+      Begin a new record
+    </ActionButton>
+  );
+  return (
+    <Page
+      title="Report"
+      summary="What AWS would have refused, and the permissions that your application has used."
+      actions={reset}
+    >
+      <ErrorNotice error={error} />
+      {data && <Findings {...data} />}
+      {data && <Policies {...data} />}
+    </Page>
+  );
+}
+
+function Findings({ record: { requests, calls, denials }, gaps }: Summary) {
+  const ofCalls = calls?.findings.filter(({ kind }) => kind !== 'token') ?? [];
+  const findings = [...requests.findings, ...ofCalls];
+  const hasSeen = requests.requests > requests.setUpRequests || (calls?.calls ?? 0) > 0;
+  return (
+    <>
+      <Panel title="Findings" aside={`${plural(requests.requests, 'AWS request')} checked`} flush>
+        {findings.length > 0 ? (
+          <FindingList findings={findings} />
+        ) : (
+          <Empty title={hasSeen ? 'No findings so far' : 'No application has been seen yet'}>
+            In CI, use <code>keyspan report</code>.
+          </Empty>
+        )}
+      </Panel>
+      {gaps.map((text) => (
+        <Notice key={text} tone="warn">
+          Not judged: {text}
+        </Notice>
+      ))}
+      {denials.length > 0 && (
+        <Panel title="Denied by a policy" flush>
+          <Table
+            label="Denials"
+            columns={DENIALS}
+            rows={denials}
+            rowKey={({ action, caller }) => `${action} ${caller}`}
+          />
+        </Panel>
+      )}
+    </>
+  );
+}
+
+function Policies({ policies, isTruncated }: Summary) {
+  if (isTruncated) {
+    return (
+      <Notice tone="warn">
+        There is no policy, because more permissions were used than Keyspan records.
+      </Notice>
+    );
+  }
+  return (
+    <>
+      {policies.map(({ holder, text }) => (
+        <Panel
+          key={holder}
+          title={`The policy that ${shortenArn(holder)} has used`}
+          aside={<CopyButton text={text} what="the policy" isNamed />}
+        >
+          <div class="stack">
+            <p class="muted">
+              It was not proved by a replay, and code that did not run may need more.
+            </p>
+            <CodeBlock label={`The policy of ${shortenArn(holder)}`} text={text} />
+          </div>
+        </Panel>
+      ))}
+    </>
+  );
+}

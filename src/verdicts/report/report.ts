@@ -1,0 +1,128 @@
+// `keyspan report`: the verdicts on installations that no command has wrapped.
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { shortenArn } from '../../core/arn.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { Home } from '../../core/system/home.js';
+import { withFile } from '../../core/text/input-file.js';
+import { line } from '../../core/text/printable-text.js';
+import { callOperator } from '../../installation/operator-client.js';
+import type { Gap, OwnRecord } from '../../protocol/keyspan/record.js';
+import { EXIT, note, print, printJson } from '../../terminal/output.js';
+import { writeReports, type CheckPlan } from '../check/check.js';
+import { formatReport } from '../check/report-text.js';
+import { toReport } from '../check/report.js';
+import { isClean, judgeReport, readBaseline } from '../check/verdict.js';
+import { listKeyStatements, listUnknowns, reviewPolicy, section } from '../permissions/remarks.js';
+import { mergeRecords } from '../runner/merge-records.js';
+import { refuse } from '../runner/plan.js';
+import { formatRemark, listRemarks } from '../runner/record-text.js';
+import { clearReports } from '../runner/report-file.js';
+import { isCaller, selectCaller } from './one-caller.js';
+import { joinPermissions, readRecordFile, RECORD_SUFFIX } from './record-file.js';
+import { listUsedPolicies } from './used-policies.js';
+
+export interface ReportPlan extends Pick<CheckPlan, 'report' | 'junit' | 'baseline'> {
+  /** the folder of `--reports`, or else a running installation */
+  readonly source: string | Home;
+  readonly as?: string | undefined;
+  readonly json?: boolean | undefined;
+}
+
+const NOT_PROVED =
+  'This policy was not proved by a replay. Names that differ from run to run are taken literally.';
+const TRUNCATED =
+  'There is no policy, because more permissions were used than Keyspan records. ' +
+  'Begin a new record with keyspan report --reset, and run fewer tests.';
+
+/** @returns the exit code */
+export async function reportFindings(plan: ReportPlan): Promise<number> {
+  clearReports([plan.report, plan.junit], plan.baseline);
+  const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
+  const { record } = await readRecords(plan);
+  const report = toReport(record);
+  const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
+  const verdict = judgeReport(report, { baseline, expectsCalls });
+  if (plan.json) printJson(report);
+  else print(formatReport(verdict));
+  await writeReports({ report, verdict, ended: { code: EXIT.ok } }, plan);
+  return isClean(verdict) ? EXIT.ok : EXIT.failed;
+}
+
+/** @returns the exit code */
+export async function reportPolicy(plan: ReportPlan): Promise<number> {
+  const { record, permissions } = await readRecords(plan);
+  const { as } = plan;
+  const all = listUsedPolicies(
+    permissions.uses.filter(({ holder }) => as === undefined || isCaller(holder, as)),
+  );
+  const [first, ...others] = all;
+  const remarks = listRemarks({
+    denials: record.denials,
+    gaps: record.gaps.filter(({ kind }) => kind !== 'unrecorded-calls'),
+  }).flatMap(formatRemark);
+  if (!first || permissions.isTruncated) {
+    const who = as === undefined ? 'application' : line`caller named ${as}`;
+    const why = first ? TRUNCATED : `There is no policy, because no ${who} has used a permission.`;
+    note([...remarks, why].join('\n'));
+    return EXIT.failed;
+  }
+  if (first.holder !== 'root' && others.length > 0) {
+    refuse(
+      line`Choose a caller with --as: ${all.map(({ holder }) => shortenArn(holder)).join(', ')}.`,
+    );
+  }
+  const { holder, uses, needed, policy } = first;
+  printJson(policy);
+  const principal = holder === 'root' ? uses[0].holder.replace(/root$/, 'role/YOUR-ROLE') : holder;
+  note(
+    [
+      ...listKeyStatements(uses, principal),
+      ...section(
+        'Other callers have policies of their own, which --as prints:',
+        others.map((one) => one.holder),
+      ),
+      ...reviewPolicy(policy, needed),
+      ...listUnknowns(uses, permissions),
+      ...remarks,
+      NOT_PROVED,
+    ].join('\n'),
+  );
+  return EXIT.ok;
+}
+
+async function readRecords({ source, as }: ReportPlan): Promise<OwnRecord> {
+  const { record, permissions } =
+    typeof source === 'string' ? readFolder(source) : await readInstallation(source);
+  return { record: as === undefined ? record : selectCaller(record, as), permissions };
+}
+
+async function readInstallation(home: Home): Promise<OwnRecord> {
+  const [{ record, permissions }, { machine, machines = [] }] = await Promise.all([
+    callOperator(home, 'OwnRecordRead'),
+    callOperator(home, 'Status'),
+  ]);
+  const others = machines.filter(({ name }) => name !== machine);
+  const gaps = others.map(({ name }): Gap => ({ kind: 'other-machine', subject: name, count: 1 }));
+  return { record: { ...record, gaps: [...record.gaps, ...gaps] }, permissions };
+}
+
+/** CI systems put the files of each job in a folder of their own. */
+function readFolder(folder: string): OwnRecord {
+  const paths = withFile(folder, 'read', () =>
+    statSync(folder).isDirectory()
+      ? readdirSync(folder, { recursive: true, encoding: 'utf8' })
+          .filter((name) => name.endsWith(RECORD_SUFFIX))
+          .map((name) => join(folder, name))
+      : [folder],
+  );
+  const [first, ...others] = paths.sort().map(readRecordFile);
+  if (!first) {
+    const message = line`${folder} has no record. Mount it at /reports, or give it to --reports.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  return {
+    record: mergeRecords([first.record, ...others.map(({ record }) => record)]),
+    permissions: joinPermissions([first, ...others].map(({ permissions }) => permissions)),
+  };
+}

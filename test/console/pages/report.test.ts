@@ -1,0 +1,28 @@
+// @module-tag chrome
+import { expect, onTestFinished, test } from 'vitest';
+import { launchChromium } from '../../../scripts/chromium.mjs';
+import { S3Scene } from '../../support/aws/s3-scene.js';
+import { ConsolePage } from '../../support/daemon/console-page.js';
+
+test('the report shows a finding and the used policy, until a new record begins', async () => {
+  await using scene = await S3Scene.open({ hsms: 1 });
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  const tab = await ConsolePage.open(browser, (await scene.operate('ConsoleOpen')).url);
+  await tab.go('report');
+  const GranteePrincipal = 'arn:aws:iam::123456789012:role/nobody';
+  await scene.kms.createGrant({
+    KeyId: await scene.key(),
+    GranteePrincipal,
+    Operations: ['Decrypt'],
+  });
+  await tab.comeBack();
+  await tab.sees(/missing role\/nobody/, tab.panel('Findings'));
+  await tab.sees(/"kms:CreateGrant"/, tab.panel('The policy that root has used'));
+  await tab.button('Copy the policy').click();
+  await tab.sees(/^Copied/);
+  await tab.expectAccessible();
+  await tab.press('Begin a new record');
+  await tab.sees('No application has been seen yet');
+  expect(tab.problems).toEqual([]);
+});

@@ -1,0 +1,151 @@
+// needs: curl
+import { execFile, spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { KMS } from '@aws-sdk/client-kms';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { eventually } from '../support/daemon/daemon-fixture.js';
+import { expectWalkthrough } from '../support/manual/walkthrough.js';
+import { buildImages, docker } from '../support/programs/images.js';
+import { PACK_TIMEOUT_MS, unpackArchive } from '../support/programs/release-files.js';
+import { MANY_STEPS } from '../support/step.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const ID = '11111111-2222-3333-4444-555555555555';
+
+let release: Awaited<ReturnType<typeof buildImages>>;
+beforeAll(async () => {
+  release = await buildImages();
+}, 2 * PACK_TIMEOUT_MS);
+
+/** @param files are mounted at their paths, and are not executable */
+async function start(words: string, files: Readonly<Record<string, string>> = {}) {
+  const folder = temporaryDirectory();
+  const mounts = Object.entries(files).flatMap(([path, text]) => {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+    return ['-v', `${join(folder, path)}:${path}`];
+  });
+  const id = await docker('run', '-d', '--health-interval=1s', ...mounts, ...words.split(' '));
+  onTestFinished(async () => void (await docker('rm', '-fv', id)));
+  const inspect = (field: string) => docker('inspect', '-f', `{{.State.${field}}}`, id);
+  const log = (): string => spawnSync('docker', ['logs', id], { encoding: 'utf8' }).output.join('');
+  const isHealthy = async () => {
+    if ((await inspect('Running')) !== 'true') throw new Error(log());
+    return (await inspect('Health.Status')) === 'healthy' || undefined;
+  };
+  const url = async (port: number) => `http://${await docker('port', id, String(port))}`;
+  const kms = async (port: number, region = 'us-east-1', accessKeyId = 'test') => {
+    const credentials = { accessKeyId, secretAccessKey: 'made-up' };
+    return new KMS({ endpoint: await url(port), region, credentials });
+  };
+  const healthy = () => eventually(isHealthy, 'the container is healthy');
+  return { id, log, inspect, healthy, url, kms };
+}
+
+test("the manual's examples work as they say", MANY_STEPS, async () => {
+  // the examples use these names, and this test must not remove someone's own container
+  expect(await docker('ps', '-aq', '--filter', 'name=^(keyspan|kms)$')).toBe('');
+  onTestFinished(() => void spawnSync('docker', ['rm', '-fv', 'keyspan', 'kms']));
+  spawnSync('docker', ['build', '-t', 'my-app', '-'], {
+    input: 'FROM debian:bookworm-slim\nRUN apt-get update && apt-get install -y softhsm2',
+  });
+  for (const page of ['docs/containers.md', 'docs/reports.md']) {
+    const cwd = join(temporaryDirectory(), 'project');
+    // Docker would create it for root, and nobody else could then delete the records
+    mkdirSync(join(cwd, 'reports'), { recursive: true });
+    unpackArchive(release, join(cwd, 'keyspan'));
+    const env = { ...process.env, PATH: `${cwd}/keyspan/bin:${process.env['PATH']}` };
+    const run = async (script: string) =>
+      (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
+    await expectWalkthrough([page], run);
+  }
+});
+
+test('the example for Compose signs through the PKCS #11 port', MANY_STEPS, async () => {
+  const compose = ['compose', '--project-name', 'keyspan-test', '-f', 'container/compose.yaml'];
+  onTestFinished(async () => void (await docker(...compose, 'down', '--volumes')));
+  await docker(...compose, 'up', '--wait', '--no-build');
+  expect(await docker(...compose, 'run', '--rm', '-T', 'signer')).toMatch(/valid/i);
+});
+
+test('the ordinary image takes variables, and its health check follows its port', async () => {
+  const variables = '-e KEYSPAN_AUTH=any -e KEYSPAN_HSMS=1 -e KEYSPAN_PORT=8080';
+  const container = await start(`-p 127.0.0.1::8080 ${variables} keyspan`);
+  await container.healthy();
+  expect((await (await container.kms(8080)).listKeys()).Keys).toEqual([]);
+  const ports = await docker('inspect', '-f', '{{len .Config.ExposedPorts}}', 'keyspan');
+  expect(Number(ports)).toBeLessThanOrEqual(5);
+});
+
+test('it is not healthy while nobody can reach it', async () => {
+  const container = await start('--health-start-period=1ms keyspan --hsms 1 --auth verify');
+  await eventually(async () => container.log().includes('READY') || undefined, 'it has started');
+  await expect(docker('exec', container.id, 'keyspan', 'container', 'health')).rejects.toThrow(
+    'Other machines cannot reach the AWS endpoint',
+  );
+});
+
+test("LocalStack's hooks run in order, and a restart forgets the rest", MANY_STEPS, async () => {
+  const hooks = '/etc/localstack/init';
+  const container = await start('-p 127.0.0.1::7002 -e GATEWAY_LISTEN=:7002 keyspan-localstack', {
+    [`${hooks}/boot.d/boot.sh`]: 'echo boot',
+    [`${hooks}/ready.d/1-wait.sh`]: 'until curl -fs localhost:7002/health; do sleep 1; done',
+    [`${hooks}/ready.d/2-fail.sh`]: 'awslocal sqs create-queue --queue-name a',
+    [`${hooks}/ready.d/3-key.py`]: `import boto3
+boto3.client("kms").create_key(Tags=[{"TagKey": "_custom_id_", "TagValue": "${ID}"}])`,
+    [`${hooks}/ready.d/0-below/alias.sh`]: `sleep 1
+awslocal kms create-alias --alias-name alias/app --target-key-id ${ID}
+awslocal s3 mb s3://files && echo x | awslocal s3 cp - s3://files/x --sse aws:kms`,
+    [`${hooks}/shutdown.d/last.sh`]: 'awslocal kms list-aliases | grep -c alias/app',
+  });
+  await container.healthy();
+  const init = await (await fetch(`${await container.url(7002)}/_localstack/init/ready`)).json();
+  const states = init.scripts.map(({ name, state }) => `${name} ${state}`).join();
+  expect(states).toBe(
+    '1-wait.sh SUCCESSFUL,2-fail.sh ERROR,3-key.py SUCCESSFUL,alias.sh SUCCESSFUL',
+  );
+  expect(container.log()).toMatch(/does not emulate sqs[^]*hook .*2-fail.sh failed/);
+  const report = (...words: string[]) =>
+    docker('exec', container.id, 'keyspan', 'report', ...words);
+  await expect(report()).rejects.toMatchObject({ code: 1 });
+
+  const kms = await container.kms(7002);
+  await kms.encrypt({ KeyId: 'alias/app', Plaintext: Buffer.from('x') });
+  expect(JSON.parse(await report('--policy')).Statement).toMatchObject([
+    { Action: ['kms:Encrypt'] },
+  ]);
+  const { KeyId } = (await kms.createKey()).KeyMetadata;
+  for (const end of ['stop', 'kill']) {
+    await docker(end, container.id);
+    await docker('start', container.id);
+    await container.healthy();
+    const keys = (await (await container.kms(7002)).listKeys()).Keys.map((key) => key.KeyId);
+    expect([keys.includes(ID), keys.includes(KeyId)]).toEqual([true, false]);
+  }
+  expect(container.log()).toMatch(/^2$/m);
+});
+
+test.each([
+  ['-p 127.0.0.1::4566 -e PERSISTENCE=1 keyspan-localstack', 4566],
+  ['-p 127.0.0.1::8080 keyspan-local-kms', 8080],
+])('%s keeps its keys when it is killed', MANY_STEPS, async (words, port) => {
+  const container = await start(words);
+  await container.healthy();
+  const { KeyId } = (await (await container.kms(port)).createKey()).KeyMetadata;
+  await docker('kill', container.id);
+  await docker('start', container.id);
+  await container.healthy();
+  expect((await (await container.kms(port)).listKeys()).Keys).toMatchObject([{ KeyId }]);
+});
+
+test("local-kms's variables decide the ARN, whatever the client says", async () => {
+  const variables = '-e PORT=7001 -e KMS_REGION=eu-north-1 -e ACCOUNT_ID=444455556666';
+  const container = await start(`-p 127.0.0.1::7001 ${variables} keyspan-local-kms`);
+  await container.healthy();
+  const kms = await container.kms(7001, 'us-west-2', '000000000000');
+  expect((await kms.createKey()).KeyMetadata?.Arn).toContain(':eu-north-1:444455556666:');
+  expect(container.log()).toMatch(/^Keyspan .* accepts any credentials/);
+  expect(await docker('exec', container.id, 'netstat', '-ltn')).toContain(':7001');
+});
