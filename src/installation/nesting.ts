@@ -5,7 +5,9 @@ import { readVariable } from '../core/system/environment.js';
 import { findHome, type Home } from '../core/system/home.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
+import { findPorts } from '../settings/last-start.js';
 import { port } from '../settings/setting-types.js';
+import { note } from '../terminal/output.js';
 import type { EphemeralOptions } from './ephemeral-installation.js';
 import { listOuterCommands } from './home/record-folder.js';
 import { listUnmetFlags, type RunningInstallation } from './joining.js';
@@ -51,7 +53,7 @@ export async function planNesting(
   const withRole = commands.find(({ plan }) => plan.role);
   const mayInherit = commands.length > 0 && (kind !== 'separate' || withRole);
   const outer = mayInherit && (await findEphemeral(kind === 'kit' ? 'KEYSPAN_HOME' : OUTER_HOME));
-  if (!outer) return { options: await addProjectSettings(given, home) };
+  if (!outer) return { options: await avoidOuterPorts(await addProjectSettings(given, home)) };
   // the surrounding installation has those settings, or its own flags instead
   const isSameProject = findProjectFile() === readVariable(OUTER_PROJECT);
   const own = isSameProject ? addVariables(given) : await addProjectSettings(given, home);
@@ -60,8 +62,10 @@ export async function planNesting(
   // `check --fips` reports the rules of FIPS mode, although its cluster is not in that mode
   const hasFipsRules = commands.some(({ plan }) => plan.check === 'cloudhsm-fips');
   const isMet = unmet.every((flag) => flag === '--fips' && hasFipsRules);
-  if (!isMet && kind === 'run' && !withRole) {
-    return { options: isSameProject ? await addProjectSettings(given, home) : own };
+  const hasOwnProject = !isSameProject && readVariable(OUTER_PROJECT) && own.projectSettings;
+  if ((!isMet || hasOwnProject) && kind === 'run' && !withRole) {
+    const whole = isSameProject ? await addProjectSettings(given, home) : own;
+    return { options: await avoidOuterPorts(whole) };
   }
   const { settings = {}, clusters } = outer.status;
   const canCopy = clusters.length === 0 && settings['s3Directory'] === undefined;
@@ -70,7 +74,20 @@ export async function planNesting(
   const isCopied = canCopy && !unmet.some((flag) => NEED_NEW_HOME.includes(flag));
   const { seed, tokens: token } = withRole ?? commands.at(-1) ?? {};
   const origin = { home: outer.home, isCopied, seed, token };
-  return { options: { ...inheritSettings(own, { ...outer, started }), origin } };
+  const options = await avoidOuterPorts(inheritSettings(own, { ...outer, started }));
+  return { options: { ...options, origin } };
+}
+
+/** A port from a variable or from the project's file may also be that of an outer command. */
+async function avoidOuterPorts(options: EphemeralOptions): Promise<EphemeralOptions> {
+  const fixed = PORTS.filter(({ option }) => options[option]);
+  const homes = fixed.length > 0 ? listOuterCommands().map(({ home }) => findHome(home)) : [];
+  const statuses = await Promise.all(homes.map((home) => findStatus(home)));
+  const taken = statuses.flatMap((status) => (status ? Object.values(findPorts(status)) : []));
+  const moved = fixed.filter(({ option }) => taken.includes(Number(options[option])));
+  for (const { long } of moved)
+    note(`Warning: the surrounding keyspan command has this --${long}, so another one is used.`);
+  return { ...options, ...Object.fromEntries(moved.map(({ option }) => [option, 0])) };
 }
 
 /** Tests must not kill the HSMs or move the clock of an installation that someone keeps. */

@@ -23,11 +23,18 @@ export async function inheritFromOrigin(
   inner: RunningInstallation,
   hsms: number | undefined,
 ): Promise<void> {
-  // a copy has its tokens, but only their seed tells the daemon their PINs
-  if (!isCopied || inner.status.tokens) await addSeedAndTokens(inner, { seed, token });
-  if (isCopied && hsms !== undefined) await resize(inner, hsms);
-  for (const { plan } of listOuterCommands()) {
-    if (plan.role) await callOperator(inner.home, 'RoleStart', { id: plan.id });
+  try {
+    // a copy has its tokens, but only their seed tells the daemon their PINs
+    if (!isCopied || inner.status.tokens) await addSeedAndTokens(inner, { seed, token });
+    if (isCopied && hsms !== undefined) await resize(inner, hsms);
+    for (const { plan } of listOuterCommands()) {
+      if (plan.role) await callOperator(inner.home, 'RoleStart', { id: plan.id });
+    }
+  } catch (error) {
+    const context =
+      "The surrounding keyspan command's seed or role does not fit this installation.";
+    if (error instanceof Error) error.message = `${context} ${error.message}`;
+    throw error;
   }
 }
 

@@ -63,6 +63,20 @@ test('an inner run gets the settings that it asks for', async () => {
   });
 });
 
+test("an inner run with other settings leaves the project's port to the outer one", async () => {
+  const folder = temporaryDirectory();
+  const port = await freePort();
+  writeFileSync(join(folder, 'keyspan.config.yaml'), `port: ${port}`);
+  const script = `cd ${folder}; ${KEYSPAN} run --hsms 2 -- ${KEYSPAN} call ListKeys {}`;
+  const { code, stderr } = await surround('check', script, '--port', String(port));
+  expect([code, stderr]).toEqual([0, expect.stringContaining('so another one is used')]);
+});
+
+test('a script may start and stop the default home', async () => {
+  const script = `${KEYSPAN} up -d && ${KEYSPAN} call ListKeys {} && ${KEYSPAN} down --delete`;
+  expect((await surround('check', script)).code).toBe(0);
+});
+
 test('a drill cannot run inside another', async () => {
   const { stdout } = await surround('drill', `${KEYSPAN} drill -- true`);
   expect(stdout).toContain('A drill cannot run inside another');

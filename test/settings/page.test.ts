@@ -2,7 +2,12 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import type { SettingType } from '../../src/settings/setting-types.js';
-import { ALL_SETTINGS, KMS_SETTINGS, type Setting } from '../../src/settings/settings.js';
+import {
+  ALL_SETTINGS,
+  KMS_SETTINGS,
+  nameVariable,
+  type Setting,
+} from '../../src/settings/settings.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -54,7 +59,9 @@ function formatRow(row: Row): string {
     pairedWith && `Requires ${quote(pairedWith)}.`,
   ].filter(Boolean);
   expect(description, `${name} needs a help text or a doc comment`).not.toEqual([]);
-  const given = [help && flag?.split(' ')[0], variable].filter((one) => one !== undefined);
+  // the page says how the other variables are named
+  const shown = row.secret || variable !== nameVariable(name) ? variable : undefined;
+  const given = [help && flag?.split(' ')[0], shown].filter((one) => one !== undefined);
   const cells = [
     [name, ...given].map(quote).join(', '),
     row.default === undefined ? '' : quote(JSON.stringify(row.default).replaceAll('"', '')),

@@ -19,6 +19,7 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
+import { listOuterCommands } from '../../installation/home/record-folder.js';
 import { waitForRestart } from '../../installation/home/restart-lock.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 
@@ -49,6 +50,12 @@ export function define(program: Command): void {
  */
 async function down(options: DownOptions): Promise<number> {
   const home = findHome(options.home);
+  // a script that starts and stops the default home has got the outer command's instead
+  if (listOuterCommands().some((command) => command.home === home.root)) {
+    note('The surrounding keyspan command will stop this installation.');
+    if (options.json) printJson({ state: 'STOPPED' });
+    return EXIT.ok;
+  }
   if (options.delete) {
     checkDeletable(home);
     if (!options.yes && !(await confirm(`Delete ${home.root} with every key in it?`))) {

@@ -15,6 +15,8 @@ const REGISTRATION = '.installation';
 /** A check, a drill, `permissions` or a run with `--as`. */
 export interface OuterCommand {
   readonly plan: RecordPlan & { readonly folder: string };
+  /** that of its own installation */
+  readonly home: string;
   /** its `--seed` and `--token`, which inner installations may get too */
   readonly seed?: string | undefined;
   readonly tokens?: readonly string[] | undefined;

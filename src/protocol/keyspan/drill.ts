@@ -79,6 +79,8 @@ export interface Aftermath {
   readonly failedCalls: number;
   /** the operations that have succeeded since the first strike */
   readonly successes: number;
+  /** how many of them had succeeded at the last call of the struck process */
+  readonly successesInItsTime: number;
   readonly errors: readonly ErrorSeries[];
 }
 
@@ -94,6 +96,10 @@ export interface DrillObservation {
   readonly completed: Readonly<Record<string, number>>;
   /** those in the installations that started after the struck one's last call */
   readonly completedLater?: Readonly<Record<string, number>>;
+  /** how many operations had succeeded at various times; absent for several installations */
+  readonly timeline?: readonly (readonly [atMs: number, operations: number])[] | undefined;
+  /** how many processes made calls, as far as they are known */
+  readonly processes: number;
   /** the names of those that the JCE provider made */
   readonly jceCalls: readonly string[];
   /** the first action that used a key in a custom key store */

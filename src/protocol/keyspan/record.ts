@@ -82,6 +82,8 @@ export interface RunRecord {
   readonly running: readonly string[];
   /** whether a request has changed something that no snapshot restores */
   readonly hasLastingChange: boolean;
+  /** the PKCS #11 library that the installation watches, if any */
+  readonly library?: string | undefined;
   readonly selection?: ProgramSelection | undefined;
   readonly role?: RoleObservation | undefined;
   readonly drill?: DrillObservation | undefined;
@@ -112,9 +114,11 @@ export interface Gap {
     | 'unreached-installation'
     | 'bypassed-role'
     | 'unserved-request'
+    | 'changed-role'
+    | 'other-library'
     | 'unrecorded-calls'
     | 'other-machine';
-  /** a home, an action, a service or a machine; empty for calls */
+  /** a home, an action, a service, a library or a machine; empty for calls */
   readonly subject: string;
   /** who has bypassed the role */
   readonly caller?: string | undefined;

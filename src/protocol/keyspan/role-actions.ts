@@ -51,6 +51,8 @@ export interface RoleObservation {
   readonly requests: number;
   /** how many of them were `GetCallerIdentity`, which needs no permission */
   readonly identityRequests: number;
+  /** a digest of what its policies allowed at the start, and another if they have changed */
+  readonly policies: readonly string[];
   readonly permissions?: UsedPermissions | undefined;
 }
 

@@ -1,7 +1,5 @@
 // `keyspan check`: runs the command once, and reports on its record.
-import { appendFileSync } from 'node:fs';
 import { readVariable } from '../../core/system/environment.js';
-import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
@@ -9,7 +7,7 @@ import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, printError } from '../../terminal/output.js';
 import { keepFile } from '../runner/leftover-files.js';
 import type { RunPlan } from '../runner/plan.js';
-import { clearReports, writeReport } from '../runner/report-file.js';
+import { addToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import type { AttachedRun } from '../runner/runner.js';
 import { runOnce } from '../runner/single-run.js';
 import { toReport, type WholeReport } from './report.js';
@@ -88,15 +86,4 @@ async function printReport(verdict: Verdict, { all, report }: CheckPlan): Promis
   const path = report ?? keepFile('check.txt', `${formatReport(verdict)}\n`);
   const place = path === undefined ? '' : line`The whole report is in ${path}, and `;
   note(`${text}\n${place}keyspan check --all prints it.`);
-}
-
-/** A summary that cannot be written does not fail the job, whose log has the same report. */
-function addToJobSummary(format: () => string): void {
-  const path = process.env['GITHUB_STEP_SUMMARY'];
-  if (!path) return;
-  try {
-    withFile(path, 'written', () => appendFileSync(path, format()));
-  } catch (error) {
-    printError(error);
-  }
 }

@@ -12,7 +12,7 @@ import type { Installation } from '../runner/launch.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
 import { refuseInside, validatePlan, type RunPlan } from '../runner/plan.js';
-import { clearReports, writeReport } from '../runner/report-file.js';
+import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
 import { describeSilent, isFatal } from '../runner/record-text.js';
@@ -59,6 +59,7 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   const report = await collectReport({ ...plan, runner }).finally(() => showProgress(''));
   // the files come first, because a signal may have ended the reader of the output too
   try {
+    addTextToJobSummary('Drill', formatReport(report));
     if (plan.report !== undefined) writeReport(plan.report, report);
     if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(report));
   } finally {

@@ -16,6 +16,7 @@ const NOTHING: DrillObservation = {
   lastCallAtMs: 0,
   calls: {},
   completed: {},
+  processes: 0,
   jceCalls: [],
   hasContinued: false,
   later: [],

@@ -7,6 +7,7 @@ import {
   nameInit,
   nameOperation,
 } from '../../protocol/keyspan/call-kinds.js';
+import { keepsPace, type TimedRun } from './final-pace.js';
 
 export interface Recovery {
   readonly recovered: boolean;
@@ -29,17 +30,22 @@ interface Shortfall {
   readonly of: number;
 }
 
-type Run = Pick<DrillObservation, 'calls' | 'completed' | 'completedLater' | 'fired' | 'aftermath'>;
+type Run = TimedRun &
+  Pick<DrillObservation, 'calls' | 'completed' | 'completedLater' | 'processes'> &
+  Pick<DrillObservation, 'fired' | 'aftermath'>;
+
+/** Fewer missing operations may all belong to the one request that the failure hit. */
+const SKIPPED_MIN = 20;
 
 /** How often each operation has succeeded. */
 export const countOperations = (completed: Counts): Counts =>
   sumCounts(Object.entries(completed).map(([call, count]) => ({ [nameOperation(call)]: count })));
 
-/** @param lasts whether the failure lasts for a time, during which a program may refuse requests */
-export function judgeRecovery(run: Run, normal: Run, lasts: boolean): Recovery | undefined {
+/** @param outageMs how long the failure lasts, if it does. Requests may be refused until then */
+export function judgeRecovery(run: Run, normal: Run, outageMs?: number): Recovery | undefined {
   const { aftermath, fired, completedLater = {} } = run;
   if (!aftermath || !fired) return undefined;
-  const { failedCalls, successes } = aftermath;
+  const { failedCalls, successesInItsTime } = aftermath;
   const worksLater = (countOperations(completedLater)[nameOperation(fired.call)] ?? 0) > 0;
   const worksIn = aftermath.worksIn ?? (worksLater ? 'new process' : undefined);
   if (!worksIn) return { recovered: false, failedCalls };
@@ -48,12 +54,21 @@ export function judgeRecovery(run: Run, normal: Run, lasts: boolean): Recovery |
   const shortfall = findShortfall(run, normal);
   const missing = shortfall ? shortfall.of - shortfall.succeeded : 0;
   const errors = aftermath.errors.filter((series) => isNew(series, normal));
-  const after = successes + sum(Object.values(pickOperations(completedLater)));
-  const lasting = errors.filter((one) => lastsUntilEnd(one, { successes: after, missing }));
+  const successes = aftermath.successes + sum(Object.values(pickOperations(completedLater)));
+  // the work of another process shows nothing, unless it was started to replace the struck one
+  const isReplaced = base.restarted === true || run.processes > normal.processes;
+  const findEnd = ({ lastAt }: ErrorSeries): number =>
+    isReplaced || lastAt > successesInItsTime ? successes : successesInItsTime;
+  const lasting = errors.filter((one) => lastsUntilEnd(one, { successes: findEnd(one), missing }));
   const [worst] = lasting.toSorted((a, b) => b.relapses - a.relapses);
   if (!worst) {
-    const hasGivenUp = !lasts && missing - sum(errors.map(({ count }) => count)) > 3 * after + 1;
-    return hasGivenUp ? { ...base, recovered: false, shortfall } : { ...base, recovered: true };
+    // a program can also turn requests away without making a call
+    const skipped = missing - 1 - sum(errors.map(({ count }) => count));
+    const share = skipped / (successes + missing);
+    const pace = keepsPace(run, normal, outageMs);
+    const isMany = share > 3 / 4 || (!isReplaced && skipped >= SKIPPED_MIN && share > 1 / 3);
+    const isBehind = pace === false ? share > 1 / 5 : !pace && outageMs === undefined && isMany;
+    return isBehind ? { ...base, recovered: false, shortfall } : { ...base, recovered: true };
   }
   const recovered = keepsUp(missing, errors, lasting);
   return {

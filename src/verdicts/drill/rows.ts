@@ -121,6 +121,9 @@ const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
 const ONLY_REPEAT =
   'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
   'operation that failed.';
+const KEEP_CALLING =
+  'The operation works again, but the program makes it less often than before. Look for a cached ' +
+  'error, a circuit breaker that stays open, or a session that stays marked as lost.';
 const DROP_SESSION =
   'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
   'when it returns CKR_SESSION_HANDLE_INVALID.';
@@ -129,6 +132,7 @@ const DROP_SESSION =
 function advise(name: FailureName, { recovery, result }: Verdict, run: ObservedRun): string {
   const { advice, jceAdvice = advice } = FAILURES[name];
   if (recovery?.keepsDeadSession) return DROP_SESSION;
+  if (recovery?.shortfall && !recovery.lastingError) return KEEP_CALLING;
   const isWaiting = result === 'hung' || run.unansweredRequest === 'waiting';
   const hasReconnected = recovery?.recovered && !recovery.restarted && !isWaiting;
   if (hasReconnected && NEED_REPAIR.has(name)) return ONLY_REPEAT;
@@ -140,7 +144,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { run, normal, repeat } = runs;
   const { fired, later, hasStruckJce: isJava } = run;
   const missing = findUnfinished(name, runs);
-  const recovery = judgeRecovery(run, normal, failure.ms !== undefined);
+  const recovery = judgeRecovery(run, normal, failure.ms);
   const isUnfinished = missing !== undefined;
   const verdict = findVerdict(failure, run, { ...runs, isUnfinished, recovery });
   const unfinished = verdict.result === 'inconclusive' ? undefined : missing;

@@ -7,6 +7,7 @@ import { printClosingLine } from '../../reports/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../runner/aws-refusals.js';
 import { describeFatalGaps, formatRemark, listRemarks } from '../runner/record-text.js';
+import { addTextToJobSummary } from '../runner/report-file.js';
 import { explainIdleRole, warnOfOtherCallers } from '../runner/role-report.js';
 import type { Runner } from '../runner/runner.js';
 
@@ -44,6 +45,8 @@ export class RecordedRuns {
     if (!record)
       throw new KeyspanError('KeyspanRefused', `The run shows nothing, because ${loss}.`);
     const fatal = describeFatalGaps(record);
+    const remarks = [fatal ?? [], listRemarks(record).flatMap(formatRemark)].flat().join('\n');
+    if (this.#count === 1 && remarks) addTextToJobSummary('Permissions', remarks);
     if (fatal) throw new KeyspanError('KeyspanRefused', `The run shows nothing. ${fatal}`);
     const home = this.#runner.installation?.home;
     assert(home && record.role?.permissions, 'a finished run has its permissions');
@@ -55,7 +58,7 @@ export class RecordedRuns {
     if (this.#count === 1) await printClosingLine(home);
     const refusals = await describeAwsRefusals(home);
     const { denials, gaps } = record;
-    const unserved = gaps.filter(({ kind }) => kind === 'unserved-request');
+    const listed = gaps.filter(({ kind }) => kind !== 'bypassed-role');
     return {
       ...permissions,
       arn,
@@ -65,7 +68,7 @@ export class RecordedRuns {
       refusals: refusals ? [refusals] : listRemarks({ denials, gaps: [] }).flatMap(formatRemark),
       warnings: [
         ...(others ? [others] : []),
-        ...listRemarks({ denials: [], gaps: unserved }).flatMap(formatRemark),
+        ...listRemarks({ denials: [], gaps: listed }).flatMap(formatRemark),
       ],
     };
   }

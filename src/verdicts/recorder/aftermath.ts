@@ -33,6 +33,7 @@ export class AftermathLog {
   readonly #lostSessions = new BoundedMap<true>(SESSIONS_MAX);
   #failedCalls = 1;
   #successes = 0;
+  #successesInItsTime = 0;
   /** until a new operation begins, other sessions can only finish those from before the failure */
   #awaitsInit: boolean;
   /** `needed` once the operation has been refused for the lost login */
@@ -46,8 +47,8 @@ export class AftermathLog {
 
   get summary(): Aftermath {
     const errors = [...this.#errors.values()].map((series) => ({ ...series }));
-    const { worksIn } = this;
-    return { worksIn, failedCalls: this.#failedCalls, successes: this.#successes, errors };
+    const counts = { successes: this.#successes, successesInItsTime: this.#successesInItsTime };
+    return { worksIn: this.worksIn, failedCalls: this.#failedCalls, ...counts, errors };
   }
 
   /** The failure has hit the program again, so its earlier successes prove nothing. */
@@ -59,6 +60,7 @@ export class AftermathLog {
     if (relation === 'other' || (CLEANS_UP.test(call.name) && call.name !== this.#struck.name))
       return;
     this.#addError(call, error, isInjected);
+    if (relation === 'same process') this.#successesInItsTime = this.#successes;
     if (relation === 'sibling') return;
     const isSameKind = nameInit(call.name) === nameInit(this.#struck.name);
     if (this.#login === 'lost' && isSameKind && error === 'CKR_USER_NOT_LOGGED_IN') {
@@ -73,6 +75,7 @@ export class AftermathLog {
 
   noteSuccess(call: Call, relation: Relation, times = 1): void {
     if (isOperation(call.name)) this.#successes += times;
+    if (relation === 'same process') this.#successesInItsTime = this.#successes;
     if (relation === 'other' || relation === 'sibling') return;
     if (call.name.startsWith('C_Login')) this.#login = 'present';
     if (call.name === nameInit(this.#struck.name)) this.#awaitsInit = false;

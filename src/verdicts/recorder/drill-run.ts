@@ -9,6 +9,7 @@ import {
   type Counting,
   type Tally,
 } from '../../core/faults/counting-drill.js';
+import { sum } from '../../core/counts.js';
 import { LIMITS } from '../../core/limits.js';
 import { startTime } from '../../core/system/process-identity.js';
 import type { Events } from '../../audit/events.js';
@@ -19,15 +20,17 @@ import type {
   DrillObservation,
 } from '../../protocol/keyspan/drill.js';
 import type { Drill, DrillStep } from '../../faults/server/call-faults.js';
-import { CLEANS_UP } from '../../protocol/keyspan/call-kinds.js';
+import { CLEANS_UP, isOperation } from '../../protocol/keyspan/call-kinds.js';
 import { AftermathLog, type Relation } from './aftermath.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findSocketOwner } from './socket-owner.js';
 import { ORIGIN, Strikes } from './strikes.js';
+import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
+const PROCESSES_MAX = 100_000;
 
 function nameError(call: ApplicationCall, cause: unknown): string {
   if (cause instanceof DroppedResponse) return NO_RESPONSE;
@@ -78,6 +81,8 @@ export class DrillRun implements Drill, Disposable {
   readonly #injected = new WeakSet<ApplicationCall>();
   /** the requests to S3 that only pass on an error of KMS */
   readonly #failedInKms = new WeakSet<ApplicationCall>();
+  readonly #processes = new Set<Caller['program']>();
+  readonly #timeline = new Timeline(() => this.#countOperations());
   #struck: Struck | undefined;
   #hasContinued = false;
   readonly #beganAtMs = Date.now();
@@ -111,6 +116,8 @@ export class DrillRun implements Drill, Disposable {
       lastCallAtMs: this.#lastCallAtMs,
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
+      timeline: [...this.#timeline.samples, [Date.now(), this.#countOperations()]],
+      processes: this.#processes.size,
       jceCalls: [...this.#jceCalls],
       keyStoreUse,
       newResourceUse,
@@ -132,6 +139,8 @@ export class DrillRun implements Drill, Disposable {
     this.counter?.collect();
     const isDrilled = this.#isDrilled(call);
     const nth = isDrilled ? this.#count(call) : 0;
+    const program = isDrilled && findCaller(call).program;
+    if (program && this.#processes.size < PROCESSES_MAX) this.#processes.add(program);
     const relation = isDrilled ? this.#relate(call) : undefined;
     const injection = isDrilled ? this.#strikes?.decide(call, nth) : undefined;
     if (injection) this.#noteStrike(call, { call: call.name, nth });
@@ -174,6 +183,7 @@ export class DrillRun implements Drill, Disposable {
   }
 
   noteCounted(name: string, tally: Tally, times: number): void {
+    this.#lastCallAtMs = Date.now();
     add(this.#counts, name, times);
     if (tally === TALLY.FAILED) return;
     add(this.#completed, name, times);
@@ -194,6 +204,12 @@ export class DrillRun implements Drill, Disposable {
 
   [Symbol.dispose](): void {
     this.#strikes?.[Symbol.dispose]();
+    this.#timeline[Symbol.dispose]();
+  }
+
+  #countOperations(): number {
+    this.counter?.collect();
+    return sum([...this.#completed].map(([name, count]) => (isOperation(name) ? count : 0)));
   }
 
   /** Whether `--program` selects the call's program. */

@@ -19,7 +19,12 @@ import type { Roles } from './roles.js';
 import { openSocketLookup } from './socket-inode.js';
 
 export interface RecordingParts {
-  readonly config: { readonly home: Home; readonly ephemeral: boolean };
+  readonly config: {
+    readonly home: Home;
+    readonly ephemeral: boolean;
+    readonly softhsm: boolean;
+    readonly module?: string | undefined;
+  };
   readonly events: Events;
   readonly tests: RunningTests;
   readonly tracer: Tracer;
@@ -99,9 +104,10 @@ export class Recording {
 
   /** Unlike `read`, it does not wait for the calls that programs have sent. */
   get content(): RunRecord {
-    const { tracer } = this.#parts;
+    const { tracer, config } = this.#parts;
     return {
       version: 1,
+      library: config.module ?? (config.softhsm ? 'SoftHSM2' : undefined),
       callCount: tracer.total - this.#before.total,
       calls: this.#check?.report,
       requests: this.#requests.report,

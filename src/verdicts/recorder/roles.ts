@@ -1,7 +1,7 @@
 import type { Events } from '../../audit/events.js';
 import type { Callers } from '../../auth/callers.js';
 import { seedPrincipals, TRUSTS_NOBODY } from '../../auth/directory/seed.js';
-import { parsePolicy } from '../../auth/policies/policy-document.js';
+import { parsePolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
 import { actingAs, type Principal } from '../../auth/principal.js';
 import { rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -74,13 +74,16 @@ export class Roles {
     if (principal.type === 'Account') {
       throw new KeyspanError('KeyspanUsage', '--as needs a role or a user, and not a root.');
     }
-    const { roleKeys, acceptsAny } = this.#parts.callers;
+    const { roleKeys, acceptsAny, directory } = this.#parts.callers;
     if (acceptsAny && [...this.#runs.keys()].some(({ arn }) => arn !== principal.arn)) {
       throw new KeyspanError('KeyspanRefused', TWO_ROLES);
     }
     const caller = roleKeys.find(roleKeys.issue(principal, id).accessKeyId)?.principal;
-    const permissions = params.record ? this.#record(principal, params.policy) : undefined;
-    const run = new RoleRun({ arn: principal.arn, caller, permissions });
+    const added = params.policy === undefined ? undefined : parsePolicy(params.policy, 'identity');
+    const permissions = params.record ? this.#record(principal, added) : undefined;
+    const run = new RoleRun({ arn: principal.arn, caller, permissions }, () =>
+      directory.of(principal).policies.filter((policy) => policy !== added),
+    );
     if (params.includesTestKey) this.#testKeyRun = run;
     this.#runs.set(run, this.#parts.events.watchCalls(run));
     this.#applyRuns();
@@ -102,9 +105,8 @@ export class Roles {
     return `role/${LEARNER}`;
   }
 
-  #record(principal: Principal, policy: string | undefined): PermissionLog {
+  #record(principal: Principal, added: PolicyDocument | undefined): PermissionLog {
     const { directory } = this.#parts.callers;
-    const added = policy === undefined ? undefined : parsePolicy(policy, 'identity');
     const { arn } = principal;
     const log = new PermissionLog({ arn, own: directory.of(principal).policies, added });
     directory.observe(log, added && { arn, document: added });

@@ -74,7 +74,7 @@ export async function reportPolicy(plan: ReportPlan): Promise<number> {
   }
   const { holder, uses, needed, policy } = first;
   printJson(policy);
-  const principal = holder === 'root' ? uses[0].holder.replace(/root$/, 'role/YOUR-ROLE') : holder;
+  const principal = holder === 'root' ? uses[0].holder.replace(/[^:]+$/, 'role/YOUR-ROLE') : holder;
   note(
     [
       ...listKeyStatements(uses, principal),

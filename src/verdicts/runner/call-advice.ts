@@ -1,5 +1,4 @@
 // What `keyspan run` says about its command's PKCS #11 calls.
-import { packageFile } from '../../core/package-file.js';
 import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { findCacheInUse } from '../../core/system/module-profile.js';
@@ -35,14 +34,6 @@ const NO_REQUESTS = `No AWS request reached Keyspan. ${ELSEWHERE}`;
 const ONLY_SET_UP = `No AWS request reached Keyspan, except from its set-up commands. ${ELSEWHERE}`;
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
-
-const IN_CONTAINER =
-  "A container gets neither Keyspan's variables nor its loopback address.\n" +
-  `See "Wrapping containers" in ${packageFile('docs/reports.md')}`;
-
-/** For a command that has sent nothing. */
-export const adviseOnContainers = (command: readonly string[]): string | undefined =>
-  /\b(?:docker|podman|nerdctl)\b/.test(command.join(' ')) ? IN_CONTAINER : undefined;
 
 /** Lists why a command that succeeded may have made no call. */
 export const listCausesOfSilence = ({ isRedirecting, library }: Installation): string =>

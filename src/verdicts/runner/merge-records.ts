@@ -116,6 +116,7 @@ function mergeRoles(all: Parts<RoleObservation>): RoleObservation {
     arn,
     requests: sum(all.map((one) => one.requests)),
     identityRequests: sum(all.map((one) => one.identityRequests)),
+    policies: unite(all.map((one) => one.policies)),
     permissions: mergeField(all, rename, mergePermissions),
   };
 }
@@ -127,9 +128,10 @@ const mergePermissions = (all: Parts<UsedPermissions>): UsedPermissions => ({
   missed: unite(all.map((one) => one.missed)),
   hasOtherDenials: all.some((one) => one.hasOtherDenials),
   hasUploads: all.some((one) => one.hasUploads),
-  // the role began with the same policies everywhere, so the lists have the same order
   held: all[0].held.map((held, at) => {
-    return { ...held, usedFor: unite(all.map((one) => one.held[at]?.usedFor ?? [])) };
+    // a seed may have given the role other policies there, which is a gap
+    const same = all.flatMap((one) => (one.held[at]?.action === held.action ? one.held[at] : []));
+    return { ...held, usedFor: unite(same.map(({ usedFor }) => usedFor)) };
   }),
 });
 
@@ -137,6 +139,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
   const struck = all.find(({ fired }) => fired) ?? all[0];
   const later = struck.fired ? all.filter((one) => one.beganAtMs > struck.lastCallAtMs) : [];
   const { firedAtMs = Infinity } = struck;
+  const used = all.filter(({ lastCallAtMs }) => lastCallAtMs > 0);
   return {
     ...struck,
     calls: sumCounts(all.map((one) => one.calls)),
@@ -145,6 +148,8 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       Math.max,
     ),
     completed: sumCounts(all.map((one) => one.completed)),
+    timeline: used.length === 1 ? used[0]?.timeline : undefined,
+    processes: sum(all.map((one) => one.processes)),
     jceCalls: unite(all.map((one) => one.jceCalls)),
     keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
     newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,

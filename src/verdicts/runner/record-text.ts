@@ -27,6 +27,10 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       return line`${caller} bypassed the role with ${subject} (${count(times, 'request')}).`;
     case 'unserved-request':
       return line`Keyspan does not emulate ${subject}, which got ${count(times, 'request')}.`;
+    case 'changed-role':
+      return line`A seed or a request changed the policies of ${shortenArn(subject)} in the run.`;
+    case 'other-library':
+      return line`The usual library's calls, in an inner run that watched ${subject} instead.`;
     case 'unrecorded-calls': {
       const seen = times > 0 ? `, of which at least ${times} were made` : '';
       return `PKCS #11 calls${seen}. To record them, start Keyspan with --record-calls.`;

@@ -1,8 +1,8 @@
-import { rmSync, truncateSync } from 'node:fs';
+import { appendFileSync, rmSync, truncateSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import { readInputFile } from '../../core/text/input-file.js';
+import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { decodeJson } from '../../core/text/input-json.js';
 import { printable } from '../../core/text/printable-text.js';
 import { validate, type Schema } from '../../protocol/schema.js';
@@ -12,6 +12,7 @@ import {
   requireWritableOutput,
   writeOutputFile,
 } from '../../terminal/file-target.js';
+import { printError } from '../../terminal/output.js';
 
 /**
  * Makes sure that reports can be written, and removes earlier ones, which a run that ends without a
@@ -44,3 +45,18 @@ export function readReport<T>(path: string, schema: Schema<T>, of: 'check' | 'dr
     new KeyspanError('KeyspanUsage', `${printable(path)} is not a report of a ${of}: ${reason}`);
   return validate(schema, json, toError);
 }
+
+/** A summary that cannot be written does not fail the job, whose log has the same report. */
+export function addToJobSummary(format: () => string): void {
+  const path = process.env['GITHUB_STEP_SUMMARY'];
+  if (!path) return;
+  try {
+    withFile(path, 'written', () => appendFileSync(path, format()));
+  } catch (error) {
+    printError(error);
+  }
+}
+
+/** In an indented block, nothing of a program's output is taken for markup. */
+export const addTextToJobSummary = (title: string, text: string): void =>
+  addToJobSummary(() => `\n### ${title}\n\n${text.replaceAll(/^/gm, '    ')}\n`);

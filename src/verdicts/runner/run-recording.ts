@@ -44,14 +44,14 @@ export class RunRecording implements Disposable {
    */
   async start(
     request: RecordRequest,
-    setUp: Omit<OuterCommand, 'plan'>,
+    setUp: Pick<OuterCommand, 'seed' | 'tokens'>,
   ): Promise<Record<string, string>> {
     const [home, id] = [this.#home, this.#id];
     const plan = { ...request, id, owner: process.pid, folder: this.folder };
     await callOperator(home, 'RecordStart', plan);
     const { role } = request.role ? await callOperator(home, 'RoleStart', { id }) : {};
     const ofRole = role && { ...(await readRoleVariables(home, role)), [OUTER_ROLE]: role };
-    return { ...announceCommand({ plan, ...setUp }), ...ofRole };
+    return { ...announceCommand({ plan, home: home.root, ...setUp }), ...ofRole };
   }
 
   /** Reads the records so far, of the installations that answer. */
@@ -85,7 +85,8 @@ export class RunRecording implements Disposable {
       const record = await callLongRunning(this.#home, 'RecordFinish', { id: this.#id });
       const gaps = [...record.gaps, ...this.#others.filter((one) => 'kind' in one)];
       const records = this.#others.filter((one) => 'version' in one);
-      return { record: mergeRecords([{ ...record, gaps }, ...records]) };
+      const merged = mergeRecords([{ ...record, gaps }, ...records]);
+      return { record: { ...merged, gaps: [...merged.gaps, ...findDifferences(merged, records)] } };
     } catch (error) {
       return { loss: explainLostDaemon(error) };
     }
@@ -112,4 +113,15 @@ export class RunRecording implements Disposable {
     }
     return read().record ?? { kind: 'unreached-installation', subject: home, count: 1 };
   }
+}
+
+/** Lists where the command has changed what was to be judged. */
+function findDifferences({ role, library }: RunRecord, others: readonly RunRecord[]): Gap[] {
+  const isChanged = role !== undefined && role.policies.length > 1;
+  const watched = new Set(library === undefined ? [] : others.flatMap((one) => one.library ?? []));
+  watched.delete(library ?? '');
+  return [
+    ...(isChanged ? [{ kind: 'changed-role', subject: role.arn, count: 1 } as const] : []),
+    ...[...watched].map((subject) => ({ kind: 'other-library', subject, count: 1 }) as const),
+  ];
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { shortenArn } from '../../core/arn.js';
+import { packageFile } from '../../core/package-file.js';
 import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { killProcesses } from '../../core/system/marked-processes.js';
@@ -16,7 +17,6 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import { note } from '../../terminal/output.js';
 import { warnOnce } from '../../terminal/warn-once.js';
-import { adviseOnContainers } from './call-advice.js';
 import { runCommand, type CaptureOptions, type CommandRun } from './command-run.js';
 import { rememberState } from './first-state.js';
 import { copyLogs, directoryFor } from './kept-logs.js';
@@ -42,6 +42,11 @@ interface Opened {
   readonly home: Home;
   readonly launch: Launch;
 }
+
+const CONTAINER_TOOLS = /\b(?:docker|podman|nerdctl)\b/;
+const IN_CONTAINER =
+  "A container gets neither Keyspan's variables nor its loopback address.\n" +
+  `See "Wrapping containers" in ${packageFile('docs/reports.md')}`;
 
 /** Runs a command on a temporary installation, once or several times. */
 export class Runner implements AsyncDisposable {
@@ -146,12 +151,12 @@ export class Runner implements AsyncDisposable {
   }
 
   #adviseOnSilence(record: RunRecord | undefined): void {
-    if (!record || record.callCount + countEvidence(record.requests) > 0) return;
-    warnOnce(adviseOnContainers(this.plan.command));
+    const isSilent = record && record.callCount + countEvidence(record.requests) === 0;
+    if (isSilent && CONTAINER_TOOLS.test(this.plan.command.join(' '))) warnOnce(IN_CONTAINER);
   }
 
   /** what inner installations may inherit */
-  get #setUp(): Omit<OuterCommand, 'plan'> {
+  get #setUp(): Pick<OuterCommand, 'seed' | 'tokens'> {
     const { token, origin } = this.plan.settings;
     const tokens = token === undefined ? origin?.token : [token].flat();
     return { seed: this.#seed?.path ?? origin?.seed, tokens };

@@ -175,7 +175,7 @@ test("the check reads a key's real attributes", async () => {
 test('an inner run may ask for SoftHSM2 while another library is checked', async () => {
   const script = `${KEYSPAN} run --softhsm -- true`;
   const { stderr } = await watch(copySoftHsm(temporaryDirectory()), script, 'check');
-  expect(stderr).toContain('its own build or copy of SoftHSM2');
+  expect(stderr).toContain('in an inner run that watched SoftHSM2 instead');
   expect(stderr).toMatch(/it loads a file other than .*own\.so/);
 });
 

@@ -23,13 +23,14 @@ test.each([
 
 /**
  * Judges the calls of C_Sign after a lost session. A dot is a success, an x an error in that
- * session, and a ! an error that the program means to get.
+ * session, a ! an error that the program means to get, and an o a success in another process.
  */
-function judge(calls: string, normal: { succeeded: number; failed?: number }) {
+function judge(calls: string, normal: { succeeded: number; failed?: number }, processes = 1) {
   const struck = { name: 'C_Sign', session: 'a' };
   const log = new AftermathLog(struck, { calls: new Set(), losesLogin: false });
   for (const mark of calls) {
     if (mark === '.') log.noteSuccess({ ...struck, session: 'b' }, 'same process');
+    else if (mark === 'o') log.noteSuccess(struck, 'new process');
     else if (mark === '!') log.noteFailure(struck, 'CKR_DATA_LEN_RANGE', 'same process');
     else log.noteFailure(struck, 'CKR_SESSION_HANDLE_INVALID', 'same process');
   }
@@ -39,7 +40,7 @@ function judge(calls: string, normal: { succeeded: number; failed?: number }) {
   });
   const run = { ...count(log.summary.successes), fired: { call: 'C_Sign', nth: 1 } };
   const usual = count(normal.succeeded, normal.failed);
-  return judgeRecovery({ ...run, aftermath: log.summary }, usual, false);
+  return judgeRecovery({ ...run, processes, aftermath: log.summary }, { ...usual, processes: 1 });
 }
 
 test.each([
@@ -50,6 +51,7 @@ test.each([
   ['fails one request in twelve', `x${'.'.repeat(11)}`.repeat(3).padEnd(40, 'x...'), false, true],
   ['serves one request in between', `${'x'.repeat(9)}.${'x'.repeat(30)}`, false, true],
   ['serves only the last request', `${'x'.repeat(39)}.`, false, true],
+  ['turns every second request away', '.'.repeat(19), false, false],
   ['stops calling after two requests', '..', false, false],
 ])('a server that %s', (_, calls, recovered, keepsDeadSession) => {
   const recovery = judge(calls, { succeeded: 40 });
@@ -62,4 +64,36 @@ test.each([
 test('errors that the normal run had too do not count', () => {
   expect(judge('.!'.repeat(20), { succeeded: 25, failed: 25 })?.recovered).toBe(true);
   expect(judge('.!'.repeat(20), { succeeded: 40 })?.recovered).toBe(false);
+});
+
+test('the work of another process counts only if that was started as a replacement', () => {
+  const calls = 'x.'.repeat(10) + 'o'.repeat(20);
+  const recover = (processes: number) => judge(calls, { succeeded: 40 }, processes)?.recovered;
+  expect([recover(1), recover(2)]).toEqual([false, true]);
+});
+
+test.each([
+  ['at its usual pace', () => 1, true],
+  ['at half its pace', () => 0.5, false],
+  ['only once', (second: number) => (second === 4 ? 0.1 : 0), false],
+])('after an outage without errors, a server that works %s', (_, pace, recovered) => {
+  const toRun = (rate: (second: number) => number) => {
+    let C_Sign = 0;
+    const timeline = Array.from({ length: 11 }, (__, at) => [
+      at * 1_000,
+      (C_Sign += 10 * rate(at)),
+    ]);
+    return { timeline, endedAtMs: 10_000, calls: { C_Sign }, completed: { C_Sign }, processes: 1 };
+  };
+  const run = toRun((second) => (second < 2 ? 1 : second < 4 ? 0 : pace(second)));
+  const successes = run.completed.C_Sign - 20;
+  const aftermath = { worksIn: 'same process', successes, errors: [] };
+  const struck = { ...run, aftermath, fired: { call: 'C_Sign' }, firedAtMs: 2_000 };
+  expect(
+    judgeRecovery(
+      struck,
+      toRun(() => 1),
+      2_000,
+    )?.recovered,
+  ).toBe(recovered);
 });

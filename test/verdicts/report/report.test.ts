@@ -152,5 +152,5 @@ test('a folder of records outlives the installations', MANY_STEPS, async () => {
 });
 
 test('a folder for reports that cannot be written fails the start', async () => {
-  await expect(start({ reports: '/proc/none' })).rejects.toThrow('cannot be written');
+  await expect(start({ reports: '/dev/null/reports' })).rejects.toThrow('cannot be written');
 });

@@ -38,7 +38,7 @@ test.each(['check', 'drill --only kms-internal-error'])(
     expect(code, stdout + stderr).toBe(0);
     const read = (path: string): string => readFileSync(path, 'utf8');
     expect(JSON.parse(read(json))).toMatchObject(RECORD);
-    const texts = [stdout + stderr, read(junit), ...(command === 'check' ? [read(summary)] : [])];
+    const texts = [stdout + stderr, read(junit), read(summary)];
     for (const text of texts) for (const line of LINES) expect(text).toMatch(line);
   },
 );
@@ -100,4 +100,12 @@ test('permissions suggests --include-test-key, which makes that key the role', a
 test('a wrapped docker command that sends nothing gets a pointer to the recipes', async () => {
   const { stderr } = await runScript('check', SEED, 'echo docker compose run tests');
   expect(stderr).toContain('Wrapping containers');
+});
+
+test("an inner seed that changes the role's policies is a gap", async () => {
+  const inner = `keyspan run --seed inner.json -- sh job`;
+  const script = `echo '${JSON.stringify(seedRole(allow('kms:*')))}' > inner.json
+cat > job <<'END'\n${LIST_KEYS}\nEND\n${inner}`;
+  const { stdout } = await runScript('permissions --as role/app --json', SEED, script);
+  expect(JSON.parse(stdout).gaps).toMatchObject([{ kind: 'changed-role' }]);
 });

@@ -1,0 +1,36 @@
+// Compares the end of a run with that of the normal run, by the clock. Pure.
+import type { ObservedRun } from './observed-run.js';
+
+export type TimedRun = Pick<ObservedRun, 'timeline' | 'endedAtMs' | 'firedAtMs'>;
+
+/** In a shorter time, or with fewer operations, the pace is a matter of chance. */
+const WINDOW_MIN_MS = 500;
+const OPERATIONS_MIN = 8;
+
+const countAt = ({ timeline = [] }: TimedRun, ms: number): number =>
+  timeline.findLast(([atMs]) => atMs <= ms)?.[1] ?? 0;
+
+const findStart = ({ timeline = [], endedAtMs }: TimedRun): number =>
+  timeline.find(([, count]) => count > 0)?.[0] ?? endedAtMs;
+
+/**
+ * Looks at the last quarter of the time in which the normal run worked, but not at an outage.
+ * @param outageMs how long the failure lasts, if it does
+ * @returns undefined if the runs do not show it
+ */
+export function keepsPace(run: TimedRun, normal: TimedRun, outageMs = 0): boolean | undefined {
+  const total = countAt(normal, Infinity);
+  const [lastMs] = normal.timeline?.find(([, count]) => count === total) ?? [];
+  if (!run.timeline || lastMs === undefined) return undefined;
+  // a script may go on for a while after its last request
+  const idleMs = Math.max(0, normal.endedAtMs - lastMs);
+  const sinceOutageMs = run.endedAtMs - idleMs - (run.firedAtMs ?? 0) - outageMs;
+  const windowMs = Math.min((lastMs - findStart(normal)) / 4, sinceOutageMs / 2);
+  const countLast = (one: TimedRun): number =>
+    countAt(one, Infinity) - countAt(one, one.endedAtMs - idleMs - windowMs);
+  if (windowMs < WINDOW_MIN_MS || countLast(normal) < OPERATIONS_MIN) return undefined;
+  if (countLast(run) < (2 / 3) * countLast(normal)) return false;
+  // without pauses between its requests, a run that skips some only ends sooner
+  const lengthOf = (one: TimedRun): number => one.endedAtMs - findStart(one);
+  return lengthOf(run) >= 0.9 * lengthOf(normal) || undefined;
+}
