@@ -8,6 +8,7 @@ import { setAwsPartition } from '../core/arn.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, saveLastStart } from '../settings/last-start.js';
+import { warnOfMisspelledVariables } from '../settings/variables.js';
 import { Sealer } from '../store/sealed.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
@@ -103,7 +104,8 @@ export async function startDaemon(
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    return { warnings: seed ? warnOfSeed(seed) : [], leniencies, status, stop };
+    const warnings = [...warnOfMisspelledVariables(), ...(seed ? warnOfSeed(seed) : [])];
+    return { warnings, leniencies, status, stop };
   } catch (error) {
     await stop();
     throw error;

@@ -10,6 +10,8 @@ import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { retry } from '../core/tasks/retry.js';
 import type { OperatorHandlers } from '../operator/server.js';
+import { readVariable } from '../core/system/environment.js';
+import type { Directory } from '../auth/directory/directory.js';
 import { seedPrincipals } from '../auth/directory/seed.js';
 import type { Kms } from '../aws/kms/kms.js';
 import { simulatedSeconds } from '../aws/kms/records/records.js';
@@ -92,10 +94,22 @@ async function seedAccounts(
 ): Promise<void> {
   if (Object.values(accounts).every((kind) => kind.length === 0)) return;
   try {
-    await seedPrincipals(served.callers.directory, accounts, simulatedSeconds(clock));
+    const { directory } = served.callers;
+    await seedPrincipals(directory, spareOuterRole(accounts, directory), simulatedSeconds(clock));
   } catch (error) {
     throw withPath(error, 'accounts');
   }
+}
+
+/** An inner installation has copied the role under test, and its own seed must not replace that. */
+function spareOuterRole(accounts: SeededAccounts, directory: Directory): SeededAccounts {
+  const outer = readVariable('KEYSPAN_OUTER_ROLE');
+  const { roles, users } = accounts;
+  return {
+    ...accounts,
+    roles: roles.filter((one) => !outer || directory.role(one.account, one.name)?.arn !== outer),
+    users: users.filter((one) => !outer || directory.user(one.account, one.name)?.arn !== outer),
+  };
 }
 
 async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promise<void> {

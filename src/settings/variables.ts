@@ -4,6 +4,8 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/system/environment.js';
 import { expandTilde } from '../core/system/home.js';
+import { line } from '../core/text/printable-text.js';
+import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { port } from './setting-types.js';
 import { ALL_SETTINGS, type Setting } from './settings.js';
@@ -40,3 +42,14 @@ export const resolvePathVariables = (): Record<string, string> =>
       return typeof path === 'string' ? [[setting.variable ?? '', path]] : [];
     }),
   );
+
+/** A typo in the variable of `enforce`, for example, would let tests pass without a word. */
+export function warnOfMisspelledVariables(): string[] {
+  const known = ALL_SETTINGS.flatMap(({ variable }) => variable ?? []);
+  return Object.keys(process.env)
+    .filter((name) => /^KEYSPAN_.{5}/.test(name) && !known.includes(name))
+    .flatMap((name) => {
+      const meant = findSimilarName(name, known);
+      return meant ? line`Warning: ${name} is not read. Did you mean ${meant}?` : [];
+    });
+}

@@ -61,6 +61,8 @@ export interface WebSocketEndpointOptions {
   /** absent with etcd */
   readonly faults: FaultControl | undefined;
   readonly applicationFaults?: ApplicationFaults | undefined;
+  /** whether a connection comes from one of LocalStack's hooks */
+  readonly isFromHook?: ((socket: Socket) => boolean) | undefined;
   readonly log: Logger;
   /** the region for the path `/` */
   readonly region: string;
@@ -121,7 +123,8 @@ export class Connection {
     this.hsm = options.hsm;
     const { webSocket, socket, principal, region } = options;
     const origin = { sourceIp: socket.remoteAddress, isSecure: true };
-    this.#caller = { principal, region, origin };
+    const marks = options.isFromHook?.(socket) && { isSetUp: true };
+    this.#caller = { principal, region, origin: { ...origin, ...marks } };
     this.#write = createMessageWriter(webSocket, socket);
     this.#listener = (event) =>
       event.event === ENDPOINTS_EVENT ? this.#sendEndpoints() : this.#send(event);

@@ -150,7 +150,7 @@ describe('IAM set up through the AWS CLI', () => {
   test('with auth any, formerly known access keys stay refused and unknown ones act as root', async () => {
     expect(await aws('sts get-caller-identity', [], alice)).toMatch(/\(InvalidClientTokenId\)/);
     const wrong = { ...ROOT, SecretAccessKey: 'wrong' };
-    expect(await aws('sts get-caller-identity', [], wrong)).toMatch(/\(SignatureDoesNotMatch\)/);
+    expect(await aws('sts get-caller-identity', [], wrong)).toContain(`${ACCOUNT}:root`);
     for (const [AccessKeyId, Account] of [
       ['made-up'.replace('-', '_'), ACCOUNT],
       ['000000000007', '000000000007'],

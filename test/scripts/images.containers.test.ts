@@ -97,6 +97,7 @@ test("LocalStack's hooks run in order, and a restart forgets the rest", MANY_STE
 boto3.client("kms").create_key(Tags=[{"TagKey": "_custom_id_", "TagValue": "${ID}"}])`,
     [`${hooks}/ready.d/0-below/alias.sh`]: `sleep 1
 awslocal kms create-alias --alias-name alias/app --target-key-id ${ID}
+env -i /usr/local/bin/keyspan call --home "$KEYSPAN_HOME" ListKeys {}
 awslocal s3 mb s3://files && echo x | awslocal s3 cp - s3://files/x --sse aws:kms`,
     [`${hooks}/shutdown.d/last.sh`]: 'awslocal kms list-aliases | grep -c alias/app',
   });

@@ -1,9 +1,12 @@
+import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
 import { newHome } from '../../src/core/system/home.js';
 import { VARIABLES } from '../../src/installation/client-variables.js';
 import { readSettings } from '../../src/settings/read-settings.js';
 import { ALL_SETTINGS } from '../../src/settings/settings.js';
+import { warnOfMisspelledVariables } from '../../src/settings/variables.js';
 import { startKeyspan } from '../../src/testing/testing.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -39,6 +42,13 @@ test('an error names the variable', async () => {
 test('no setting has a variable that Keyspan exports to commands', () => {
   const exported = new Set<string>([...VARIABLES, 'KEYSPAN_CLOUDHSM_PREFIX']);
   expect(ALL_SETTINGS.filter(({ variable = '' }) => exported.has(variable))).toEqual([]);
+});
+
+test("a typo gets a warning, and none of Keyspan's other variables does", () => {
+  const page = readFileSync(packageFile('docs/cli.md'), 'utf8');
+  for (const name of page.match(/KEYSPAN_\w+/g) ?? []) vi.stubEnv(name, '1');
+  vi.stubEnv('KEYSPAN_ENFORSE', '1');
+  expect(warnOfMisspelledVariables()).toEqual([expect.stringContaining('mean KEYSPAN_ENFORCE?')]);
 });
 
 test('a temporary installation follows the variables too', async () => {

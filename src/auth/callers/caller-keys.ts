@@ -33,7 +33,7 @@ const isBuiltIn = ({ id, secret }: AccessKey): boolean =>
   Buffer.from(secret).toString() === KNOWN_ACCESS_KEY.secretAccessKey;
 
 /** The access key id of unsigned requests in audit records. */
-const UNSIGNED = 'unsigned';
+export const UNSIGNED = 'unsigned';
 
 export interface PermissiveSettings {
   /** the account whose root initially has an access key */

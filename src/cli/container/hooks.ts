@@ -103,7 +103,7 @@ export class Hooks {
   }
 
   #save(): void {
-    const scripts = this.#scripts.map(({ path: _, ...script }) => script);
+    const scripts = this.#scripts.map(({ stage, name, state }) => ({ stage, name, state }));
     writeFileSync(`${this.#file}.new`, JSON.stringify({ completed: this.#completed, scripts }));
     renameSync(`${this.#file}.new`, this.#file);
   }

@@ -7,7 +7,7 @@ import { line } from '../../core/text/printable-text.js';
 import { SERVICE_NAMES } from '../../protocol/aws/hooks.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { parseAddress } from '../../settings/setting-types.js';
-import { print } from '../../terminal/output.js';
+import { EXIT, print } from '../../terminal/output.js';
 import { up, type UpOptions } from '../installation/up.js';
 import { Hooks } from './hooks.js';
 import { describeStart, placeHome, standIn } from './stand-in.js';
@@ -58,13 +58,18 @@ export async function replaceLocalStack(options: UpOptions): Promise<number> {
   placeHome(isKept ? '/var/lib/localstack/keyspan' : undefined);
 
   const hooks = new Hooks(HOOK_STATE, read('INIT_SCRIPTS_PATH'));
+  // the first process of a container ignores the signals that it does not handle
+  const exit = (): never => process.exit(EXIT.ok);
+  process.once('SIGTERM', exit).once('SIGINT', exit);
   await hooks.run('BOOT');
   await hooks.run('START');
+  process.off('SIGTERM', exit).off('SIGINT', exit);
   const whenReady = async (status: InstallationStatus): Promise<void> => {
+    const started = describeStart(status);
     writeFileSync(ENDPOINT_FILE, `${status.endpoints.aws} ${status.region}\n`);
     const variables = { AWS_ENDPOINT_URL: status.endpoints.aws, AWS_DEFAULT_REGION: status.region };
     if (!(await hooks.run('READY', variables))) return;
-    print(describeStart(status));
+    print(started);
     // Testcontainers waits for this line
     print('Ready.');
   };

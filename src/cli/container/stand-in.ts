@@ -1,10 +1,12 @@
 // What the images that replace another emulator have in common. Their messages all go to standard
 // output, because a container's log keeps the order of only one stream.
-import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { accessSync, constants, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { readVersion } from '../../core/package-file.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
-import { withFile } from '../../core/text/input-file.js';
+import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { nameVariable, SETTINGS, type SettingName } from '../../settings/settings.js';
 import { readSettingVariable } from '../../settings/variables.js';
@@ -13,15 +15,34 @@ import type { UpOptions } from '../installation/up.js';
 
 type Defaults = Partial<Record<SettingName, string | undefined>>;
 
+const FIXED_HOME = '/tmp/keyspan-home';
 const OPEN: Defaults = { auth: 'any', hsms: '1', bind: '0.0.0.0', eniMode: 'ports' };
+
+function refuse(message: string): never {
+  throw new KeyspanError('KeyspanConfig', message);
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 /** Sets the emulator's defaults, which Keyspan's own variables and flags override. */
 export function standIn(emulator: string, { auth }: UpOptions, defaults: Defaults): void {
   for (const [key, value] of Object.entries({ ...OPEN, ...defaults })) {
     const [name, variable] = [key as SettingName, nameVariable(key as SettingName)];
     const isSet = readSettingVariable({ ...SETTINGS[name], variable }) !== undefined;
-    if (!isSet && value !== undefined) process.env[variable] = value;
+    if (isSet || value === undefined) continue;
+    process.env[variable] = value;
+    // otherwise the error would name a variable that the user has never set
+    if (tryOr(() => readSettingVariable({ ...SETTINGS[name], variable }), null) === null)
+      refuse(line`Keyspan cannot use ${value} as ${emulator}'s ${name}.`);
   }
+  if (!isWritable('/tmp')) refuse('The container needs a writable /tmp: add --tmpfs /tmp.');
   const isOpen = (auth ?? readVariable('KEYSPAN_AUTH')) === 'any';
   const access = isOpen ? 'It accepts any credentials' : 'It verifies credentials';
   print(`Keyspan ${readVersion()} in place of ${emulator}. ${access}, and is only for tests.`);
@@ -34,13 +55,15 @@ export function standIn(emulator: string, { auth }: UpOptions, defaults: Default
 export function placeHome(folder: string | undefined): void {
   const { root } = findHome();
   if (folder === undefined || root !== FIXED_HOME) return;
-  withFile(folder, 'written', () => mkdirSync(folder, { recursive: true, mode: 0o700 }));
+  tryOr(() => mkdirSync(folder, { recursive: true, mode: 0o700 }), undefined);
+  if (!isWritable(folder)) refuse(line`${folder} cannot be written. Mount a volume above it.`);
   rmSync(root, { force: true });
   symlinkSync(folder, root);
 }
 
-const FIXED_HOME = '/tmp/keyspan-home';
-
-export const describeStart = ({ endpoints, region, account }: InstallationStatus): string =>
-  `Keyspan is READY on port ${new URL(endpoints.aws).port}, with the account ${account} ` +
-  `and the region ${region}.`;
+/** @throws KeyspanError KeyspanConfig if nobody could reach it */
+export function describeStart({ endpoints, region, account }: InstallationStatus): string {
+  if (endpoints.awsNotice) throw new KeyspanError('KeyspanConfig', endpoints.awsNotice);
+  const { port } = new URL(endpoints.aws);
+  return `Keyspan is READY on port ${port}, with the account ${account} and the region ${region}.`;
+}

@@ -11,12 +11,21 @@ const FINISHED: HookState = {
   scripts: [],
 };
 
+const ANCESTORS_MAX = 32;
+
+const read = (pid: number, name: string): string =>
+  tryOr(() => readFileSync(`/proc/${pid}/${name}`, 'latin1'), '');
+
 /** A hook's credentials may be the application's, so its process is what tells them apart. */
-function isFromHook(socket: Socket): boolean {
+export function isFromHook(socket: Socket): boolean {
   const isLocal = socket.remoteAddress === socket.localAddress;
-  const pid = isLocal && findSocketOwner(socket)?.program;
-  const variables = pid ? tryOr(() => readFileSync(`/proc/${pid}/environ`, 'latin1'), '') : '';
-  return variables.split('\0').includes(`${SET_UP_VARIABLE}=1`);
+  let pid = (isLocal && findSocketOwner(socket)?.program) || 0;
+  // a hook may clear the environment of its children
+  for (let step = 0; pid > 1 && step < ANCESTORS_MAX; step += 1) {
+    if (read(pid, 'environ').split('\0').includes(`${SET_UP_VARIABLE}=1`)) return true;
+    pid = Number(/^PPid:\s*(\d+)/m.exec(read(pid, 'status'))?.[1] ?? 0);
+  }
+  return false;
 }
 
 /** @param path the file in which the entry point keeps their state */

@@ -69,6 +69,7 @@ export class ClusterEnis implements AsyncDisposable {
       broadcast: this.#broadcast,
       faults: cluster.faults,
       applicationFaults: served.faults,
+      isFromHook: served.isFromHook,
       idempotency: new Idempotency(monotonic, served.completions),
       region: cluster.record.region,
       endpoints: (host) => this.urls(host),

@@ -9,6 +9,7 @@ import type { KmsForwarder } from '../../aws/kms/following.js';
 import { Kms } from '../../aws/kms/kms.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
+import { isFromHook } from '../aws/hooks.js';
 import type { DaemonContext } from '../context.js';
 import { S3Service } from '../s3/s3-service.js';
 import { readAttestationRoots } from './attestation-roots.js';
@@ -22,6 +23,8 @@ export interface ClientServices {
   readonly callers: Callers;
   readonly completions?: CompletedRequests;
   readonly faults?: DaemonContext['faults'];
+  /** present in the image that replaces LocalStack */
+  readonly isFromHook?: typeof isFromHook;
 }
 
 /** The services of the daemon that makes the changes. Only it runs S3. */
@@ -73,7 +76,8 @@ export async function openKms(
     step: async (name) => await clusters.own?.faults?.step(name),
   });
   cleanup.use(kms);
-  return { kms, callers, faults: context.faults };
+  const hooks = config.hookState !== undefined && { isFromHook };
+  return { kms, callers, faults: context.faults, ...hooks };
 }
 
 /** Like `openKms`, for the daemon that makes the changes. */

@@ -63,7 +63,7 @@ export function judgeRecovery(run: Run, normal: Run, outageMs?: number): Recover
   const [worst] = lasting.toSorted((a, b) => b.relapses - a.relapses);
   if (!worst) {
     // a program can also turn requests away without making a call
-    const skipped = missing - 1 - sum(errors.map(({ count }) => count));
+    const skipped = missing - countExplained(errors, []);
     const share = skipped / (successes + missing);
     const pace = keepsPace(run, normal, outageMs);
     const isMany = share > 3 / 4 || (!isReplaced && skipped >= SKIPPED_MIN && share > 1 / 3);
@@ -120,6 +120,13 @@ function keepsUp(
   lasting: readonly ErrorSeries[],
 ): boolean {
   const relapses = Math.max(...lasting.map((one) => one.relapses));
+  const others = countExplained(errors, lasting);
+  // the request that the failure hit may have had several operations
+  return missing <= Math.max(others, relapses / 20) && missing < relapses;
+}
+
+/** How many operations may have been lost to the errors, without the relapses of lasting ones. */
+function countExplained(errors: readonly ErrorSeries[], lasting: readonly ErrorSeries[]): number {
   // one lost request may have had errors in several kinds of calls
   const byKind = sumCounts(
     errors.map((one) => ({
@@ -127,7 +134,5 @@ function keepsUp(
     })),
   );
   // the first call that the failure hit is not among the errors
-  const others = 1 + Math.max(...Object.values(byKind));
-  // and its request may have had several operations
-  return missing <= Math.max(others, relapses / 20) && missing < relapses;
+  return 1 + Math.max(0, ...Object.values(byKind));
 }

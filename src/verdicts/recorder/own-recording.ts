@@ -15,6 +15,8 @@ export interface OwnRecordingParts extends RecordingParts {
   };
   /** those of all callers */
   readonly permissions: PermissionLog;
+  /** aborted to stop the daemon */
+  readonly ending: AbortController;
   /** writes a line to the log, and to the terminal or container that the daemon runs in */
   readonly announce: (text: string) => void;
 }
@@ -90,7 +92,7 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
   }
 
   async #restart(): Promise<void> {
-    const { config, events, tracer, permissions, announce } = this.#parts;
+    const { config, events, tracer, permissions, announce, ending } = this.#parts;
     const plan = { id: 'own', check: config.recordCalls ? ('cloudhsm' as const) : undefined };
     const recording = await Recording.start(plan, this.#parts);
     const stopping = this.#stop();
@@ -106,7 +108,8 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
       this.#stops.push(() => clearInterval(timer));
     }
     if (config.reports !== undefined) {
-      this.#file ??= new RecordFile(config.reports, { read: () => this.#content, announce });
+      const stop = (reason: KeyspanError): void => ending.abort(reason);
+      this.#file ??= new RecordFile(config.reports, { read: () => this.#content, announce, stop });
       this.#file.begin();
     }
     await stopping;

@@ -1,5 +1,6 @@
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import type { BreachEvent, CallWatcher } from '../../audit/events.js';
+import { UNSIGNED } from '../../auth/callers/caller-keys.js';
 import type { RuleBreach } from '../../core/call.js';
 import { sum, sumCounts } from '../../core/counts.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
@@ -105,7 +106,10 @@ export class RequestLog implements CallWatcher {
     this.#add(breach, { function: action, ...request, test: this.#tests.findName() });
   }
 
-  #isSelected({ door, requestId, caller }: ApiCallEvent): boolean {
+  #isSelected({ door, requestId, caller, code }: ApiCallEvent): boolean {
+    // a health check or a browser has asked for a path that Keyspan lacks
+    if (code === 'NoSuchBucket' && (caller.credentials?.accessKeyId ?? UNSIGNED) === UNSIGNED)
+      return false;
     // ReplicateKey, for example, has a second record in the other region
     if (caller.origin?.viaService === 'kms') return false;
     // Keyspan's own commands do not arrive over the network

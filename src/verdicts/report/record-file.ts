@@ -1,9 +1,17 @@
 // The file of `--reports` (docs/formats.md). Lines are appended, so a new permission costs little.
 import { createHash, randomUUID } from 'node:crypto';
-import { constants, mkdirSync, renameSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  closeSync,
+  fstatSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputBytes } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -25,12 +33,16 @@ function formatLine(entry: Partial<OwnRecord>): string {
 interface RecordSource {
   readonly read: () => OwnRecord;
   readonly announce: (text: string) => void;
+  /** stops the daemon */
+  readonly stop: (reason: KeyspanError) => void;
 }
 
 export class RecordFile {
   readonly #folder: string;
   readonly #path: string;
   readonly #source: RecordSource;
+  /** stays open, so that a change of the file's permissions does not matter */
+  #fd = -1;
   #lastRecord = '';
   #roomBytes = 0;
   #hasFailed = false;
@@ -62,20 +74,24 @@ export class RecordFile {
 
   #append(text: string): void {
     this.#roomBytes -= text.length;
-    // someone may have emptied the folder, and the other lines would then be missing
-    const flag = constants.O_WRONLY | constants.O_APPEND;
-    const append = (): boolean => {
-      writeFileSync(this.#path, text, { flag: flag as never });
-      return true;
-    };
-    if (this.#roomBytes > 0 && !this.#hasFailed && tryOr(append, false)) return;
     try {
-      this.#replace();
+      // someone may have emptied the folder, and the other lines would then be missing
+      const isThere = fstatSync(this.#fd).nlink > 0;
+      if (isThere && this.#roomBytes > 0 && !this.#hasFailed) appendFileSync(this.#fd, text);
+      else this.#replace();
     } catch (cause) {
-      // an outdated record might pass, whereas an empty file is an error
-      tryOr(() => truncateSync(this.#path), undefined);
       if (!this.#hasFailed) this.#source.announce(`Warning: ${this.#explain(cause)}`);
       this.#hasFailed = true;
+      this.#invalidate(cause);
+    }
+  }
+
+  /** An outdated record might pass, whereas an empty file is an error. */
+  #invalidate(cause: unknown): void {
+    try {
+      ftruncateSync(this.#fd);
+    } catch {
+      this.#source.stop(new KeyspanError('KeyspanConfig', this.#explain(cause)));
     }
   }
 
@@ -85,6 +101,9 @@ export class RecordFile {
     // its reader is often another user, outside the container
     writeFileSync(`${this.#path}.new`, text, { mode: 0o644 });
     renameSync(`${this.#path}.new`, this.#path);
+    const fd = openSync(this.#path, 'a');
+    if (this.#fd >= 0) closeSync(this.#fd);
+    this.#fd = fd;
     this.#roomBytes = text.length + GROWTH_BYTES;
     this.#hasFailed = false;
   }
@@ -100,8 +119,11 @@ export function readRecordFile(path: string): OwnRecord {
   const refuse = (why: string): never => {
     throw new KeyspanError('KeyspanFileFormat', line`${path} ${why}.`);
   };
-  // a kill may have cut the last line short, but then its request was never answered
-  const lines = readInputBytes(path, LIMITS.record_file_max_bytes).toString().split(/\r?\n/);
+  const read = (): string => readInputBytes(path, LIMITS.record_file_max_bytes).toString();
+  const first = read();
+  // its daemon may be in the middle of a line
+  const lines = (first.endsWith('\n') ? first : read()).split(/\r?\n/);
+  if (lines.at(-1) !== '') refuse('is cut short');
   const entries = lines.slice(0, -1).map((text) => {
     const json = text.slice(text.indexOf(' ') + 1);
     if (text !== `${checksum(json)} ${json}`) refuse('is damaged');

@@ -8,6 +8,7 @@ import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Gap, OwnRecord } from '../../protocol/keyspan/record.js';
+import { countEvidence } from '../../protocol/keyspan/request-check.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { writeReports, type CheckPlan } from '../check/check.js';
 import { formatReport } from '../check/report-text.js';
@@ -31,6 +32,7 @@ export interface ReportPlan extends Pick<CheckPlan, 'report' | 'junit' | 'baseli
 
 const NOT_PROVED =
   'This policy was not proved by a replay. Names that differ from run to run are taken literally.';
+const LEFT_OUT = "It leaves out what a grant or a resource's own policy has allowed.";
 const TRUNCATED =
   'There is no policy, because more permissions were used than Keyspan records. ' +
   'Begin a new record with keyspan report --reset, and run fewer tests.';
@@ -85,6 +87,7 @@ export async function reportPolicy(plan: ReportPlan): Promise<number> {
       ...reviewPolicy(policy, needed),
       ...listUnknowns(uses, permissions),
       ...remarks,
+      ...(needed.length < uses.length ? [LEFT_OUT] : []),
       NOT_PROVED,
     ].join('\n'),
   );
@@ -121,6 +124,11 @@ function readFolder(folder: string): OwnRecord {
     const message = line`${folder} has no record. Mount it at /reports, or give it to --reports.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
+  const idle = [first, ...others].filter(
+    ({ record }) => record.callCount + countEvidence(record.requests) === 0,
+  );
+  if (others.length > 0)
+    note(`Read ${others.length + 1} records, of which ${idle.length} saw no application.`);
   return {
     record: mergeRecords([first.record, ...others.map(({ record }) => record)]),
     permissions: joinPermissions([first, ...others].map(({ permissions }) => permissions)),

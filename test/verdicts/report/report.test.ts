@@ -1,6 +1,6 @@
 // needs: pkcs11-tool
 import { execFile } from 'node:child_process';
-import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
@@ -49,6 +49,8 @@ test('a running installation is judged by all that it has seen', MANY_STEPS, asy
 
   await step('seeds and set-up commands are no evidence, and need no permission', async () => {
     await keyspan(['key', 'create'], { home: daemon.home.root });
+    // nor is a stray request, which looks like one for a bucket
+    await (await fetch(`${config.endpoint}/healthz`)).text();
     expect([(await ask()).code, (await ask('--policy')).code]).toEqual([1, 1]);
   });
 
@@ -138,10 +140,11 @@ test('a folder of records outlives the installations', MANY_STEPS, async () => {
     expect(actions).toEqual(expect.arrayContaining(['kms:Encrypt', 'kms:CreateGrant']));
   });
 
-  await step('an unfinished line is ignored, but damage is an error', async () => {
-    appendFileSync(path, '0123');
-    expect((await report([path])).code).toBe(0);
-    writeFileSync(path, readFileSync(path, 'utf8').replace('kms:Encrypt', 'kms:Decrypt'));
+  await step('damage is an error', async () => {
+    const whole = readFileSync(path, 'utf8');
+    writeFileSync(path, whole.slice(0, -1));
+    expect((await report([path])).stderr).toContain('cut short');
+    writeFileSync(path, whole.replace('kms:Encrypt', 'kms:Decrypt'));
     expect(await report([path])).toMatchObject({
       stdout: '',
       stderr: expect.stringMatching(/damaged/),

@@ -102,10 +102,15 @@ test('a wrapped docker command that sends nothing gets a pointer to the recipes'
   expect(stderr).toContain('Wrapping containers');
 });
 
-test("an inner seed that changes the role's policies is a gap", async () => {
-  const inner = `keyspan run --seed inner.json -- sh job`;
-  const script = `echo '${JSON.stringify(seedRole(allow('kms:*')))}' > inner.json
-cat > job <<'END'\n${LIST_KEYS}\nEND\n${inner}`;
-  const { stdout } = await runScript('permissions --as role/app --json', SEED, script);
-  expect(JSON.parse(stdout).gaps).toMatchObject([{ kind: 'changed-role' }]);
+test("an inner run's seed does not replace the role, and any other change is a gap", async () => {
+  const compare = async (script: string) => {
+    const files = `echo '${JSON.stringify(seedRole(allow('kms:*')))}' > inner.json
+cat > job <<'END'\n${LIST_KEYS}\nEND\n`;
+    const { stdout } = await runScript('permissions --as role/app --json', SEED, files + script);
+    return JSON.parse(stdout);
+  };
+  const inner = await compare('keyspan run --seed inner.json -- sh job');
+  expect(inner).toMatchObject({ passed: false, gaps: [], lacking: [{ Action: ['kms:ListKeys'] }] });
+  const changed = await compare('keyspan up --seed inner.json; sh job');
+  expect(changed.gaps).toMatchObject([{ kind: 'changed-role' }]);
 });

@@ -1,5 +1,5 @@
 import { shortenArn } from '../../../core/arn.js';
-import type { ConsoleResults } from '../../../protocol/keyspan/console-api.js';
+import type { Denial, RecordSummary } from '../../../protocol/keyspan/record.js';
 import { ActionButton } from '../components/action-button.js';
 import { CopyButton } from '../components/command.js';
 import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
@@ -9,9 +9,7 @@ import { plural } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { FindingList } from '../trace/findings.js';
 
-type Summary = ConsoleResults['OwnRecordSummary'];
-
-const DENIALS: readonly Column<Summary['record']['denials'][number]>[] = [
+const DENIALS: readonly Column<Denial>[] = [
   { title: 'Action', class: 'mono', cell: ({ action }) => action },
   { title: 'Caller', class: 'wide', cell: ({ caller }) => shortenArn(caller) },
   { title: 'Why', class: 'fill wrap', cell: ({ reason }) => reason },
@@ -19,7 +17,9 @@ const DENIALS: readonly Column<Summary['record']['denials'][number]>[] = [
 ];
 
 export function ReportPage() {
-  const { data, error } = useQuery('OwnRecordSummary', {});
+  const { data: received, error } = useQuery('OwnRecordSummary', {});
+  // it has no bytes, so its JSON has the same type
+  const data = received as unknown as RecordSummary | undefined;
   const reset = (
     <ActionButton action={defineAction('keyspan report --reset', 'OwnRecordReset', {})}>
       Begin a new record
@@ -38,7 +38,7 @@ export function ReportPage() {
   );
 }
 
-function Findings({ record: { requests, calls, denials }, gaps }: Summary) {
+function Findings({ record: { requests, calls, denials }, gaps }: RecordSummary) {
   const ofCalls = calls?.findings.filter(({ kind }) => kind !== 'token') ?? [];
   const findings = [...requests.findings, ...ofCalls];
   const hasSeen = requests.requests > requests.setUpRequests || (calls?.calls ?? 0) > 0;
@@ -72,7 +72,7 @@ function Findings({ record: { requests, calls, denials }, gaps }: Summary) {
   );
 }
 
-function Policies({ policies, isTruncated }: Summary) {
+function Policies({ policies, isTruncated }: RecordSummary) {
   if (isTruncated) {
     return (
       <Notice tone="warn">
