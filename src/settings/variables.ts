@@ -43,11 +43,14 @@ export const resolvePathVariables = (): Record<string, string> =>
     }),
   );
 
+/** These are read elsewhere, and resemble the variable of a setting. */
+const LOOKALIKES = ['KEYSPAN_PKCS11_SOCKET'];
+
 /** A typo in the variable of `enforce`, for example, would let tests pass without a word. */
 export function warnOfMisspelledVariables(): string[] {
   const known = ALL_SETTINGS.flatMap(({ variable }) => variable ?? []);
   return Object.keys(process.env)
-    .filter((name) => /^KEYSPAN_.{5}/.test(name) && !known.includes(name))
+    .filter((name) => /^KEYSPAN_.{5}/.test(name) && ![...known, ...LOOKALIKES].includes(name))
     .flatMap((name) => {
       const meant = findSimilarName(name, known);
       return meant ? line`Warning: ${name} is not read. Did you mean ${meant}?` : [];

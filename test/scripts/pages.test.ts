@@ -4,6 +4,7 @@ import { basename, dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
 import { VARIABLES } from '../../src/installation/client-variables.js';
 import { packageFile } from '../../src/core/package-file.js';
+import { ALL_SETTINGS } from '../../src/settings/settings.js';
 import { anchorsIn, readFiles } from '../support/runner/tidy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -51,7 +52,8 @@ test('one page lists all environment variables', () => {
   ];
   expect(found.length).toBeGreaterThan(20);
   expect([...new Set(found)].filter((name) => name !== 'PATH' && !told.has(name))).toEqual([]);
-  expect([...told].filter((name) => !source.includes(name ?? ''))).toEqual([]);
+  const derived = ALL_SETTINGS.map(({ variable }) => variable).join(' ');
+  expect([...told].filter((name) => !`${derived} ${source}`.includes(name ?? ''))).toEqual([]);
 });
 
 test('messages point to headings that the page on troubleshooting has', () => {

@@ -6,7 +6,7 @@ export interface ObservedAuthorization extends Authorization {
   /** links it to the request's audit record: the request's id, or else its origin */
   readonly link: string | object | undefined;
   /** decides it under other policies, where grants count too; by default `evaluate` does */
-  readonly allows?: (policies: Policies) => boolean;
+  readonly allows?: ((policies: Policies) => boolean) | undefined;
   /** the request succeeds without it */
   readonly isOptional?: boolean;
   /** present if the resource is a KMS key that exists */

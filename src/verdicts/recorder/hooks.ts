@@ -1,10 +1,9 @@
 // What the AWS endpoint knows about the hooks of the image that replaces LocalStack.
 import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import type { AwsServerOptions } from '../../aws/endpoint/server.js';
 import { tryOr } from '../../core/fallback.js';
 import { SET_UP_VARIABLE, type HookState } from '../../protocol/aws/hooks.js';
-import { findSocketOwner } from '../../verdicts/recorder/socket-owner.js';
+import { findSocketOwner } from './socket-owner.js';
 
 const FINISHED: HookState = {
   completed: { BOOT: true, START: true, READY: true, SHUTDOWN: false },
@@ -29,7 +28,9 @@ export function isFromHook(socket: Socket): boolean {
 }
 
 /** @param path the file in which the entry point keeps their state */
-export const followHooks = (path: string): Pick<AwsServerOptions, 'readHooks' | 'isFromHook'> => ({
+export const followHooks = (
+  path: string,
+): { readHooks: () => HookState; isFromHook: typeof isFromHook } => ({
   readHooks: () => tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as HookState, FINISHED),
   isFromHook,
 });
