@@ -14,6 +14,7 @@ import {
 } from '../dist/installation/native/artifacts.js';
 import { writeJavaTables } from '../dist/pkcs11/module/java-tables.js';
 import { writeSources, writeWatchSources } from '../dist/pkcs11/module/sources.js';
+import { packAwsData, SOURCE as AWS_DATA } from './pack-aws-data.mjs';
 import { bindingLoader, packBinding } from './pack-binding.mjs';
 import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
@@ -104,6 +105,7 @@ const packingBinding = packBinding().catch((error) => {
   process.stderr.write(`keyspan: ${error.message}\n`);
   process.exitCode = 1;
 });
+packAwsData();
 const packingConsole = packConsole();
 const programs = await Promise.all(
   PROGRAMS.map(([dir, file, name, prologue]) =>
@@ -115,6 +117,7 @@ writeLibraryEntries();
 const licences = collectLicences([
   ...[...programs, library].flatMap(({ read }) => read),
   ...(await packingConsole),
+  resolve(AWS_DATA),
 ]);
 writeFileSync('dist/LICENSES.txt', licences.join(`\n${'-'.repeat(72)}\n\n`));
 

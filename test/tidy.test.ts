@@ -102,7 +102,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'testing/server': rule('core protocol audit operator'),
   'verdicts/recorder': rule(
     'core protocol auth audit cluster operator pkcs11/trace pkcs11/check faults/server ' +
-      'testing/server installation/home verdicts',
+      `testing/server installation/home verdicts ${AWS_SERVICES}`,
     'koffi',
   ),
   websocket: rule(

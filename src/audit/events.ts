@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import type { ChainHead } from '../core/audit-seal.js';
 import type { Clock } from '../core/clock.js';
+import { SEED_ACTION, type RuleBreach } from '../core/call.js';
 import { LIMITS } from '../core/limits.js';
-import type { RuleBreach } from '../core/call.js';
+import { BoundedMap } from '../core/memo.js';
 import type { ClientSocket } from '../core/faults/application-faults.js';
 import {
   CallRecords,
@@ -184,6 +185,8 @@ interface RequestSeries {
  * metrics, so that neither can be forgotten.
  */
 export class Events {
+  /** kept for the records that start after the seed */
+  readonly seedBreaches = new BoundedMap<BreachEvent>(LIMITS.p11_check_findings_max);
   readonly #log: AuditLog;
   readonly #clock: Clock;
   readonly metrics = new Metrics();
@@ -349,6 +352,13 @@ export class Events {
   /** Only a check mentions it, so it has no audit line. */
   breachEvent(event: BreachEvent): void {
     for (const watcher of this.#callWatchers) watcher.noteBreach?.(event);
+  }
+
+  /** @param place which of the seed's policies breaks the rule */
+  seedBreachEvent(place: string, breach: RuleBreach): void {
+    const event = { breach, action: SEED_ACTION, caller: place, requestId: '' };
+    this.seedBreaches.set(breach.subject, event);
+    this.breachEvent(event);
   }
 
   daemonEvent(event: DaemonEvent): void {

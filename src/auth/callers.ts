@@ -3,7 +3,7 @@ import { PermissiveKeys, CallerKeys, type PermissiveSettings } from './callers/c
 import { Directory } from './directory/directory.js';
 import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
-import { listEnforcedKinds, type EnforcementSettings } from './rules/enforcement.js';
+import { isEnforced, listEnforcedKinds, type EnforcementSettings } from './rules/enforcement.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 
@@ -41,7 +41,8 @@ export class Callers implements AsyncDisposable {
       findId: (principal) => directory.findId(principal),
     });
     const secret = options.deriveSecret('role access keys 1');
-    this.roleKeys = new RoleKeys({ secret, directory, sessions: this.sessions });
+    const requiresToken = isEnforced(directory, 'session-token');
+    this.roleKeys = new RoleKeys({ secret, directory, sessions: this.sessions, requiresToken });
     const { keys } = directory;
     this.keys = this.acceptsAny
       ? new PermissiveKeys(keys, this.sessions, options, this.roleKeys)

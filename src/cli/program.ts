@@ -1,6 +1,6 @@
 import { CommanderError, type Command as AnyCommand } from 'commander';
 import { KeyspanError } from '../core/errors.js';
-import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
+import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { readVersion } from '../core/package-file.js';
 import { reportSuspension } from '../installation/operator-client.js';
 import { Command } from './command.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { recoverFrom, tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
-import { describeTimeout } from '../core/timeouts.js';
+import { describeTimeout } from '../core/limits/timeouts.js';
 import { readVariable } from '../core/system/environment.js';
 import { findHome } from '../core/system/home.js';
 import { listKnownHomes } from '../core/system/known-homes.js';

@@ -4,7 +4,7 @@ import type { ClientRequest } from 'node:http';
 import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { describeTimeout } from '../core/timeouts.js';
+import { describeTimeout } from '../core/limits/timeouts.js';
 
 class SlowHandshake extends Error {}
 

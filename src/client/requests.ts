@@ -1,6 +1,6 @@
 import { hasPassed, type Deadline } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
-import { TIMEOUT_ADVICE } from '../core/timeouts.js';
+import { TIMEOUT_ADVICE } from '../core/limits/timeouts.js';
 import { InFlight } from '../core/tasks/in-flight.js';
 import { LIMITS } from '../core/limits.js';
 import type { ServiceError } from './service-error.js';

@@ -1,3 +1,5 @@
+import { PARTITIONS } from './aws-partitions.js';
+
 /** The parts of an Amazon Resource Name, `arn:partition:service:region:account:resource`. */
 export interface Arn {
   readonly partition: string;
@@ -30,13 +32,12 @@ export const isAccount = (text: string): boolean => ACCOUNT.test(text);
 export const isFreeAccount = (text: string): boolean => /^\d{1,20}$/.test(text) && !isAccount(text);
 export const isRegion = (text: string): boolean => REGION.test(text);
 
-export const AWS_PARTITIONS = ['aws', 'aws-us-gov', 'aws-cn'] as const;
-export type AwsPartition = (typeof AWS_PARTITIONS)[number];
+export type AwsPartition = keyof typeof PARTITIONS;
+export const AWS_PARTITIONS = Object.keys(PARTITIONS) as AwsPartition[];
 
-export function findAwsPartition(region: string): AwsPartition {
-  if (region.startsWith('us-gov-')) return 'aws-us-gov';
-  return region.startsWith('cn-') ? 'aws-cn' : 'aws';
-}
+/** As in AWS's SDKs, a region that fits no partition is in `aws`. */
+export const findAwsPartition = (region: string): AwsPartition =>
+  AWS_PARTITIONS.find((name) => PARTITIONS[name].pattern.test(region)) ?? 'aws';
 
 /** An installation is in one AWS partition for life, and a daemon serves one installation. */
 let ownAwsPartition: AwsPartition = 'aws';

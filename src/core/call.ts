@@ -35,6 +35,9 @@ export interface RuleBreach {
   readonly isUncertain?: boolean;
 }
 
+/** Stands for the action in a breach by a seed, whose policy stands for the caller. */
+export const SEED_ACTION = 'seed';
+
 /** The context of one request while the daemon handles it. */
 export interface Call {
   /** appears in logs, audit lines and errors */

@@ -1,5 +1,5 @@
 import { EC2_ERRORS } from './errors/ec2.js';
-import { TIMEOUT_ADVICE } from './timeouts.js';
+import { TIMEOUT_ADVICE } from './limits/timeouts.js';
 
 const NO_ANSWER = `no HSM answered within the time limit of the request. ${TIMEOUT_ADVICE}`;
 

@@ -114,3 +114,7 @@ export const isCustomerAlias = (name: string): boolean =>
 /** Whether a seed can give this path to a user, role, group or policy. */
 export const isSeedPath = (path: string): boolean =>
   path.length <= 512 && /^\/(?:[!-.0-~]+\/)*$/.test(path);
+
+/** The beginning of the session tokens of `--as`. */
+export const ROLE_TOKEN_PREFIX = 'KeyspanRole';
+export const isRoleToken = (token = ''): boolean => token.startsWith(ROLE_TOKEN_PREFIX);

@@ -12,7 +12,7 @@ import { S3_LIMITS } from './limits/s3.js';
 import { STORAGE_LIMITS } from './limits/storage.js';
 import { VPC_LIMITS } from './limits/vpc.js';
 import { WORK_LIMITS } from './limits/work.js';
-import { readTimeoutFactor, SCALED_LIMITS } from './timeouts.js';
+import { readTimeoutFactor, SCALED_LIMITS } from './limits/timeouts.js';
 
 /** For generated code, which must not depend on the environment of the build. */
 export const UNSCALED_LIMITS = {

@@ -30,3 +30,9 @@ export class Memo<T> {
     this.get = (text) => known.getOrCreate(text, compute);
   }
 }
+
+/** Computes a value when it is first needed. */
+export function once<T extends object>(compute: () => T): () => T {
+  let value: T | undefined;
+  return () => (value ??= compute());
+}

@@ -18,7 +18,6 @@ import { readAwsPartition } from './home/installation.js';
 import type { OpenedHome } from './open-home.js';
 import { OperatorClock } from './operator-clock.js';
 import { RunningTests } from '../testing/server/running-tests.js';
-import { warnOfSeed } from '../seeds/seed-warnings.js';
 import { PermissionLog } from '../verdicts/recorder/permission-log.js';
 import { startJobs, startServices } from './services.js';
 
@@ -97,14 +96,14 @@ export async function startDaemon(
       endpoints: [],
     };
     const services = store.isShared ? undefined : await startServices(context, seed);
-    const { status } =
+    const { status, seedWarning } =
       services ?? (await (await import('./machines/startup.js')).startMachine(context, parts));
     if (!config.ephemeral)
       saveLastStart(config.home, describeStart(await status(), config.startedWith));
     state = 'READY';
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const warnings = [...warnOfMisspelledVariables(), ...(seed ? warnOfSeed(seed) : [])];
+    const warnings = [...warnOfMisspelledVariables(), ...(seedWarning ? [seedWarning] : [])];
     return { warnings, leniencies, status, stop };
   } catch (error) {
     await stop();

@@ -37,6 +37,7 @@ export interface Services {
   readonly operator: OperatorServer;
   readonly aws: AwsServer;
   readonly seedTarget: SeedTarget;
+  readonly seedWarning: string | undefined;
   readonly loadViews: () => Promise<ServiceViews>;
 }
 
@@ -90,10 +91,11 @@ export async function startServices(
   if (!seed) acceptClients();
   const others = waitForOtherClusters(context, clusters);
   if (clusters.own) await waitForCluster(context, clusters.own);
+  let seedWarning: string | undefined;
   if (seed) {
     // the seed's keys may belong in a region's cluster
     if (Object.keys(config.regions).length > 0) await others;
-    await applySeed(seed, seedTarget);
+    seedWarning = (await applySeed(seed, seedTarget)).warning;
     acceptClients();
   }
   await enis.open();
@@ -110,7 +112,7 @@ export async function startServices(
   if (!context.isUnlisted) await prepareConsole({ ...parts, pkcs11, loadViews });
   // first, while the watcher can still read what programs have sent
   if (!context.isUnlisted) cleanup.use(recorder);
-  return { status, hsms, served, dataPlane, operator, aws, seedTarget, loadViews };
+  return { status, hsms, served, dataPlane, operator, aws, seedTarget, seedWarning, loadViews };
 }
 
 export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {

@@ -6,9 +6,9 @@ import { KeyspanError } from '../core/errors.js';
 import { findHome, type Home } from '../core/system/home.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
-import { CALLER_VARIABLES, credentialVariables, endpointVariables } from './client-variables.js';
+import { CALLER_VARIABLES, endpointVariables } from './client-variables.js';
 import { routeServices, type RoutingOptions } from './service-endpoints.js';
-import { findOuterRole } from './role-variables.js';
+import { credentialVariables, findOuterRole } from './role-variables.js';
 
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 const PASSED = [...FROM_TERMINAL, 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;

@@ -15,7 +15,7 @@ import {
   findGivenLibrary,
   redirectVariables,
 } from './native/redirect-variables.js';
-import { findOuterRole, readRoleVariables } from './role-variables.js';
+import { credentialVariables, findOuterRole, readRoleVariables } from './role-variables.js';
 
 /** All variables of Keyspan's own that `readVariables` may return, in the same order. */
 export const VARIABLES = [
@@ -157,6 +157,7 @@ export function clientVariables({
     KEYSPAN_CERTIFICATE: home.clientCertificate,
     KEYSPAN_PRIVATE_KEY: home.clientKey,
     ...endpointVariables(status),
+    ...(status.settings?.['tls'] === true && tlsVariables(home, status)),
     ...credentialVariables(credentials.rootAccessKey),
     // the HSM user for programs that use the HSMs directly
     ...(cryptoUser && {
@@ -195,13 +196,6 @@ export const ownTlsVariables = (environment: NodeJS.ProcessEnv): string[] =>
   TLS_VARIABLES.filter(
     (name) => environment[name] && environment[name] === environment['KEYSPAN_CA'],
   );
-
-/** Variables for AWS's SDKs and CLI: the access key. */
-export const credentialVariables = (key: Credentials): Record<string, string> => ({
-  AWS_ACCESS_KEY_ID: key.accessKeyId,
-  AWS_SECRET_ACCESS_KEY: key.secretAccessKey,
-  ...(key.sessionToken !== undefined && { AWS_SESSION_TOKEN: key.sessionToken }),
-});
 
 const formatPin = ({ username, password }: { username: string; password: string }): string =>
   `${username}:${password}`;

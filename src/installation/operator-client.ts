@@ -3,7 +3,7 @@ import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
 import { pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
-import { describeTimeout } from '../core/timeouts.js';
+import { describeTimeout } from '../core/limits/timeouts.js';
 import type { Home } from '../core/system/home.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';

@@ -2,6 +2,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Credentials } from '../client/client.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/system/home.js';
 import type { RoleResults } from '../protocol/keyspan/role-actions.js';
@@ -21,12 +22,7 @@ export async function findOuterRole(home: Home): Promise<string | undefined> {
   return command && (await callOperator(home, 'RecordStart', command.plan)).role;
 }
 
-export type RoleVariables = Readonly<
-  Record<
-    'AWS_ACCESS_KEY_ID' | 'AWS_SECRET_ACCESS_KEY' | 'KEYSPAN_CERTIFICATE' | 'KEYSPAN_PRIVATE_KEY',
-    string
-  >
->;
+export type RoleVariables = Readonly<Record<string, string>>;
 
 /**
  * The variables that replace the root's access key and client certificate.
@@ -43,11 +39,23 @@ export async function readRoleVariables(
   if (existsSync(folder) && !isIntact(folder)) rmSync(folder, { recursive: true, force: true });
   if (!existsSync(folder)) await writeCertificate(home, key, folder);
   return {
-    AWS_ACCESS_KEY_ID: key.accessKeyId,
-    AWS_SECRET_ACCESS_KEY: key.secretAccessKey,
+    ...credentialVariables(key.temporary ?? key),
     KEYSPAN_CERTIFICATE: join(folder, 'client.crt'),
     KEYSPAN_PRIVATE_KEY: join(folder, 'client.key'),
   };
+}
+
+/** Variables for AWS's SDKs and CLI: the access key. */
+export const credentialVariables = (key: Credentials): Record<string, string> => ({
+  AWS_ACCESS_KEY_ID: key.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: key.secretAccessKey,
+  ...(key.sessionToken !== undefined && { AWS_SESSION_TOKEN: key.sessionToken }),
+});
+
+/** The session token of a surrounding role must not stay with another access key. */
+export function replaceCaller(variables: RoleVariables, caller: RoleVariables): RoleVariables {
+  const { AWS_SESSION_TOKEN: _, ...others } = variables;
+  return { ...others, ...caller };
 }
 
 function isIntact(folder: string): boolean {

@@ -21,13 +21,8 @@ import type { SeededTokens } from './seeded-tokens.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './account-schema.js';
 import type { SeededKey } from './key-schema.js';
-import { warnOfSeed } from './seed-warnings.js';
-
-/** The default account and region. */
-interface AccountRegion {
-  readonly account: string;
-  readonly region: string;
-}
+import type { AccountRegion } from './foreign-resources.js';
+import { warnOfBreaches, warnOfSeed } from './seed-warnings.js';
 
 /** The installation that receives a seed. */
 export interface SeedTarget {
@@ -44,7 +39,7 @@ export interface SeedTarget {
   /** when aborted, seeding stops after the keys in progress */
   readonly signal: AbortSignal;
   readonly log: Logger;
-  readonly events: Pick<Events, 'operatorEvent'>;
+  readonly events: Pick<Events, 'operatorEvent' | 'seedBreachEvent'>;
 }
 
 /** The operator handlers that apply a seed, or only tokens, to a running daemon. */
@@ -52,8 +47,7 @@ export const seedHandlers = (target: SeedTarget): Pick<OperatorHandlers, 'Seed' 
   TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
   Seed: async ({ path }) => {
     const seed = await (await import('./seed-file.js')).readSeed(path);
-    const warning = warnOfSeed(seed).join('\n');
-    return { ...(await applySeed(seed, target)), ...(warning && { warning }) };
+    return await applySeed(seed, target);
   },
 });
 
@@ -77,7 +71,8 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
     if (target.signal.aborted) return result;
     target.log.info(result, 'applied the seed');
     target.events.operatorEvent({ action: 'seed' });
-    return result;
+    const warning = [...warnOfSeed(seed), ...(await reportBreaches(seed, target))].join('\n');
+    return { ...result, ...(warning && { warning }) };
   } catch (error) {
     // some principals and keys may have been created before the failure
     const code = isKeyspanError(error) ? error.code : 'InternalFailure';
@@ -86,6 +81,15 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
   } finally {
     for (const { materials } of seed.keys) wipe(...materials);
   }
+}
+
+/** @returns the warnings */
+async function reportBreaches(seed: Seed, target: SeedTarget): Promise<string[]> {
+  const { directory } = target.served.callers;
+  const { checkSeed } = await import('./seed-check.js');
+  const breaches = await checkSeed(seed, directory, target.own ?? target.config);
+  for (const { place, breach } of breaches) target.events.seedBreachEvent(place, breach);
+  return warnOfBreaches(breaches, directory);
 }
 
 async function seedAccounts(
@@ -118,7 +122,7 @@ async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promis
   const { context } = await target.served.s3.load();
   const { seedBuckets } = await import('./seed-buckets.js');
   const usual = { account, region, createdAt: context.simulated() };
-  await seedBuckets(context.buckets, buckets, usual, target.log);
+  await seedBuckets(context.buckets, buckets, usual);
 }
 
 async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise<SeedResult> {

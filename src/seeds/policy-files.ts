@@ -9,17 +9,15 @@ import { line } from '../core/text/printable-text.js';
 import { replacePolicyPaths } from '../protocol/seed-policy-paths.js';
 import { SchemaError } from '../protocol/schema.js';
 
-/** Where the AWS CLI's output has the policy. */
-interface CliOutput {
-  /** `iam get-role-policy`, `get-user-policy` and `get-group-policy` */
-  readonly PolicyDocument?: unknown;
-  /** `iam get-policy-version` */
-  readonly PolicyVersion?: { readonly Document?: unknown };
-  /** `iam get-role` */
-  readonly Role?: { readonly AssumeRolePolicyDocument?: unknown };
-  /** `kms get-key-policy` and `s3api get-bucket-policy` */
-  readonly Policy?: unknown;
-}
+/** The fields in which AWS's responses have a policy, or an object that has one. */
+const WRAPPERS = [
+  'PolicyDocument',
+  'PolicyVersion',
+  'Document',
+  'Role',
+  'AssumeRolePolicyDocument',
+  'Policy',
+];
 
 /**
  * Replaces each path in a parsed seed with the policy in that file.
@@ -49,11 +47,40 @@ function unwrapPolicy(text: string): string {
   if (text.trim() === '') {
     throw new InputError('it is empty. A shell empties the file after > before the command starts');
   }
-  const value = parseInputJson(text);
-  const { PolicyDocument, PolicyVersion, Role, Policy } = (value ?? {}) as CliOutput;
-  const policy =
-    PolicyDocument ?? PolicyVersion?.Document ?? Role?.AssumeRolePolicyDocument ?? Policy ?? value;
-  if (typeof policy !== 'string') return JSON.stringify(policy);
-  // IAM's API returns policies URL-encoded, and only some clients decode them
-  return policy.startsWith('%') ? tryOr(() => decodeURIComponent(policy), policy) : policy;
+  // with `--output text`, `kms get-key-policy` adds the policy's name
+  const json = decodeIfEncoded(text.replace(/(?<=\})\s*\tdefault\s*$/, ''));
+  const cause = json.trimStart().startsWith('{') ? undefined : findCause(json);
+  if (cause) throw new InputError(`it is not JSON, but ${cause}`);
+  const policy = unwrap(parseInputJson(json));
+  return typeof policy === 'string' ? decodeIfEncoded(policy) : JSON.stringify(policy);
 }
+
+function unwrap(value: unknown): unknown {
+  // a `--query` with a filter gives a list
+  if (Array.isArray(value) && value.length === 1) return unwrap(value[0]);
+  const field = WRAPPERS.find((name) => typeof value === 'object' && value && name in value);
+  return field === undefined ? value : unwrap((value as Record<string, unknown>)[field]);
+}
+
+/** IAM's API returns policies URL-encoded, and only some clients decode them. */
+const decodeIfEncoded = (text: string): string =>
+  text.startsWith('%') ? tryOr(() => decodeURIComponent(text), text) : text;
+
+/** How a policy looks that was not saved as JSON, and what to tell the user. */
+const OTHER_FORMATS = [
+  [
+    /^(?:STATEMENT|POLICYVERSION|ROLE|POLICYDOCUMENT)\t/m,
+    "the AWS CLI's --output text, which loses the structure. Save it with --output json",
+  ],
+  [
+    /^\w*Document +: |^-{4,}[ -]*\r?$|^Amazon\.\w+\.Model\./m,
+    'a table or a list. Save it with ConvertTo-Json in PowerShell, or with --output json',
+  ],
+  [
+    /^[ -]*(?:Statement|Version|Policy\w*|Role):/m,
+    'YAML. Save it with --output json, or put the policy into the seed itself',
+  ],
+] as const;
+
+const findCause = (text: string): string | undefined =>
+  OTHER_FORMATS.find(([pattern]) => pattern.test(text))?.[1];

@@ -1,7 +1,6 @@
 import { isRegion } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { Logger } from '../core/logs/log.js';
 import { accountId, looseFlag, strictObject } from '../protocol/file-schemas.js';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
 import {
@@ -13,11 +12,7 @@ import {
   type Infer,
   type Schema,
 } from '../protocol/schema.js';
-import {
-  normalizePolicy,
-  parseBucketPolicy,
-  readBucketPolicy,
-} from '../aws/s3/access/bucket-policy.js';
+import { normalizePolicy, readBucketPolicy } from '../aws/s3/access/bucket-policy.js';
 import { isPublic } from '../aws/s3/access/public-policy.js';
 import { S3Error } from '../aws/s3/errors.js';
 import { requireValidTags } from '../aws/s3/formats/tags.js';
@@ -70,25 +65,13 @@ export async function seedBuckets(
   records: BucketRecords,
   buckets: readonly SeededBucket[],
   usual: Pick<BucketRecord, 'account' | 'region' | 'createdAt'>,
-  log: Logger,
 ): Promise<void> {
   for (const [at, bucket] of buckets.entries()) {
-    warnOfPolicy(bucket, log);
     const record = toRecord(bucket, usual);
     const { account } = (await records.create(bucket.name, record)) ?? record;
     if (account === record.account) continue;
     const reason = `the account ${account} has a bucket with this name`;
     throw new KeyspanError('KeyspanConfig', `The seed cannot be used: buckets[${at}]: ${reason}.`);
-  }
-}
-
-/** Seeds of 0.3.0 may have such policies, and must keep working. */
-function warnOfPolicy({ name, policy }: SeededBucket, log: Logger): void {
-  try {
-    if (policy) parseBucketPolicy(policy.trim(), name);
-  } catch (error) {
-    if (!(error instanceof S3Error)) throw error;
-    log.warn({ bucket: name, reason: error.message }, "AWS would refuse a seeded bucket's policy");
   }
 }
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/timeouts.js';
+import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { packageFile } from '../core/package-file.js';
 import { expandTilde, type Home } from '../core/system/home.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';

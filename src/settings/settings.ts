@@ -247,6 +247,13 @@ export const SETTINGS = {
     flag: '--auth <mode>',
     help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
   },
+  /** See [HTTPS](docs/aws.md#https-and-other-machines). */
+  tls: {
+    type: types.boolean,
+    default: false,
+    flag: '--tls',
+    help: "give AWS's clients the HTTPS URL and its CA, for policies that require TLS",
+  },
   /**
    * Trusts a header that names the [AWS service](docs/kms.md#aws-managed-keys) that a request came
    * through. Any caller can forge it.

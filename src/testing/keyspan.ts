@@ -4,11 +4,15 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import { orderEndpoints } from '../installation/cluster-client.js';
-import { credentialVariables, readVariables } from '../installation/client-variables.js';
+import { readVariables } from '../installation/client-variables.js';
 import type { JceClient } from '../cloudhsm-client/jce-client.js';
 import { homeModuleVariables } from '../installation/native/home-module.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
-import { readRoleVariables } from '../installation/role-variables.js';
+import {
+  credentialVariables,
+  readRoleVariables,
+  replaceCaller,
+} from '../installation/role-variables.js';
 import { parseArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
@@ -28,6 +32,8 @@ export interface AwsAccess {
   readonly endpoint: string;
   readonly region: string;
   readonly credentials: Credentials;
+  /** with the option `tls`: makes the client trust the installation's CA */
+  readonly requestHandler?: { readonly httpsAgent: { readonly ca: string } };
 }
 
 /** An AWS account, with the access key of its root, or of the role or user that `as` named. */
@@ -77,14 +83,16 @@ export class Keyspan implements AsyncDisposable {
 
   private constructor(home: Home, found: Found, end: () => Promise<void>, test?: TestScope) {
     const { status, env } = found;
+    const ca = env['AWS_CA_BUNDLE'];
     this.home = home.root;
     this.accountId = status.account;
     this.endpoints = status.endpoints;
     this.env = env;
     this.aws = {
-      endpoint: status.endpoints.aws,
+      endpoint: env['AWS_ENDPOINT_URL'] ?? status.endpoints.aws,
       region: status.region,
       credentials: found.root,
+      ...(ca && { requestHandler: { httpsAgent: { ca: readFileSync(ca, 'utf8') } } }),
     };
     this.pkcs11 = {
       module: env['KEYSPAN_PKCS11_MODULE'] ?? '',
@@ -221,7 +229,7 @@ export class Keyspan implements AsyncDisposable {
     const accessKey = { id: credentials.accessKeyId, secret: credentials.secretAccessKey };
     await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
     await this.#test?.addAccount(id);
-    const env = { ...this.env, ...credentialVariables(credentials) };
+    const env = replaceCaller(this.env, credentialVariables(credentials));
     return this.#toAccount(id, credentials, env);
   }
 
@@ -232,13 +240,11 @@ export class Keyspan implements AsyncDisposable {
    * @param account where a name is looked up
    */
   async as(who: string, account: string = this.accountId): Promise<TestAccount> {
-    const env = { ...this.env, ...(await readRoleVariables(this.#home, who, account)) };
-    const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
-    return this.#toAccount(
-      parseArn(who)?.account ?? account,
-      { accessKeyId, secretAccessKey },
-      env,
-    );
+    const env = replaceCaller(this.env, await readRoleVariables(this.#home, who, account));
+    const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SESSION_TOKEN: sessionToken } = env;
+    const secretAccessKey = env['AWS_SECRET_ACCESS_KEY'] ?? '';
+    const credentials = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+    return this.#toAccount(parseArn(who)?.account ?? account, credentials, env);
   }
 
   /**

@@ -260,6 +260,16 @@ const elements: Row[] = [
     expected: 'no identity-based policy',
   },
   {
+    name: 'in a Deny, such a variable is substituted',
+    principal: user(OWN),
+    identity: [
+      identityAllow,
+      { ...identityAllow, Effect: 'Deny', Resource: 'arn:aws:kms:*:${aws:PrincipalAccount}:key/*' },
+    ],
+    context: { 'aws:principalaccount': [OWN] },
+    expected: 'explicit deny in an identity-based policy',
+  },
+  {
     name: 'a resource, for an action that takes none',
     principal: user(OWN),
     identity: [{ ...identityAllow, Resource: 'arn:aws:kms:*:*:*' }],

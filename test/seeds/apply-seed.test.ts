@@ -150,7 +150,7 @@ describe('a seed', () => {
     await expect(applySeed(buildSeed(many(1)), target)).rejects.toMatchObject({
       code: 'KeyspanConfig',
     });
-    expect(await applySeed(buildSeed([]), target)).toEqual({ made: 0, present: 0 });
+    expect(await applySeed(buildSeed([]), target)).toMatchObject({ made: 0, present: 0 });
   });
 
   test('creates principals, even without a cluster', async () => {

@@ -29,10 +29,22 @@ test.each([
   ['the output of get-role-policy', { RoleName: 'a', PolicyName: 'b', PolicyDocument: POLICY }],
   ['the output of get-policy-version', { PolicyVersion: { Document: POLICY, VersionId: 'v1' } }],
   ['a URL-encoded policy', { PolicyDocument: encodeURIComponent(JSON.stringify(POLICY)) }],
+  ['a version without its wrapper', { Document: POLICY, VersionId: 'v1' }],
+  ['the list of a query', [{ Document: POLICY }]],
+  ['the text output of get-key-policy', `${JSON.stringify(POLICY)}\tdefault\n`],
+  ["PowerShell's Document", `${encodeURIComponent(JSON.stringify(POLICY))}\r\n`],
   ['a quoted policy', JSON.stringify(JSON.stringify(POLICY))],
 ])('a file beside the seed may hold %s', async (_, content) => {
   const { accounts } = await read(withRole('app.json'), { 'app.json': content });
   expect(accounts.roles[0]?.policies).toEqual([{ name: 'own', text: JSON.stringify(POLICY) }]);
+});
+
+test.each([
+  ['--output text', '2012-10-17\nSTATEMENT\tkms:Decrypt\tAllow\t*\n'],
+  ['ConvertTo-Json', '\r\nCreateDate : 1/1/2026\r\nDocument   : %7B%22Version\r\n'],
+  ['YAML', 'PolicyVersion:\n  Document:\n    Version: "2012-10-17"\n'],
+])('a file that has lost its JSON gets the advice about %s', async (cause, content) => {
+  await expect(read(withRole('app.json'), { 'app.json': content })).rejects.toThrow(cause);
 });
 
 test('every kind of policy may be a file', async () => {

@@ -1,10 +1,11 @@
 import { isAccount, rootArn } from '../../core/arn.js';
+import { isRoleToken } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { KNOWN_ACCESS_KEY, type StoredAccessKeys } from './access-keys.js';
 import type { AccessKey, AccessKeys, Signer } from './credentials.js';
 import { parsePrincipal } from '../principal.js';
-import type { RoleKeys } from './role-keys.js';
+import { isRoleKeyId, type RoleKeys } from './role-keys.js';
 import type { Sessions } from './sessions.js';
 
 /** Looks up any caller's credentials: stored access keys, those of `--as`, and sessions. */
@@ -20,9 +21,10 @@ export class CallerKeys implements AccessKeys {
   }
 
   find(id: string, token?: string): AccessKey | undefined {
-    // only temporary keys have a token, and they are invalid without it
-    if (token !== undefined) return this.#sessions.find(id, token);
-    const key = this.#stored.find(id) ?? this.roleKeys?.find(id);
+    if (isRoleKeyId(id) && !this.#stored.find(id)) return this.roleKeys?.find(id, token);
+    // a script's set-up may replace the role's access key, and leave its token in the environment
+    if (token !== undefined && !isRoleToken(token)) return this.#sessions.find(id, token);
+    const key = this.#stored.find(id);
     const role = id === KNOWN_ACCESS_KEY.accessKeyId && this.roleKeys?.testKeyHolder;
     return key && role ? { ...key, principal: role } : key;
   }

@@ -1,4 +1,5 @@
 import { isRegion } from '../../core/arn.js';
+import type { RuleBreach } from '../../core/call.js';
 import { decodeCborItem } from '../../core/cbor/decode.js';
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -17,6 +18,8 @@ export interface SigningKey {
 /** A long-term or temporary credential of a principal. */
 export interface AccessKey extends SigningKey {
   readonly principal: Principal;
+  /** the rule that a request breaks by the way in which it has presented this key */
+  readonly breach?: RuleBreach;
 }
 
 /** A stored long-term credential. */

@@ -1,24 +1,36 @@
 import { createHmac } from 'node:crypto';
 import { rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { ExplainedError } from '../../core/errors/explained-error.js';
+import { isRoleToken, ROLE_TOKEN_PREFIX } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import type { AwsBreach } from '../../protocol/aws/rules.js';
 import { actingAs, parsePrincipal, type Principal } from '../principal.js';
 import type { AccessKeyPair } from './access-keys.js';
 import { INVALID_TOKEN, type AccessKey } from './credentials.js';
 import type { Sessions } from './sessions.js';
 
 const PREFIX = 'AKIAKEYSPAN';
+const TEMPORARY_PREFIX = 'ASIAKEYSPAN';
 /** the account, and then the unique id of the role, user or root */
-const KEY_ID = new RegExp(`^${PREFIX}(\\d{12})(\\w+)$`);
+const KEY_ID = /^A[KS]IAKEYSPAN(\d{12})(\w+)$/;
+
+const WITHOUT_TOKEN = {
+  rule: 'session-token',
+  subject: "a request with a role's access key has no session token",
+} as const satisfies AwsBreach;
 
 export const isRoleKeyId = (id: string): boolean => KEY_ID.test(id);
 
+type RoleKey = AccessKey & { readonly token: string | undefined };
 type Holders = readonly { readonly id: string; readonly arn: string }[];
 
 interface RoleKeysOptions {
   readonly secret: Uint8Array;
   readonly sessions: Sessions;
+  /** whether the rule `session-token` is enforced */
+  readonly requiresToken: boolean;
   readonly directory: {
     findId(principal: Principal): string | undefined;
     roles(account: string): Holders;
@@ -33,7 +45,7 @@ interface RoleKeysOptions {
  */
 export class RoleKeys {
   readonly #options: RoleKeysOptions;
-  readonly #known = new BoundedMap<AccessKey>(LIMITS.session_cache_max);
+  readonly #known = new BoundedMap<RoleKey>(LIMITS.session_cache_max);
   /** whom unknown keys act as under `--auth any`, instead of a root */
   fallback: Principal | undefined;
   /** whom the access key `test` acts as, instead of the root */
@@ -48,8 +60,26 @@ export class RoleKeys {
     return { accessKeyId, secretAccessKey: this.#deriveSecret(accessKeyId) };
   }
 
-  /** @throws UnrecognizedClientException once its role or user has been deleted */
-  find(id: string): AccessKey | undefined {
+  /** For a role: a key that is meant to be used with its token. */
+  issueTemporary({ account, type }: Principal, uniqueId: string) {
+    if (type !== 'Role') return undefined;
+    const accessKeyId = TEMPORARY_PREFIX + account + uniqueId;
+    const secretAccessKey = this.#deriveSecret(accessKeyId);
+    return { accessKeyId, secretAccessKey, sessionToken: this.#deriveToken(accessKeyId) };
+  }
+
+  /** @throws UnrecognizedClientException for a wrong token, or once its holder has been deleted */
+  find(id: string, token?: string): AccessKey | undefined {
+    const key = this.#findKey(id);
+    if (!key || token === key.token || (!key.token && isRoleToken(token))) return key;
+    const refusal = 'UnrecognizedClientException';
+    if (token !== undefined) throw new KeyspanError(refusal, INVALID_TOKEN);
+    if (!this.#options.requiresToken) return { ...key, breach: WITHOUT_TOKEN };
+    const reason = `${WITHOUT_TOKEN.subject} [${WITHOUT_TOKEN.rule}]`;
+    throw new ExplainedError(refusal, reason, INVALID_TOKEN);
+  }
+
+  #findKey(id: string): RoleKey | undefined {
     const [, account, uniqueId] = KEY_ID.exec(id) ?? [];
     if (account === undefined) return undefined;
     const { directory, sessions } = this.#options;
@@ -62,9 +92,14 @@ export class RoleKeys {
     const named = parsePrincipal(holder.arn);
     const principal = named.type === 'Role' ? sessions.withNewSession(actingAs(named)) : named;
     const secret = Buffer.from(this.#deriveSecret(id));
-    const key: AccessKey = { id, secret, principal: { ...principal, isUnderTest: true } };
+    const token = id.startsWith(TEMPORARY_PREFIX) ? this.#deriveToken(id) : undefined;
+    const key: RoleKey = { id, secret, token, principal: { ...principal, isUnderTest: true } };
     this.#known.set(id, key);
     return key;
+  }
+
+  #deriveToken(id: string): string {
+    return ROLE_TOKEN_PREFIX + this.#deriveSecret(`token ${id}`);
   }
 
   #deriveSecret(id: string): string {

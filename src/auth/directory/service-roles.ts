@@ -1,7 +1,7 @@
 import { newRoleId } from '../../core/ids.js';
 import { formatArn } from '../../core/arn.js';
 import { iamArn, type RoleRecord } from './principal-records.js';
-import { SERVICE_ROLE_NAMES } from './service-role-names.js';
+import { readServiceRoleNames } from './service-role-names.js';
 
 /** The roles of other services have no policy here, because nothing ever acts as them. */
 const POLICIES: Readonly<Record<string, readonly string[]>> = {
@@ -13,7 +13,7 @@ const POLICIES: Readonly<Record<string, readonly string[]>> = {
 export const servicePolicyPrefix = (): string =>
   formatArn('iam', '', 'aws', 'policy/aws-service-role/');
 
-export const isLinkedService = (service: string): boolean => SERVICE_ROLE_NAMES.has(service);
+export const isLinkedService = (service: string): boolean => readServiceRoleNames().has(service);
 
 export const allowsSuffix = (service: string): boolean =>
   /^(?:autoscaling|connect|lexv2)\.amazonaws\.com$/.test(service);
@@ -22,7 +22,7 @@ export const serviceRolePath = (service: string): string => `/aws-service-role/$
 
 /** @returns `*` for a service that has no role */
 export function serviceRoleName(service: string, suffix?: string): string {
-  const name = SERVICE_ROLE_NAMES.get(service) ?? '*';
+  const name = readServiceRoleNames().get(service) ?? '*';
   return suffix === undefined ? name : `${name}_${suffix}`;
 }
 

@@ -6,6 +6,7 @@ import { formatDenial } from './denial.js';
 import { evaluate, ownPolicies, type AccessRequest, type Policies } from './evaluate.js';
 import type { Identities, IamIdentity } from './identities.js';
 import type { ConditionContext } from './policy-variables.js';
+import type { ObservedAuthorization } from './permission-observer.js';
 import { RequestContext, withConditions } from './request-context.js';
 import type { Principal } from '../principal.js';
 import type { RequestOrigin } from '../request-origin.js';
@@ -35,8 +36,8 @@ export interface Permission {
   readonly action: string;
   /** an ARN, or `*` */
   readonly resource: string;
-  /** whether `resource` is a pattern that stands for a resource without an id yet */
-  readonly isPattern?: boolean;
+  /** what a policy must name instead, for example because the resource has no id yet */
+  readonly pattern?: string | undefined;
   /** condition keys in addition to the global ones; evaluated only if a policy has conditions */
   readonly conditions?: () => Conditions;
 }
@@ -67,6 +68,21 @@ export function accountPolicies(parts: AccessParts, caller: AccessCaller): Polic
   return ownPolicies(getIdentity(parts, caller));
 }
 
+/** Pairs each permission with those policies. */
+export function buildChecks(
+  parts: AccessParts,
+  needed: readonly Permission[],
+  caller: AccessCaller,
+): ObservedAuthorization[] {
+  const policies = accountPolicies(parts, caller);
+  return needed.map((permission) => ({
+    request: accessRequest(parts, permission, caller),
+    policies,
+    resourcePattern: permission.pattern,
+    link: caller.origin,
+  }));
+}
+
 /**
  * Evaluates the caller's identity-based policies.
  * @param needed all permissions of the request, so that a denial can name every missing one
@@ -78,14 +94,9 @@ export function authorize(
   caller: AccessCaller,
   denied: ErrorCode = 'AccessDeniedException',
 ): void {
-  const policies = accountPolicies(parts, caller);
-  const checks = [needed].flat().map((permission) => ({
-    request: accessRequest(parts, permission, caller),
-    policies,
-    resourcePattern: permission.isPattern ? permission.resource : undefined,
-  }));
-  for (const check of checks) parts.identities?.observer?.note({ ...check, link: caller.origin });
-  for (const { request } of checks) {
+  const checks = buildChecks(parts, [needed].flat(), caller);
+  for (const check of checks) parts.identities?.observer?.note(check);
+  for (const { request, policies } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;
     throw new DeniedError(denied, formatDenial(request, decision.reason), explainDenial(checks));

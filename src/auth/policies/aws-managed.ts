@@ -1,20 +1,42 @@
+// AWS's managed policies, and what they say about services. scripts/pack-aws-data.mjs writes both
+// files, and they are read only when something needs them.
+import { readFileSync } from 'node:fs';
 import { formatArn, localizeArn } from '../../core/arn.js';
-import { AWS_MANAGED_STATEMENTS } from './aws-managed-statements.js';
+import { once } from '../../core/memo.js';
+import { packageFile } from '../../core/package-file.js';
 import { parsePolicy, type PolicyDocument } from './policy-document.js';
 
 const toArn = (name: string): string => formatArn('iam', '', 'aws', `policy/${name}`);
 const documents = new Map<string, PolicyDocument>();
 
-export const listAwsManagedPolicies = (): string[] =>
-  Object.keys(AWS_MANAGED_STATEMENTS).map(toArn);
+/** By the part of the ARN that follows `policy/`. */
+const readTexts = once((): ReadonlyMap<string, string> => {
+  const { gunzipSync } = process.getBuiltinModule('node:zlib');
+  const table = gunzipSync(readFileSync(packageFile('dist/aws-data/policies.tsv.gz'))).toString();
+  return new Map(table.split('\n').map((row) => row.split('\t') as [string, string]));
+});
+
+interface PublishedServices {
+  /** the names of service-linked roles, by service principal */
+  readonly roles: Readonly<Record<string, string>>;
+  /** the service principals that conditions name */
+  readonly principals: readonly string[];
+}
+
+export const readPublishedServices = once(
+  () =>
+    JSON.parse(
+      readFileSync(packageFile('dist/aws-data/services.json'), 'utf8'),
+    ) as PublishedServices,
+);
+
+export const listAwsManagedPolicies = (): string[] => [...readTexts().keys()].map(toArn);
 
 /** The text of an AWS managed policy. */
 export function awsManagedPolicy(arn: string): string | undefined {
   const prefix = toArn('');
-  const name = arn.startsWith(prefix) ? arn.slice(prefix.length) : '';
-  if (!Object.hasOwn(AWS_MANAGED_STATEMENTS, name)) return undefined;
-  const text = JSON.stringify({ Version: '2012-10-17', Statement: AWS_MANAGED_STATEMENTS[name] });
-  return text.replaceAll('arn:aws:', localizeArn);
+  const text = arn.startsWith(prefix) ? readTexts().get(arn.slice(prefix.length)) : undefined;
+  return text?.replaceAll('arn:aws:', localizeArn);
 }
 
 /** The parsed policy, cached. */

@@ -85,7 +85,7 @@ function namePolicy(request: AccessRequest, type: PolicyType, group?: string): s
   return `the ${type === RESOURCE ? getResourcePolicyName(request) : type}`;
 }
 
-const isCondition = ({ part }: ExplainedPart): boolean =>
+export const isCondition = ({ part }: ExplainedPart): boolean =>
   !/^(?:Not)?(?:Principal|Action|Resource)$/.test(part);
 
 function describeCondition({ part, wanted, given }: ExplainedPart): string {
@@ -93,6 +93,8 @@ function describeCondition({ part, wanted, given }: ExplainedPart): string {
     values.map((value) => JSON.stringify(value)).join(', ');
   const value = given === null ? 'no value' : quote(given);
   const isPlainHttp = / aws:SecureTransport$/i.test(part) && given?.[0] === 'false';
-  const advice = isPlainHttp ? ', so use the HTTPS URL from "keyspan env --tls"' : '';
+  const advice = isPlainHttp
+    ? ', so add --tls to "keyspan run", or use the HTTPS URL from "keyspan env --tls"'
+    : '';
   return `${part} ${quote(wanted)}: the request has ${value}${advice}`;
 }

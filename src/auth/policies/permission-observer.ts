@@ -9,6 +9,8 @@ export interface ObservedAuthorization extends Authorization {
   readonly allows?: ((policies: Policies) => boolean) | undefined;
   /** the request succeeds without it */
   readonly isOptional?: boolean;
+  /** the request succeeds without it here, but AWS may need it */
+  readonly isUncertain?: boolean;
   /** present if the resource is a KMS key that exists */
   readonly keyTags?: Tags | undefined;
   /** the tags for a KMS key that is being created */

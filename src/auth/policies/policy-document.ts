@@ -8,7 +8,7 @@ import { explainInput } from '../../core/text/input-text.js';
 import { describeValue } from './condition-operators.js';
 import { readCondition, type Condition } from './condition.js';
 import { indexStatements, type PolicyIndex } from './policy-index.js';
-import { readTemplate } from './policy-variables.js';
+import { readTemplate, removeVariables } from './policy-variables.js';
 import { isFederatedUser, readPrincipal, withoutPath } from '../principal.js';
 import type { PatternMatch, PrincipalMatch, Statement } from './statement.js';
 import { hasWildcard } from './wildcard.js';
@@ -245,7 +245,9 @@ function readResources(
   const texts = strings(given, 'Resource');
   const wrong = texts.find((text) => !RESOURCE.test(text));
   if (wrong !== undefined) throw malformed(`Resource ${wrong} must be in ARN format or "*".`);
-  return buildPatternMatch(texts, texts.map(localizeArn).map(completeArn), { negated, variables });
+  const restricts = (statement['Effect'] === 'Deny') !== negated;
+  const patterns = texts.map(localizeArn).map(completeArn);
+  return buildPatternMatch(texts, patterns, { negated, variables, restricts });
 }
 
 /** Missing parts of an ARN match anything (IAM JSON policy elements: Resource). */
@@ -254,12 +256,20 @@ function completeArn(text: string): string {
   return text === '*' || missing <= 0 ? text : text + ':*'.repeat(missing);
 }
 
+interface PatternOptions {
+  readonly negated: boolean;
+  readonly variables: boolean;
+  /** whether a match takes access away, as in the Resource of a Deny */
+  readonly restricts?: boolean;
+}
+
 function buildPatternMatch(
   texts: readonly string[],
   patterns: readonly string[],
-  { negated, variables }: { readonly negated: boolean; readonly variables: boolean },
+  { negated, variables, restricts = false }: PatternOptions,
 ): PatternMatch {
-  const hasVariable = (text: string): boolean => variables && VARIABLE_IN_LAST_PART.test(text);
+  const hasVariable = (text: string): boolean =>
+    variables && hasUsableVariable(text, { restricts });
   const isExact = (text: string): boolean => !hasWildcard(text) && !hasVariable(text);
   const inexact = patterns.filter((text) => !isExact(text));
   return {
@@ -276,8 +286,15 @@ function buildPatternMatch(
   };
 }
 
-/** Variables are only supported in the last part of an ARN; elsewhere they are literal text. */
 const VARIABLE_IN_LAST_PART = /^(?:(?!\$\{)[^:]*:){5}.*\$\{/s;
+
+/**
+ * IAM's guide supports variables only in the last part of an ARN, but a managed policy has one in
+ * the account. In doubt Keyspan denies, so it substitutes those only where a match restricts.
+ */
+const hasUsableVariable = (text: string, { restricts }: { readonly restricts: boolean }): boolean =>
+  VARIABLE_IN_LAST_PART.test(text) ||
+  (restricts && text.includes('${') && !removeVariables(text).includes('${'));
 
 function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | undefined {
   if (kind === 'identity') {

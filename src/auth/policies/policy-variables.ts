@@ -53,6 +53,17 @@ const MULTIVALUED: ReadonlySet<string> = new Set([
 
 const VARIABLE = /\$\{(?:([*?$])|([^{}$*?,']+?)\s*(?:,\s*'([^']*)'\s*)?)\}/g;
 
+/** A condition key has a prefix, unlike the placeholders of Terraform and CloudFormation. */
+const CONDITION_KEY = /^[a-z0-9-]+:[a-z]/i;
+/** Those of the Serverless Framework have one too. */
+const SERVERLESS = /^(?:aws:(?:region|accountId)$|(?:self|opt|env|sls|param|cf):)/;
+
+/** What is left of a text without IAM's variables and escaped characters. */
+export const removeVariables = (text: string): string =>
+  text.replaceAll(VARIABLE, (whole, special: string | undefined, name: string) =>
+    special !== undefined || (CONDITION_KEY.test(name) && !SERVERLESS.test(name)) ? '' : whole,
+  );
+
 /** @returns `undefined` for `${` without a valid variable */
 export function readTemplate(text: string, reading: TemplateOptions): PolicyString | undefined {
   const literal = reading.wildcards ? readPattern : codeUnits;

@@ -1,17 +1,21 @@
-// The rules about permissions that an action needs in other services.
+// The rules about permissions that an action needs besides its own.
 import { formatArn } from '../../core/arn.js';
-import { EC2_PERMISSIONS, type AwsRuleId } from '../../protocol/aws/rules.js';
+import type { ErrorCode } from '../../core/errors.js';
+import { NETWORK_ACTIONS } from '../../protocol/aws/dependent-actions.js';
+import { AWS_RULES, type AwsRuleId } from '../../protocol/aws/rules.js';
 import { serviceRoleArn } from '../directory/service-roles.js';
 import {
-  accessRequest,
-  accountPolicies,
-  authorize,
+  buildChecks,
   type AccessCaller,
   type AccessParts,
   type Permission,
 } from '../policies/account-access.js';
-import { evaluate } from '../policies/evaluate.js';
-import type { LinkedService } from '../policies/identities.js';
+import { DeniedError, explainDenial, type Authorization } from '../policies/denial-advice.js';
+import { formatDenial } from '../policies/denial.js';
+import { evaluate, type DenyReason } from '../policies/evaluate.js';
+import { explain } from '../policies/explain.js';
+import type { Identities, LinkedService } from '../policies/identities.js';
+import type { ObservedAuthorization } from '../policies/permission-observer.js';
 import { parsePrincipal } from '../principal.js';
 import { isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
 
@@ -20,34 +24,98 @@ interface Request extends RuledRequest {
   readonly caller: AccessCaller;
 }
 
-/** @throws AccessDeniedException, as do the other `require` functions, if the rule is enforced */
+interface Dependency {
+  readonly rule: AwsRuleId;
+  readonly checks: readonly ObservedAuthorization[];
+  /** whether Keyspan lacks some of the condition keys that AWS may set for the resource */
+  readonly lacksKeys?: boolean;
+  /** creates AWS's error */
+  readonly refuse: (check: Authorization, reason: DenyReason) => Error;
+}
+
+/**
+ * Refuses a request that lacks a permission if the rule is enforced, which it always is for the
+ * role of `--as`. Otherwise it records the breach and returns.
+ */
+export function requireDependent(
+  identities: Identities | undefined,
+  { action, caller, call }: RuledRequest & { readonly action: string },
+  { rule: certain, checks, lacksKeys, refuse }: Dependency,
+): void {
+  const missing = checks.flatMap((check) => {
+    const decision = evaluate(check.request, check.policies);
+    return decision.allowed ? [] : { check, reason: decision.reason };
+  });
+  const [first] = missing;
+  const isInDoubt = lacksKeys && first && testsResource(first.check);
+  const rule = isInDoubt ? 'permission-condition' : certain;
+  const isUncertain = AWS_RULES[rule].outcome !== undefined;
+  for (const check of checks) identities?.observer?.note({ ...check, isUncertain });
+  if (!first) return;
+  const isUnderTest = caller.principal.isUnderTest ?? identities?.isUnderTest;
+  if (!isUncertain && (isUnderTest || isEnforced(identities, rule)))
+    throw refuse(first.check, first.reason);
+  const lacking = missing.map(({ check }) => check.request.action).join(', ');
+  const verb = isInDoubt ? 'may lack' : 'lacks';
+  noteBreach(call, { rule, subject: `the caller of ${action} ${verb} ${lacking}` });
+}
+
+const RESOURCE_KEY = / (?:ec2:(?!Region$)|kms:|aws:(?:ResourceTag|RequestTag|TagKeys))/i;
+
+/** Whether a statement for this action and resource has a condition about the resource. */
+const testsResource = ({ request, policies }: Authorization): boolean =>
+  explain(request, policies)
+    .policies.flatMap(({ statements }) => statements)
+    .some(
+      ({ parts }) =>
+        parts.some(({ part }) => RESOURCE_KEY.test(part)) &&
+        parts.every(({ part, matched }) => matched || RESOURCE_KEY.test(part)),
+    );
+
+/** @throws AccessDeniedException, as do the next two functions, if the rule is enforced */
 export function requireMultiRegionPermission(parts: AccessParts, request: Request): void {
-  const needed = linkPermission(request, 'mrk.kms.amazonaws.com');
-  requireDependent(parts, request, 'multi-region-permission', [needed]);
+  const needed = [linkPermission(request, 'mrk.kms.amazonaws.com')];
+  requireOfAccount(parts, request, { rule: 'multi-region-permission', needed });
 }
 
 export function requireKeyStorePermissions(parts: AccessParts, request: Request): void {
-  requireDependent(parts, request, 'key-store-permission', [
+  const needed = [
     { action: 'cloudhsm:DescribeClusters', resource: '*' },
     ...unlessRoleExists(parts, linkPermission(request, 'cks.kms.amazonaws.com')),
-  ]);
+  ];
+  requireOfAccount(parts, request, { rule: 'key-store-permission', needed });
 }
 
 export function requireClusterPermission(parts: AccessParts, request: Request): void {
   const needed = unlessRoleExists(parts, linkPermission(request, 'cloudhsm.amazonaws.com'));
-  requireDependent(parts, request, 'cluster-permission', needed);
+  requireOfAccount(parts, request, { rule: 'cluster-permission', needed });
 }
 
-export function noteEc2Permissions(
-  parts: AccessParts,
-  request: Request & { readonly action: keyof typeof EC2_PERMISSIONS },
-): void {
-  const { region, principal } = request.caller;
-  const needed = Object.entries(EC2_PERMISSIONS[request.action]).map(([action, type]) => ({
+/** @throws CloudHsmAccessDeniedException if the rule is enforced */
+export function requireNetworkPermissions(parts: AccessParts, request: Request): void {
+  const { needs, listed = [] } = NETWORK_ACTIONS[request.action] ?? {};
+  const toPermission = (action: string): Permission => networkPermission(request, action);
+  if (needs !== undefined) {
+    requireOfAccount(parts, request, {
+      rule: 'network-permission',
+      needed: [toPermission(needs)],
+      lacksKeys: true,
+      code: 'CloudHsmAccessDeniedException',
+    });
+  }
+  requireOfAccount(parts, request, { rule: 'ec2-permission', needed: listed.map(toPermission) });
+}
+
+function networkPermission({ caller: { region, principal } }: Request, action: string): Permission {
+  const type = action.endsWith('Interface') ? 'network-interface' : 'security-group';
+  const hasResource = /^ec2:(?!Describe)/.test(action);
+  return {
     action,
-    resource: type === '*' ? type : formatArn('ec2', region, principal.account, `${type}/*`),
-  }));
-  noteMissing(parts, request, 'ec2-permission', needed);
+    resource: hasResource ? formatArn('ec2', region, principal.account, `${type}/*`) : '*',
+    // AWS also checks the subnet or the VPC
+    pattern: '*',
+    conditions: () => [['ec2:region', [region]]],
+  };
 }
 
 const linkPermission = ({ caller }: Request, service: LinkedService): Permission => ({
@@ -59,27 +127,19 @@ const linkPermission = ({ caller }: Request, service: LinkedService): Permission
 const unlessRoleExists = ({ identities }: AccessParts, link: Permission): Permission[] =>
   identities?.of(parsePrincipal(link.resource)).arn === undefined ? [link] : [];
 
-function requireDependent(
-  parts: AccessParts,
-  request: Request,
-  rule: AwsRuleId,
-  needed: readonly Permission[],
-): void {
-  const isUnderTest = request.caller.principal.isUnderTest ?? parts.identities?.isUnderTest;
-  if (isUnderTest || isEnforced(parts.identities, rule)) authorize(parts, needed, request.caller);
-  else noteMissing(parts, request, rule, needed);
+interface AccountDependency extends Pick<Dependency, 'rule' | 'lacksKeys'> {
+  readonly needed: readonly Permission[];
+  readonly code?: ErrorCode;
 }
 
-function noteMissing(
+/** For permissions that only the caller's own policies can give. */
+function requireOfAccount(
   parts: AccessParts,
-  { action, caller, call }: Request,
-  rule: AwsRuleId,
-  needed: readonly Permission[],
+  request: Request,
+  { needed, code = 'AccessDeniedException', ...dependency }: AccountDependency,
 ): void {
-  const policies = accountPolicies(parts, caller);
-  const missing = needed
-    .filter((one) => !evaluate(accessRequest(parts, one, caller), policies).allowed)
-    .map((one) => one.action);
-  if (missing.length === 0) return;
-  noteBreach(call, { rule, subject: `the caller of ${action} lacks ${missing.join(', ')}` });
+  const checks = buildChecks(parts, needed, request.caller);
+  const refuse: Dependency['refuse'] = (check, reason) =>
+    new DeniedError(code, formatDenial(check.request, reason), explainDenial(checks));
+  requireDependent(parts.identities, request, { ...dependency, checks, refuse });
 }

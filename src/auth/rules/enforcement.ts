@@ -15,6 +15,8 @@ import type { Principal } from '../principal.js';
 export interface RuledRequest {
   readonly caller: { readonly principal: Principal };
   readonly call: Pick<Call, 'breaches'>;
+  /** a seed loads even if it breaks an enforced rule */
+  readonly isSeeded?: boolean;
 }
 
 export interface EnforcementSettings {
@@ -46,11 +48,11 @@ export function noteBreach(call: RuledRequest['call'], breach: AwsBreach): void 
  */
 export function applyRule(
   identities: Identities,
-  { call }: RuledRequest,
+  { call, isSeeded }: RuledRequest,
   breach: AwsBreach,
   refuse: (reason: string) => Error,
 ): void {
   const { rule, subject, advice = AWS_RULES[rule].advice } = breach;
-  if (isEnforced(identities, rule)) throw refuse(`${subject} [${rule}]. ${advice}`);
+  if (!isSeeded && isEnforced(identities, rule)) throw refuse(`${subject} [${rule}]. ${advice}`);
   noteBreach(call, breach);
 }

@@ -1,13 +1,14 @@
 // The rules about the principals that a new policy or grant names.
 import { isAccount, isForeignArn, lastPart, rootArn, shortenArn } from '../../core/arn.js';
 import { isSeedPath } from '../../core/ids.js';
+import { isEnabledRegion, isKnownRegion } from '../../protocol/aws/regions.js';
 import type { AwsBreach } from '../../protocol/aws/rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import type { PrincipalIds } from '../policies/principal-ids.js';
 import { readPrincipal, type Principal } from '../principal.js';
 import { applyRule, type RuledRequest } from './enforcement.js';
-import { isKnownService } from './service-principals.js';
+import { readServicePrincipal } from './service-principals.js';
 
 const RULE_BY_PLACE = {
   'key policy': 'key-policy-principal',
@@ -52,11 +53,7 @@ function judge(
   name: string,
 ): AwsBreach | undefined {
   const naming = (what: string): string => `a ${place} names ${what}`;
-  if (name.startsWith(SERVICE)) {
-    const service = name.slice(SERVICE.length);
-    if (isKnownService(service)) return undefined;
-    return { rule: 'service-principal', subject: naming(`the unknown service ${service}`) };
-  }
+  if (name.startsWith(SERVICE)) return judgeService(name.slice(SERVICE.length), naming);
   if (isForeignArn(name)) {
     return { rule: 'principal-partition', subject: naming(`${name}, in another partition`) };
   }
@@ -73,6 +70,16 @@ function judge(
   const namesake = identities.findNamesake?.(principal);
   const advice = namesake ? `Use its exact path and name: ${namesake}` : adviseDeclaring(principal);
   return { rule: RULE_BY_PLACE[place], subject, advice };
+}
+
+function judgeService(service: string, naming: (what: string) => string): AwsBreach | undefined {
+  const { isKnown, region } = readServicePrincipal(service);
+  if (!isKnown) {
+    return { rule: 'service-principal', subject: naming(`the unknown service ${service}`) };
+  }
+  if (region === undefined || isEnabledRegion(region)) return undefined;
+  const problem = isKnownRegion(region) ? 'needs an opt-in' : 'is unknown';
+  return { rule: 'service-region', subject: naming(`${service}, whose region ${problem}`) };
 }
 
 function adviseDeclaring({ type, account, arn, names }: Principal): string {

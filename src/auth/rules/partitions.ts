@@ -3,6 +3,7 @@ import { getAwsPartition, isForeignArn, localizeArn } from '../../core/arn.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import { applyRule, isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
+import { noteUnknownVariables } from './placeholders.js';
 
 /** @throws the error of `refuse`, if the rule is enforced */
 export function checkResources(
@@ -19,8 +20,10 @@ export function checkResources(
 }
 
 /** Notes the conditions that would never match on AWS. */
-export function checkConditions({ call }: RuledRequest, { statements }: PolicyDocument): void {
-  for (const { name, key, values } of statements.flatMap(({ conditions }) => conditions)) {
+export function checkConditions(request: RuledRequest, document: PolicyDocument): void {
+  const { call } = request;
+  noteUnknownVariables(request, document);
+  for (const { name, key, values } of document.statements.flatMap(({ conditions }) => conditions)) {
     for (const value of values) {
       const subject = `a policy compares ${name} with ${value}`;
       if (isForeignArn(value)) noteBreach(call, { rule: 'condition-partition', subject });
@@ -35,7 +38,7 @@ export function checkConditions({ call }: RuledRequest, { statements }: PolicyDo
 const RESOURCE_PARAMETER = /(?:Id|Arn|Boundary)$/;
 
 /**
- * In GovCloud and China, lets parameters that begin with `arn:aws:` find their resource. Under
+ * In other partitions, lets parameters that begin with `arn:aws:` find their resource. Under
  * enforcement they stay as they are, and find nothing.
  */
 export function localizeParams<P extends object>(

@@ -1,18 +1,25 @@
 import { isRegion } from '../../core/arn.js';
 import { isLinkedService } from '../directory/service-roles.js';
+import { readPublishedServices } from '../policies/aws-managed.js';
 
-/** Services that policies often name, besides those that have a service-linked role. */
-const COMMON_SERVICES: ReadonlySet<string> = new Set(
-  `acm-pca amplify apigateway appflow application-autoscaling appsync athena bedrock budgets
-  cloudformation cloudfront cloudwatch codebuild codecommit codedeploy codepipeline cognito-idp
-  costalerts dlm dnssec-route53 dynamodb ec2 ecs-tasks edgelambda events events.rds firehose
-  glue iot kinesis kms logging.s3 logs monitoring.rds pipes pods.eks quicksight route53 s3
-  scheduler secretsmanager sns sqs states transfer xray`.split(/\s+/),
+/** Services that policies often name, but that AWS's managed policies do not. */
+const OTHER_SERVICES: ReadonlySet<string> = new Set(
+  `acm-pca appflow cloudfront codecommit codedeploy costalerts dlm dnssec-route53 dynamodb
+  edgelambda events.rds kinesis kms logging.s3 monitoring.rds route53 secretsmanager sns sqs
+  xray`.split(/\s+/),
 );
 
-/** Accepts `NAME.amazonaws.com`, also with a region after the name and with China's suffix. */
-export function isKnownService(principal: string): boolean {
+/** Reads `NAME.amazonaws.com`, also with a region after the name and with China's suffix. */
+export function readServicePrincipal(principal: string): {
+  readonly isKnown: boolean;
+  readonly region: string | undefined;
+} {
   const parts = principal.replace(/\.amazonaws\.com(?:\.cn)?$/, '').split('.');
   const name = parts.filter((part) => !isRegion(part)).join('.');
-  return COMMON_SERVICES.has(name) || isLinkedService(`${name}.amazonaws.com`);
+  const usual = `${name}.amazonaws.com`;
+  const isKnown =
+    OTHER_SERVICES.has(name) ||
+    isLinkedService(usual) ||
+    readPublishedServices().principals.includes(usual);
+  return { isKnown, region: parts.find(isRegion) };
 }

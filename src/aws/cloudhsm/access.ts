@@ -72,7 +72,7 @@ export async function authorizeRequest(
   // creating a resource with tags also requires permission to tag it
   if (access.tagging !== undefined && requestTags !== undefined) {
     const tagging = permission(access.tagging, newResourceArn(named, caller), { requestTags });
-    needed.push({ ...tagging, isPattern: true });
+    needed.push({ ...tagging, pattern: tagging.resource });
   }
   authorize(parts, needed, caller, 'CloudHsmAccessDeniedException');
 }

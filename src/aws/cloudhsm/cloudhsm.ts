@@ -2,8 +2,8 @@ import type { ServiceRequest } from '../../audit/audited-service.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { Call } from '../../core/call.js';
 import {
-  noteEc2Permissions,
   requireClusterPermission,
+  requireNetworkPermissions,
 } from '../../auth/rules/dependent-permissions.js';
 import { localizeParams } from '../../auth/rules/partitions.js';
 import { getPlan, parseStructure } from '../codecs/parser.js';
@@ -74,9 +74,7 @@ async function authorize(parts: CloudHsmParts, { parsed, caller, call }: Request
   await authorizeRequest(parts, parsed, caller);
   const { action } = parsed;
   if (action === 'CreateCluster') requireClusterPermission(parts, { action, caller, call });
-  if (action === 'CreateCluster' || action === 'CreateHsm') {
-    noteEc2Permissions(parts, { action, caller, call });
-  }
+  requireNetworkPermissions(parts, { action, caller, call });
 }
 
 /**

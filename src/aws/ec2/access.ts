@@ -35,7 +35,7 @@ export function listPermissions(request: AccessRequest, network: Network): Permi
   const permit = (resource: string, more: Conditions = []): Permission => ({
     action: `ec2:${name}`,
     resource,
-    isPattern: resource.endsWith('/*'),
+    pattern: resource.endsWith('/*') ? resource : undefined,
     conditions: () => [['ec2:region', [network.region]], ...getRequestConditions(request), ...more],
   });
   const needed = listSubjects(request, network).map((id) =>

@@ -1,5 +1,6 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import { isRegion } from '../../core/arn.js';
+import type { Call } from '../../core/call.js';
 import { KeyspanError } from '../../core/errors.js';
 import { invalidValue, parseEc2Request } from '../codecs/ec2-query.js';
 import { missingAction } from '../codecs/missing-action.js';
@@ -8,6 +9,7 @@ import { BOOLEAN, type ParamsOf } from '../../protocol/aws/shapes.js';
 import type { Network, Scope } from '../../cluster/vpc/network.js';
 import type { Networks } from '../../cluster/vpc/networks.js';
 import { authorize, type AccessParts } from '../../auth/policies/account-access.js';
+import { requireNetworkPermissions } from '../../auth/rules/dependent-permissions.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
 import { isReadOnly, listPermissions, listSubjects, type AccessRequest } from './access.js';
@@ -82,12 +84,15 @@ const isKnown = (name: string): boolean => Object.hasOwn(EC2_ACTIONS, name);
 
 /** The part of the EC2 API (2016-11-15) that CloudHSM needs. Its params are QueryParameters. */
 export const ec2Service = (options: Ec2Options): AwsOperations =>
-  auditedOperations<Request>(
+  auditedOperations<Request & { readonly call: Call }>(
     {
       service: 'ec2',
       door: 'aws',
       isKnown,
-      parse: ({ action, caller }, given) => parse(action, given as QueryParameters, caller),
+      parse: ({ action, caller, call }, given) => ({
+        ...parse(action, given as QueryParameters, caller),
+        call,
+      }),
       authorize: async (request) => {
         await options.finishDeletions();
         const network = await (await options.networks()).read(request.scope);
@@ -99,11 +104,16 @@ export const ec2Service = (options: Ec2Options): AwsOperations =>
           request.caller,
           'UnauthorizedOperation',
         );
+        if (isInterfaceEndpoint(request))
+          requireNetworkPermissions(options, { ...request, action: request.name });
       },
       run: (request) => run(options, request),
     },
     options,
   );
+
+const isInterfaceEndpoint = ({ params }: Request): boolean =>
+  'VpcEndpointType' in params && params.VpcEndpointType === 'Interface';
 
 function parse(name: string, given: QueryParameters, caller: AwsCaller): Request {
   const action = isKnown(name) ? EC2_ACTIONS[name] : undefined;

@@ -21,15 +21,17 @@ export interface AwsCaller {
   readonly origin: RequestOrigin;
   /** for the audit log */
   readonly credentials?: CredentialAttributes | undefined;
+  readonly breach?: AccessKey['breach'] | undefined;
 }
 
 export function toAwsCaller(
-  { id: accessKeyId, principal }: AccessKey,
+  { id: accessKeyId, principal, breach }: AccessKey,
   region: string,
   origin: RequestOrigin,
 ): AwsCaller {
   const { issuedAtMs, sourceIdentity } = principal.session ?? {};
-  return { principal, region, origin, credentials: { accessKeyId, issuedAtMs, sourceIdentity } };
+  const credentials = { accessKeyId, issuedAtMs, sourceIdentity };
+  return { principal, region, origin, credentials, breach };
 }
 
 /** One AWS service of the JSON and CBOR protocols, or of the Query protocol. */
@@ -90,7 +92,8 @@ export async function performAction<R extends ActionRequest>(
   const isSlow = service.isSlow?.(action, params) === true;
   const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
   const deadline = deadlineIn(isSlow ? long : usual);
-  const work = operations.perform(action, params, caller, { requestId, deadline }, encoding);
+  const call = { requestId, deadline, ...(caller.breach && { breaches: [caller.breach] }) };
+  const work = operations.perform(action, params, caller, call, encoding);
   const result = await (service.keepsDeadlines ? work : within(work, deadline, action));
   return encode(result, request, operations);
 }

@@ -54,6 +54,8 @@ export function iamAccess(
     return {
       action: `iam:${permission}`,
       resource: subject.arn,
+      // a denial names the path, but AWS's reference gives these actions no resource type
+      pattern: access.isList && '*',
       conditions: () => getActionConditions(access, collectAttributes(subject, named, principal)),
     };
   };

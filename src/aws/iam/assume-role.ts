@@ -38,13 +38,8 @@ import {
 } from '../../protocol/aws/shapes.js';
 import { accessRequest } from '../../auth/policies/account-access.js';
 import type { AwsCaller } from '../endpoint/service.js';
-import {
-  isPolicyArn,
-  parseIdentityPolicy,
-  requirePolicy,
-  tagProblem,
-  type IamParts,
-} from './entities.js';
+import { isPolicyArn, requirePolicy, tagProblem, type IamParts } from './entities.js';
+import { parseIdentityPolicy } from '../../auth/rules/identity-policies.js';
 import type { QueryResult } from '../endpoint/query-service.js';
 import * as field from './fields.js';
 

@@ -2,12 +2,10 @@ import type { Compare, CommitPart, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
-import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { Tag } from '../../auth/policies/action-conditions.js';
 import { awsManagedDocument } from '../../auth/policies/aws-managed.js';
 import type { Directory } from '../../auth/directory/directory.js';
 import { servicePolicyPrefix } from '../../auth/directory/service-roles.js';
-import { parsePolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
 import {
   putManaged,
   unchanged,
@@ -19,8 +17,6 @@ import {
   type StoredRole,
   type StoredUser,
 } from '../../auth/directory/principal-records.js';
-import { checkConditions, checkResources } from '../../auth/rules/partitions.js';
-import type { RuledRequest } from '../../auth/rules/enforcement.js';
 import type { QueryActions } from '../endpoint/query-service.js';
 import type { RequestTags } from './fields.js';
 import type { AwsCaller } from '../endpoint/service.js';
@@ -155,38 +151,6 @@ export const profilesWith = (
 ): StoredProfile[] => directory.profiles(account).filter(({ role }) => role === name);
 
 export const part = (compares: Compare[], ...writes: Write[]): CommitPart => ({ compares, writes });
-
-/** A policy's length as quotas count it, excluding whitespace. */
-export const policyLength = (text: string): number => text.replaceAll(/\s/g, '').length;
-
-/** @throws MalformedPolicyDocumentException */
-export function parseIdentityPolicy(
-  { directory }: IamParts,
-  request: RuledRequest,
-  text: string,
-): PolicyDocument {
-  const policy = parsePolicy(text, 'identity');
-  checkResources(directory, request, policy, (reason, arn) => {
-    const message = `Partition "${arn.split(':')[1]}" is not valid for resource "${arn}".`;
-    return new ExplainedError('MalformedPolicyDocumentException', reason, message);
-  });
-  checkConditions(request, policy);
-  return policy;
-}
-
-/**
- * Validates an identity-based policy.
- * @throws MalformedPolicyDocumentException
- */
-export function checkPolicy(parts: IamParts, request: RuledRequest, text: string): void {
-  const policy = parseIdentityPolicy(parts, request, text);
-  // unlike resource policies, these allow only alphanumeric statement ids
-  if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return;
-  const message =
-    'Statement IDs (SID) must be alpha-numeric. Check that your input satisfies the regular ' +
-    'expression [0-9A-Za-z]*';
-  throw new KeyspanError('MalformedPolicyDocumentException', message);
-}
 
 const POLICY_ARN = /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[!-~]*$/;
 

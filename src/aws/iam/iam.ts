@@ -1,4 +1,5 @@
 import { assert } from '../../core/assert.js';
+import { PARTITIONS } from '../../core/aws-partitions.js';
 import { KeyspanError } from '../../core/errors.js';
 import { getAwsPartition } from '../../core/arn.js';
 import { INVALID_TOKEN } from '../../auth/callers/credentials.js';
@@ -40,7 +41,8 @@ export function findAccess(permission: string): ActionAccess {
  * IAM has one endpoint in each partition. CloudTrail and aws:RequestedRegion name its region,
  * whichever region the client is set to.
  */
-const GLOBAL_REGIONS = { aws: 'us-east-1', 'aws-us-gov': 'us-gov-west-1', 'aws-cn': 'cn-north-1' };
+const findGlobalRegion = (partition = getAwsPartition()): string =>
+  partition === 'aws-cn' ? 'cn-north-1' : PARTITIONS[partition].globalRegion;
 
 /** AWS Identity and Access Management (2010-05-08): users, groups, roles and their policies. */
 export function iamService(parts: IamParts, options: AuditOptions): AwsOperations {
@@ -54,7 +56,7 @@ export function iamService(parts: IamParts, options: AuditOptions): AwsOperation
     simulated: parts.simulated,
     admit: refuseSessionToken,
   });
-  const region = GLOBAL_REGIONS[getAwsPartition()];
+  const region = findGlobalRegion();
   return {
     perform: (action, params, caller, ...rest) =>
       service.perform(action, params, { ...caller, region }, ...rest),

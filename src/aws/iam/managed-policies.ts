@@ -18,7 +18,6 @@ import type { RuledRequest } from '../../auth/rules/enforcement.js';
 import { BOOLEAN, oneOf, required, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
-  checkPolicy,
   simulatedSeconds,
   deleteConflict,
   encodePolicy,
@@ -26,7 +25,6 @@ import {
   mergeTags,
   noSuchEntity,
   part,
-  policyLength,
   requirePolicyArn,
   describeTags,
   toDate,
@@ -36,6 +34,7 @@ import {
   type IamActions,
   type IamParts,
 } from './entities.js';
+import { checkPolicy, policyLength } from '../../auth/rules/identity-policies.js';
 import * as field from './fields.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
 import { action, type QueryResult } from '../endpoint/query-service.js';

@@ -48,7 +48,10 @@ const sortKey = (name: string): string => name.toLowerCase();
 
 /** Sorts a list for `getPage`. */
 export const sortedByName = <T>(all: readonly T[], getName: (item: T) => string): T[] =>
-  all.toSorted((a, b) => (sortKey(getName(a)) < sortKey(getName(b)) ? -1 : 1));
+  all
+    .map((item) => ({ item, key: sortKey(getName(item)) }))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+    .map(({ item }) => item);
 
 /** One page of tags, sorted by key. */
 export function tagPage(

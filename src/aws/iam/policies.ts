@@ -19,7 +19,6 @@ import {
 import { required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {
-  checkPolicy,
   encodePolicy,
   limitExceeded,
   requirePolicy,
@@ -27,7 +26,6 @@ import {
   getPolicyPath,
   noSuchEntity,
   part,
-  policyLength,
   requireGroup,
   requireModifiableRole,
   requireRole,
@@ -36,6 +34,7 @@ import {
   type IamParts,
   withoutTags,
 } from './entities.js';
+import { checkPolicy, policyLength } from '../../auth/rules/identity-policies.js';
 import * as field from './fields.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
 import { action, type QueryResult } from '../endpoint/query-service.js';

@@ -30,7 +30,6 @@ import {
   requirePolicy,
   mergeTags,
   part,
-  policyLength,
   profilesWith,
   requireRole,
   describeTags,
@@ -38,6 +37,7 @@ import {
   type IamActions,
   type IamParts,
 } from './entities.js';
+import { policyLength } from '../../auth/rules/identity-policies.js';
 import * as field from './fields.js';
 import { pageUnderPath } from './pagination.js';
 import { describeBoundary } from './users.js';

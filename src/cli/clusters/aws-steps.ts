@@ -2,7 +2,7 @@ import { rootArn } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { backoff } from '../../core/tasks/backoff.js';
 import { line } from '../../core/text/printable-text.js';

@@ -3,7 +3,7 @@ import { text } from 'node:stream/consumers';
 import { readServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import { signingHeaders, type Credentials } from '../../protocol/aws/signing.js';
 import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 

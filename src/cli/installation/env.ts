@@ -22,7 +22,8 @@ import {
 } from '../../installation/service-endpoints.js';
 import { clusterOption, withRouting } from '../shared-options.js';
 import { EXIT, note, print, printJson, printRaw } from '../../terminal/output.js';
-import { readRoleVariables } from '../../installation/role-variables.js';
+import { isRoleToken } from '../../core/ids.js';
+import { readRoleVariables, replaceCaller } from '../../installation/role-variables.js';
 
 const LOGIN_VARIABLES = ['CLOUDHSM_ROLE', 'CLOUDHSM_PIN', 'KEYSPAN_DEFAULT_PIN', 'KEYSPAN_P11_PIN'];
 
@@ -57,6 +58,7 @@ async function env(options: EnvOptions): Promise<number> {
   if (options.unset) {
     const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
     const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
+    if (isRoleToken(readVariable('AWS_SESSION_TOKEN'))) names.push('AWS_SESSION_TOKEN');
     names.push(...findOwnLists(process.env), ...findClientVariables());
     if (options.json) printJson(names);
     else print(`unset ${names.join(' ')}`);
@@ -65,12 +67,13 @@ async function env(options: EnvOptions): Promise<number> {
   const home = findHome(options.home);
   const found = await readVariables(home, options.cluster);
   const hasClient = found.status.settings?.['cloudhsm'] === true && options.cluster === undefined;
-  const all = {
+  const own = {
     ...found.variables,
     ...(hasClient && (await readClientVariables(home))),
     ...(options.tls && tlsVariables(home, found.status)),
-    ...(options.as !== undefined && (await readRoleVariables(home, options.as))),
   };
+  const { as } = options;
+  const all = as === undefined ? own : replaceCaller(own, await readRoleVariables(home, as));
   if (options.as !== undefined && found.status.settings?.['auth'] === 'any') {
     note('Warning: with --auth any, a program that has its own access key still acts as the root.');
   }

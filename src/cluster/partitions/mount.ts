@@ -4,7 +4,7 @@ import { hasCode } from '../../core/errors/retryable.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
 import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';

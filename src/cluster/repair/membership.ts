@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 
 import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';

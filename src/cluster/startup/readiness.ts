@@ -1,7 +1,7 @@
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import { type Condition } from '../../core/tasks/condition.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { type Member, formatReasons } from '../records/member.js';

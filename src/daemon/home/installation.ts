@@ -42,7 +42,7 @@ import type { DaemonConfig } from '../config.js';
  * directories.
  */
 const VERSION = 1;
-/** The record version for installations in GovCloud or China. */
+/** The record version for installations outside the partition `aws`. */
 const PARTITION_VERSION = 2;
 const addresses = object({ mode: oneOf('addresses'), prefix: text({ max: 64 }) });
 const ports = object({

@@ -2,7 +2,7 @@ import type { ServedClusters } from '../../cluster/clusters.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { TIMEOUT_ADVICE } from '../../core/timeouts.js';
+import { TIMEOUT_ADVICE } from '../../core/limits/timeouts.js';
 import { Election } from '../../machines/leases/election.js';
 import type { Term } from '../../machines/leases/term.js';
 import type { Machine } from '../../machines/machine.js';
@@ -32,7 +32,7 @@ interface HomeParts {
 export async function startMachine(
   context: DaemonContext,
   { key, local, seed }: HomeParts,
-): Promise<{ status: () => Promise<InstallationStatus> }> {
+): Promise<{ status: () => Promise<InstallationStatus>; seedWarning: string | undefined }> {
   const machine = await openMachine(context);
   const routes = new LeaderRoutes(machine, context, key);
   const leadTerm = (term: Term): Promise<void> =>
@@ -53,12 +53,12 @@ export async function startMachine(
     deadline: deadlineIn(context.config.startTimeoutSeconds * 1_000),
   };
   await waitUntil(start, 'No machine became the leader in time.', () => isLed(machine));
-  if (seed) await forwardSeed(machine, seed);
+  const seedWarning = seed && (await forwardSeed(machine, seed)).warning;
   const { hsms, status, open } = await startFollower(context, machine, local);
   await waitForHsms(start, hsms);
   await waitUntil(start, NO_CERTIFICATE, () => !awaitsCertificate(hsms));
   await open();
-  return { status };
+  return { status, seedWarning };
 }
 
 interface Start {

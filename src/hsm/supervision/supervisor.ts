@@ -2,7 +2,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import { Channel } from './channel.js';

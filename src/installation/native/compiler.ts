@@ -3,7 +3,7 @@ import { isAbsolute } from 'node:path';
 import { promisify } from 'node:util';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import { isOnPath, readVariable } from '../../core/system/environment.js';
 
 export interface BuildJob {

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 
 const REASON_LINES_MAX = 10;
 

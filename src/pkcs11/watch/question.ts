@@ -6,7 +6,7 @@ import {
 } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKR } from '../../core/pkcs11.js';
-import { describeTimeout } from '../../core/timeouts.js';
+import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { P11Call } from '../../protocol/p11/calls.js';
 import { hasResults } from '../../protocol/p11/watch-records.js';
 import { LOSES, ROLE, ROLE_TALLY_SHIFT } from '../../protocol/p11/watch.js';

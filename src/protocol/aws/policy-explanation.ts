@@ -57,9 +57,17 @@ export type PolicyCondition = Readonly<
   Record<string, Readonly<Record<string, string | readonly string[]>>>
 >;
 
-/** Keeps a name's `*`, `?` and `$` from acting as wildcards or variables in a policy. */
+/** A character that IAM does not accept in a policy (IAM's API model, policyDocumentType). */
+export const UNSTORABLE = /[^\t\n\r -\xff]/u;
+
+/**
+ * Keeps a name's `*`, `?` and `$` from acting as wildcards or variables in a policy. A character
+ * that IAM cannot store becomes a wildcard: `*` beyond U+FFFF, where `?` may match only a half.
+ */
 export const escapePolicyText = (name: string): string =>
-  name.replaceAll(/[*?$]/g, (one) => `\${${one}}`);
+  name
+    .replaceAll(/[*?$]/g, (one) => `\${${one}}`)
+    .replaceAll(new RegExp(UNSTORABLE, 'gu'), (one) => (one.length > 1 ? '*' : '?'));
 
 /** A statement that a denied request needs, and the policy to add it to. */
 export interface PolicyFix {

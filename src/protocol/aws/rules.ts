@@ -86,7 +86,7 @@ const CERTAIN_RULES = {
   },
   'parameter-partition': {
     ...PARTITION,
-    title: 'a parameter that begins with arn:aws: in GovCloud or China',
+    title: 'a parameter that begins with arn:aws: in another partition',
     error: 'the error for a missing resource',
     source: 'inferred',
   },
@@ -110,6 +110,55 @@ const CERTAIN_RULES = {
     reason: 'CloudHSM creates its service-linked role as the caller',
     advice: "Add iam:CreateServiceLinkedRole to the caller's policy, or create the role first.",
     source: 'CloudHSM guide, "Resolving AWS CloudHSM cluster creation failures"',
+  },
+  'network-permission': {
+    ...PERMISSION,
+    title:
+      "creating or deleting a cluster's security group or an HSM's interface without permission",
+    error: 'CloudHsmAccessDeniedException',
+    reason: 'CloudHSM creates and deletes them as the caller',
+    advice: "Add the EC2 action to the caller's policy.",
+    source: "AWS's Service Authorization Reference, and the CloudHSM guide's example policies",
+  },
+  'key-policy-permission': {
+    ...PERMISSION,
+    title: 'giving a key a policy that leaves the decision to IAM, without kms:PutKeyPolicy',
+    error: 'MalformedPolicyDocumentException',
+    reason: 'KMS refuses a key policy that its author could not change afterwards',
+    advice: "Add kms:PutKeyPolicy to the caller's policy, or let the key policy allow it.",
+    source: 'KMS guide, "Permissions for creating KMS keys"',
+  },
+  'ownership-permission': {
+    ...PERMISSION,
+    title: 'creating a bucket with an object ownership, without s3:PutBucketOwnershipControls',
+    error: 'AccessDenied',
+    reason: 'S3 requires this permission whenever the request has that setting',
+    advice: "Add s3:PutBucketOwnershipControls to the caller's policy.",
+    source: 'S3 API reference, CreateBucket',
+  },
+  'session-token': {
+    kind: 'request',
+    title: "a request with a role's access key, but without its session token",
+    error: 'UnrecognizedClientException, InvalidClientTokenId or InvalidAccessKeyId',
+    reason: "a role's credentials are temporary, and are valid only together with their token",
+    advice: "Pass on AWS_SESSION_TOKEN with the access key, or use the SDK's default credentials.",
+    source: 'IAM guide, "Use temporary credentials with AWS resources"',
+  },
+  'template-placeholder': {
+    kind: 'request',
+    title: "a template's placeholder in the partition, region or account of a policy's resource",
+    error: 'MalformedPolicyDocument',
+    reason: 'IAM refuses such an ARN. Here it matches nothing, so a Deny on it has no effect',
+    advice: 'Fill in the template before you use the policy.',
+    source: issue('serverless/serverless', 3967),
+  },
+  'seeded-policy': {
+    kind: 'request',
+    title: 'a policy in a seed that fails the validation of IAM, KMS or S3',
+    error: "that service's error for a malformed or oversized policy",
+    reason: 'AWS would not save this policy',
+    advice: 'Correct the policy, or export it from AWS again.',
+    source: 'the API references of IAM, KMS and S3',
   },
 } satisfies Record<string, AwsRule>;
 
@@ -140,13 +189,45 @@ const UNCERTAIN_RULES = {
     advice: "Compare its spelling with the service's guide.",
     source: issue('aws-samples/aws-cdk-examples', 801),
   },
+  'service-region': {
+    kind: 'principal',
+    outcome,
+    title: 'a service principal whose region is unknown or needs an opt-in',
+    reason: 'AWS refuses it unless the region exists and the account has enabled it',
+    advice: "Check the region's spelling, and that your account has enabled it.",
+    source: `inferred from ${issue('awslabs/landing-zone-accelerator-on-aws', 1054)}`,
+  },
   'ec2-permission': {
     kind: 'permission',
     outcome,
-    title: 'creating a cluster or an HSM without EC2 permissions',
-    reason: 'CloudHSM creates security groups and network interfaces as the caller',
-    advice: "Add the EC2 actions to the caller's policy.",
+    title: 'a request without the other EC2 or Route 53 permissions that AWS lists for it',
+    reason: 'AWS lists them for this action, but does not say when it needs them',
+    advice: "Add these actions to the caller's policy.",
     source: "inferred from AWS's Service Authorization Reference",
+  },
+  'permission-condition': {
+    kind: 'permission',
+    outcome,
+    title: 'one of the permissions above that depends on a condition about the resource',
+    reason: 'AWS does not say which condition keys it sets when it checks this permission',
+    advice: 'Try the request on AWS, or allow the action without the condition.',
+    source: 'inferred',
+  },
+  'unknown-variable': {
+    kind: 'request',
+    outcome,
+    title: "a placeholder in a condition or in a resource's name that is no policy variable",
+    reason: 'it matches nothing, so its statement may never apply, even if it is a Deny',
+    advice: 'Fill in the template before you use the policy.',
+    source: 'IAM guide, "Variables and tags"',
+  },
+  'foreign-resources': {
+    kind: 'request',
+    outcome,
+    title: 'a seeded role or user whose policies name only other accounts or regions',
+    reason: 'those ARNs match nothing here, so a Deny on them has no effect',
+    advice: 'Give your real account and region with --account and --region.',
+    source: 'inferred',
   },
   'via-service-suffix': {
     kind: 'partition',
@@ -215,23 +296,3 @@ export const AWS_RULES: Readonly<Record<AwsRuleId, AwsRule>> = TABLE;
 export interface AwsBreach extends RuleBreach {
   readonly rule: AwsRuleId;
 }
-
-const CLUSTER_EC2_PERMISSIONS = {
-  'ec2:AuthorizeSecurityGroupEgress': 'security-group',
-  'ec2:AuthorizeSecurityGroupIngress': 'security-group',
-  'ec2:CreateSecurityGroup': 'security-group',
-  'ec2:DescribeSecurityGroups': '*',
-  'ec2:DescribeSubnets': '*',
-  'ec2:RevokeSecurityGroupEgress': 'security-group',
-} as const;
-
-/** The EC2 actions that AWS lists for CloudHSM's actions, with the type of their resource. */
-export const EC2_PERMISSIONS = {
-  CreateCluster: CLUSTER_EC2_PERMISSIONS,
-  CreateHsm: {
-    ...CLUSTER_EC2_PERMISSIONS,
-    'ec2:CreateNetworkInterface': 'network-interface',
-    'ec2:DeleteNetworkInterface': 'network-interface',
-    'ec2:DescribeNetworkInterfaces': '*',
-  },
-} as const;

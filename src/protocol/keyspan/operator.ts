@@ -205,7 +205,7 @@ export interface SeedResult {
   readonly present: number;
   /** only if the seed has tokens */
   readonly tokens?: TokenSeedResult;
-  /** only if the seed is empty */
+  /** what is probably a mistake in the seed, one line for each */
   readonly warning?: string;
 }
 

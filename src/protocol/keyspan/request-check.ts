@@ -1,4 +1,5 @@
 // What the daemon tells about the requests and calls that AWS would have refused.
+import { SEED_ACTION } from '../../core/call.js';
 import type { AwsRuleId, AwsRuleKind } from '../aws/rules.js';
 import type { Finding } from './pkcs11-trace.js';
 
@@ -25,6 +26,9 @@ export type AnyFinding = Finding | RequestFinding;
 
 export const isAboutRequest = (finding: AnyFinding): finding is RequestFinding =>
   'caller' in finding.firstCall;
+
+export const isAboutSeed = (finding: AnyFinding): boolean =>
+  finding.firstCall.function === SEED_ACTION;
 
 export interface RequestReport {
   /** how many AWS requests were checked */

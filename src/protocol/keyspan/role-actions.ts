@@ -36,6 +36,10 @@ export interface RoleResults {
     readonly caller: string;
     readonly accessKeyId: string;
     readonly secretAccessKey: string;
+    /** for a role: a key that needs its token, as on AWS. A daemon before 0.7.0 has none */
+    readonly temporary?:
+      | Record<'accessKeyId' | 'secretAccessKey' | 'sessionToken', string>
+      | undefined;
   };
   /** audit records, as JSON */
   AwsRefusals: { readonly records: readonly string[] };
@@ -87,6 +91,8 @@ export interface PermissionUse {
   readonly source: 'resource' | 'own' | 'added';
   /** without it the request still succeeds, but the response lacks something */
   readonly isOptional?: boolean | undefined;
+  /** AWS lists it for the request, but may not need it */
+  readonly isUncertain?: boolean | undefined;
   /** a KMS key, as it was at that moment */
   readonly key?: UsedKey | undefined;
   /** the tags for a key that is being created */
@@ -118,4 +124,6 @@ export interface HeldPermission {
   readonly resources: readonly string[];
   /** the actions that it has allowed */
   readonly usedFor: readonly string[];
+  /** how many of the actions that it stands for Keyspan serves, and so can see in use */
+  readonly served: 'all' | 'some' | 'none';
 }

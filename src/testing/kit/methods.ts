@@ -1,4 +1,5 @@
 // The requests of a kit. Each is one call of `keyspan/testing`, which has all the logic.
+import type { Credentials } from '../../client/client.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
@@ -21,6 +22,12 @@ import {
   toJavaProperties,
   type RoutingOptions,
 } from '../../installation/service-endpoints.js';
+import { callOperator } from '../../installation/operator-client.js';
+import {
+  credentialVariables,
+  findOuterRole,
+  replaceCaller,
+} from '../../installation/role-variables.js';
 import { takeClosingLine } from '../../reports/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { INPUT_VARIABLES } from './input-files.js';
@@ -198,22 +205,25 @@ export class KitMethods {
       }),
       account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
       closingLine: method(none, async () => ({ text: (await this.#takeClosingLine()) ?? '' })),
-      as: method(CALLER, async (keyspan, { who, account }) =>
-        this.#describeAccount(await keyspan.as(who, account)),
-      ),
+      as: method(CALLER, async (keyspan, { who, account }) => {
+        const { aws, ...role } = await keyspan.as(who, account);
+        const credentials = await readKeyWithoutToken(keyspan, who, account);
+        return this.#describeAccount({ ...role, aws: { ...aws, credentials } });
+      }),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
         properties: {
-          ...toJavaProperties(this.#route(keyspan.env), process.env),
+          ...toJavaProperties(this.#route(await replaceTemporaryKey(keyspan)), process.env),
           ...(jce && (await findJceProperties(this.#installation.keyspan))),
         },
       })),
     };
   }
 
-  #describeAccount({ id, aws: { credentials, ...aws }, env }: Omit<TestAccount, 'as'>): object {
+  #describeAccount({ id, aws, env }: Omit<TestAccount, 'as'>): object {
+    const { endpoint, region, credentials } = aws;
     const { variables, unset } = this.#route(env);
     const all = [...CALLER_VARIABLES, ...unset].filter((one) => !(one in variables));
-    return { id, aws: { ...aws, ...credentials }, env: variables, unset: all };
+    return { id, aws: { endpoint, region, ...credentials }, env: variables, unset: all };
   }
 
   #route(env: TestAccount['env']): ReturnType<typeof routeServices> {
@@ -230,6 +240,23 @@ export class KitMethods {
     const inherited = endpoints.map((one) => [one, process.env[one] ?? ''] as const);
     return { variables: Object.fromEntries([...others, ...inherited]), unset: [] };
   }
+}
+
+/** The kits' settings for a client have no field for a session token, unlike their variables. */
+async function readKeyWithoutToken(
+  { home }: Keyspan,
+  principal: string,
+  account?: string,
+): Promise<Credentials> {
+  const key = await callOperator(findHome(home), 'RoleKey', { principal, account });
+  return { accessKeyId: key.accessKeyId, secretAccessKey: key.secretAccessKey };
+}
+
+/** The Java kits before 0.7.0 clear the property for a session token. */
+async function replaceTemporaryKey(keyspan: Keyspan): Promise<Keyspan['env']> {
+  const role = keyspan.env['AWS_SESSION_TOKEN'] && (await findOuterRole(findHome(keyspan.home)));
+  if (!role) return keyspan.env;
+  return replaceCaller(keyspan.env, credentialVariables(await readKeyWithoutToken(keyspan, role)));
 }
 
 /** A project may have the provider on its class path, and yet run a test without a cluster. */

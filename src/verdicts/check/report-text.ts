@@ -4,6 +4,7 @@ import { printable } from '../../core/text/printable-text.js';
 import { RULES } from '../../protocol/cloudhsm/rules.js';
 import {
   isAboutRequest,
+  isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { AWS_RULES } from '../../protocol/aws/rules.js';
@@ -98,7 +99,9 @@ export function formatGroup(group: Group, shown = new Set<string>()): Block {
     formatHeading(group),
     ...(group.length > 1 ? byAdvice : []),
     `  Why: ${hasOneReason ? reason : ALL_RULES[rule].reason}.`,
-    `  First ${isAboutRequest(first) ? 'request' : 'call'}: ${call}`,
+    isAboutSeed(first)
+      ? `  First in: ${nameCaller(first)}`
+      : `  First ${isAboutRequest(first) ? 'request' : 'call'}: ${call}`,
     ...(firstCall.test === undefined ? [] : [`  In the test: ${firstCall.test}`]),
     ...(hasOneAdvice ? [`  Instead: ${advice}`] : []),
   ];

@@ -13,6 +13,8 @@ export interface WholeReport
     Pick<RunRecord, 'selection' | 'running' | 'denials' | 'gaps'> {
   /** how many calls could not be recorded */
   readonly unseen: number;
+  /** absent from the baselines of 0.6.0 and earlier */
+  readonly coversSeeds: true;
 }
 
 export function toReport(record: RunRecord): WholeReport {
@@ -29,5 +31,6 @@ export function toReport(record: RunRecord): WholeReport {
     running,
     denials,
     gaps,
+    coversSeeds: true,
   };
 }

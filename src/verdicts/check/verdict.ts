@@ -1,9 +1,10 @@
 // Decides which findings of a check fail a job.
 import { LIMITS } from '../../core/limits.js';
-import { int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
+import { flag, int, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import {
   countEvidence,
   isAboutRequest,
+  isAboutSeed,
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { readReport } from '../runner/report-file.js';
@@ -16,12 +17,15 @@ interface Baseline {
   readonly hadCalls: boolean;
   /** false for a report of 0.5.0 or earlier, which checked only PKCS #11 calls */
   readonly coversRequests: boolean;
+  /** false for a report of 0.6.0 or earlier */
+  readonly coversSeeds: boolean;
 }
 
 const baselineFile = open({
   version: oneOf(1),
   calls: optional(int({ min: 0 })),
   requests: optional(int({ min: 0 })),
+  coversSeeds: optional(flag),
   // as many about calls as about requests
   findings: list(open({ subject: text({ max: 1_024 }) }), {
     max: 2 * LIMITS.p11_check_findings_max,
@@ -30,9 +34,14 @@ const baselineFile = open({
 
 /** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
 export function readBaseline(path: string): Baseline {
-  const { findings, calls = 0, requests } = readReport(path, baselineFile, 'check');
+  const {
+    findings,
+    calls = 0,
+    requests,
+    coversSeeds = false,
+  } = readReport(path, baselineFile, 'check');
   const subjects = new Set(findings.map(({ subject }) => subject));
-  return { subjects, hadCalls: calls > 0, coversRequests: requests !== undefined };
+  return { subjects, hadCalls: calls > 0, coversRequests: requests !== undefined, coversSeeds };
 }
 
 export interface Verdict extends Omit<WholeReport, 'findings'> {
@@ -41,7 +50,7 @@ export interface Verdict extends Omit<WholeReport, 'findings'> {
   readonly accepted: readonly Finding[];
   /** the findings about setting up a token, which every SoftHSM2 suite has */
   readonly setup: readonly Finding[];
-  /** the findings about AWS requests, if the baseline does not cover those */
+  /** the findings about AWS requests or seeds, if the baseline does not cover those */
   readonly uncovered: readonly Finding[];
   readonly hasBaseline: boolean;
   /** whether AWS requests alone are not enough to pass */
@@ -56,7 +65,8 @@ export function judgeReport(report: WholeReport, { baseline, expectsCalls }: Dem
   const { findings, ...rest } = report;
   const setup = findings.filter(({ kind }) => kind === 'token');
   const isCovered = (one: Finding): boolean =>
-    baseline?.coversRequests !== false || !isAboutRequest(one);
+    (baseline?.coversRequests !== false || !isAboutRequest(one)) &&
+    (baseline?.coversSeeds !== false || !isAboutSeed(one));
   const uncovered = findings.filter((one) => !isCovered(one));
   const others = findings.filter((one) => one.kind !== 'token' && isCovered(one));
   const accepted = others.filter(({ subject }) => baseline?.subjects.has(subject));

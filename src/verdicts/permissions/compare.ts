@@ -7,7 +7,14 @@ import { formatRemark, listRemarks } from '../runner/record-text.js';
 import { examineDenials, RESTRICTED } from './expected-denials.js';
 import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from './learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
-import { formatCounts, listOtherPolicies, listUnknowns, reviewPolicy, section } from './remarks.js';
+import {
+  formatCounts,
+  listOtherPolicies,
+  listUncertain,
+  listUnknowns,
+  reviewPolicy,
+  section,
+} from './remarks.js';
 
 /** What `--json` prints. */
 interface Comparison extends Pick<RecordedRun, 'denials' | 'gaps'> {
@@ -17,13 +24,12 @@ interface Comparison extends Pick<RecordedRun, 'denials' | 'gaps'> {
   readonly isComplete: boolean;
   readonly lacking: LearnedPolicy['Statement'];
   readonly unmetConditions: readonly string[];
+  /** the actions that the role lacks, and that AWS lists for a request but may not need */
+  readonly uncertain: readonly string[];
   /** the actions whose denial the command needs in order to pass */
   readonly expectedDenials: readonly string[];
   readonly held: readonly HeldPermission[];
 }
-
-/** Keyspan cannot see whether the permissions for other services are used. */
-const EMULATED = /^(?:\*|(?:kms|s3|cloudhsm|iam|sts|ec2|logs|cloudtrail):)/i;
 
 /** @returns the exit code */
 export async function compareWithRole(
@@ -37,7 +43,8 @@ export async function compareWithRole(
 
   const all = nameUses([furthest, ...more].map((run) => run.uses));
   const uses = all.filter(({ holder }) => holder === real.arn);
-  const added = uses.filter(({ source, isOptional }) => source === 'added' && !isOptional);
+  const absent = uses.filter(({ source, isOptional }) => source === 'added' && !isOptional);
+  const added = absent.filter(({ isUncertain }) => !isUncertain);
   const lacking = added.filter(({ unmetCondition }) => unmetCondition === undefined);
   const policy = buildPolicy(lacking);
   const unmet = groupBy(
@@ -50,6 +57,7 @@ export async function compareWithRole(
     isComplete: furthest.code === 0,
     lacking: policy.Statement,
     unmetConditions: unmet.flatMap(([use]) => use.unmetCondition ?? []),
+    uncertain: listUncertain(absent),
     expectedDenials,
     held: joinHeld(real, furthest),
     denials: real.denials,
@@ -85,6 +93,7 @@ function formatComparison(comparison: Comparison): string {
       `${name} lacks:`,
       lacking.map((statement) => JSON.stringify(statement)),
     ),
+    ...section(`AWS may also need these, which ${name} lacks:`, comparison.uncertain),
     ...section(`Some requests do not meet the conditions of ${name}:`, unmetConditions),
     ...section(
       'The command fails with every permission, so it seems to expect the denial of:',
@@ -100,16 +109,20 @@ function formatComparison(comparison: Comparison): string {
 function formatHeld(name: string, held: readonly HeldPermission[]): string[] {
   const describe = ({ action, resources }: HeldPermission): string =>
     `${action} on ${resources.join(', ')}`;
-  const unused = held.filter(({ usedFor }) => usedFor.length === 0);
-  const wildcards = held.filter(({ action, usedFor }) => /[*?]/.test(action) && usedFor.length > 0);
+  const isUnused = ({ usedFor }: HeldPermission): boolean => usedFor.length === 0;
+  const unused = held.filter((one) => one.served === 'all' && isUnused(one));
+  const wildcards = held.filter((one) => /[*?]/.test(one.action) && !isUnused(one));
+  const describeRest = (one: HeldPermission): string =>
+    `${describe(one)}, other than ${one.usedFor.join(', ')}` +
+    (one.served === 'all' ? '' : ' (as far as Keyspan serves them)');
+  const unseen = held.filter((one) => one.served !== 'all' && isUnused(one));
+  const mayBeIndirect = unseen.length > 0 && unused.some(({ action }) => /^kms:/i.test(action));
   return [
     ...section(`${name} has, but the command did not use:`, [
-      ...unused.filter(({ action }) => EMULATED.test(action)).map(describe),
-      ...wildcards.map((one) => `${describe(one)}, other than ${one.usedFor.join(', ')}`),
+      ...unused.map(describe),
+      ...wildcards.map(describeRest),
     ]),
-    ...section(
-      'Keyspan cannot see the use of:',
-      unused.filter(({ action }) => !EMULATED.test(action)).map(describe),
-    ),
+    ...section('Keyspan cannot see the use of:', unseen.map(describe)),
+    ...(mayBeIndirect ? ["Those services may also call KMS with the role's permissions."] : []),
   ];
 }

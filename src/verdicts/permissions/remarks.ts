@@ -2,7 +2,7 @@
 import { parseArn, shortenArn } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { line, printable } from '../../core/text/printable-text.js';
-import { EC2_PERMISSIONS } from '../../protocol/aws/rules.js';
+import { UNSTORABLE } from '../../protocol/aws/policy-explanation.js';
 import type { ActionCounts } from '../../protocol/keyspan/role-actions.js';
 import {
   buildPolicy,
@@ -79,6 +79,8 @@ export function reviewPolicy(policy: LearnedPolicy, uses: Uses): string[] {
   const max = LIMITS.iam_managed_policy_max_chars;
   return section('Before you use the policy:', [
     ...uses.flatMap(reviewResource),
+    ...uses.flatMap(reviewCharacters),
+    ...reviewUncertain(uses),
     ...reviewRelabelling(uses),
     ...suggestContexts(uses),
     ...(size > max
@@ -106,6 +108,25 @@ function reviewResource({ keyBy, Resource, action, hasSucceeded }: NamedUse): st
   if (action === 's3:ListBucket' && !hasSucceeded)
     return ['Keep s3:ListBucket. Without it, a missing object gives 403 instead of 404.'];
   return [];
+}
+
+function reviewCharacters({ resource, key, requestTags = [], keyBy }: NamedUse): string[] {
+  const tags = keyBy === 'alias' || keyBy === 'id' ? [] : (key?.tags ?? requestTags);
+  const names = [resource, ...tags.flatMap((tag) => [tag.key, tag.value])];
+  if (!names.some((name) => UNSTORABLE.test(name))) return [];
+  return [
+    'IAM cannot store the characters above U+00FF in some names. Wildcards stand for them, and a ' +
+      'tag whose key has one is left out.',
+  ];
+}
+
+/** The actions that AWS lists for some request, but that none is sure to need. */
+export const listUncertain = (uses: Uses): string[] =>
+  listActions(uses).filter((name) => uses.every((use) => use.action !== name || use.isUncertain));
+
+function reviewUncertain(uses: Uses): string[] {
+  const actions = listUncertain(uses).join(', ');
+  return actions ? [`AWS lists ${actions} for these requests, but may not need them all.`] : [];
 }
 
 /** Whoever may give any key an alias or a tag can make that key meet such a condition. */
@@ -141,18 +162,12 @@ export function listUnknowns(uses: Uses, { hasUploads }: { hasUploads: boolean }
   const actions = listActions(uses.filter(({ isOptional }) => !isOptional));
   const optional = listActions(uses).filter((action) => !actions.includes(action));
   const setUp = actions.filter((action) => /:Create(?:Key|Alias|Bucket|Role|User)$/.test(action));
-  const ec2 = Object.entries(EC2_PERMISSIONS).filter(([name]) =>
-    actions.includes(`cloudhsm:${name}`),
-  );
   return section('What a run cannot show:', [
     'Code that did not run, such as error handling, may need more permissions.',
     ...(hasUploads && !actions.includes('s3:AbortMultipartUpload')
       ? ['If a multipart upload fails, the client may need s3:AbortMultipartUpload.']
       : []),
     ...optional.map((action) => `Without ${action}, S3 leaves TagCount out of its responses.`),
-    ...ec2.map(
-      ([name, needed]) => `For cloudhsm:${name}, AWS also lists ${Object.keys(needed).join(', ')}.`,
-    ),
     "Set-up that shares the application's client counts too.",
     ...(setUp.length > 0 ? [`If only set-up needs ${setUp.join(', ')}, use a seed instead.`] : []),
   ]);

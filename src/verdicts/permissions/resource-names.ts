@@ -1,5 +1,9 @@
 // Names resources so that a policy also fits the next run, and a real account. Pure.
-import { escapePolicyText, type PolicyCondition } from '../../protocol/aws/policy-explanation.js';
+import {
+  escapePolicyText,
+  UNSTORABLE,
+  type PolicyCondition,
+} from '../../protocol/aws/policy-explanation.js';
 import type { PermissionUse, Tags, UsedKey } from '../../protocol/keyspan/role-actions.js';
 import { hasDate, matchChangingParts, NamePatterns } from './name-patterns.js';
 
@@ -120,10 +124,20 @@ export class ResourceNames {
   }
 
   #requireTags(conditionKey: string, tags: Tags): PolicyCondition | undefined {
-    const entries = tags
-      .filter((tag) => this.#isConstant(formatTag(tag)) && !hasDate(tag.value, this.#now))
-      .map(({ key, value }) => [`${conditionKey}/${key}`, escapePolicyText(value)] as const);
-    return entries.length > 0 ? { StringEquals: Object.fromEntries(entries) } : undefined;
+    const usable = tags.filter(
+      (tag) =>
+        this.#isConstant(formatTag(tag)) &&
+        !hasDate(tag.value, this.#now) &&
+        // the name of a condition key cannot have a wildcard
+        !UNSTORABLE.test(tag.key),
+    );
+    if (usable.length === 0) return undefined;
+    const operator = usable.some(({ value }) => UNSTORABLE.test(value)) ? 'Like' : 'Equals';
+    const entries = usable.map(({ key, value }) => [
+      `${conditionKey}/${key}`,
+      escapePolicyText(value),
+    ]);
+    return { [`String${operator}`]: Object.fromEntries(entries) as Record<string, string> };
   }
 
   #isConstant(value: string): boolean {

@@ -1,8 +1,9 @@
+import { isCondition } from '../../auth/policies/denial-reasons.js';
 import type { AccessRequest } from '../../auth/policies/evaluate.js';
 import { explain } from '../../auth/policies/explain.js';
 import type { PolicyDocument } from '../../auth/policies/policy-document.js';
 import type { PatternMatch, Statement } from '../../auth/policies/statement.js';
-import { matchesPattern, readPattern } from '../../auth/policies/wildcard.js';
+import { hasWildcard, matchesPattern, readPattern } from '../../auth/policies/wildcard.js';
 import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
 
 const listEntries = ({ texts, negated }: PatternMatch): readonly string[] =>
@@ -10,6 +11,15 @@ const listEntries = ({ texts, negated }: PatternMatch): readonly string[] =>
 
 const covers = (entry: string, action: string): boolean =>
   matchesPattern(readPattern(entry.toLowerCase()), action.toLowerCase());
+
+/** Keyspan serves every action of these services. */
+const COMPLETE = /^(?:kms|cloudhsm):/i;
+
+function judgeEntry(entry: string, served: readonly string[]): HeldPermission['served'] {
+  const pattern = readPattern(entry.toLowerCase());
+  if (!served.some((one) => matchesPattern(pattern, one.toLowerCase()))) return 'none';
+  return hasWildcard(entry) && !COMPLETE.test(entry) ? 'some' : 'all';
+}
 
 /** Finds out which parts of a role's policies its requests use. */
 export class HeldPermissions {
@@ -23,14 +33,16 @@ export class HeldPermissions {
       .map((statement) => ({ statement, used: new Set() }));
   }
 
-  note(request: AccessRequest): void {
+  note(request: AccessRequest, { ignoresConditions = false } = {}): void {
     const { policies } = explain(request, { identity: this.#policies });
-    for (const [at, { applies }] of policies.flatMap(({ statements }) => statements).entries()) {
-      if (applies) this.#statements[at]?.used.add(request.action);
+    for (const [at, { parts }] of policies.flatMap(({ statements }) => statements).entries()) {
+      const relevant = ignoresConditions ? parts.filter((part) => !isCondition(part)) : parts;
+      if (relevant.every(({ matched }) => matched)) this.#statements[at]?.used.add(request.action);
     }
   }
 
-  list(): HeldPermission[] {
+  /** @param served the permissions whose use Keyspan can see */
+  list(served: readonly string[] = []): HeldPermission[] {
     return this.#statements
       .filter(({ statement }) => statement.effect === 'Allow')
       .flatMap(({ statement: { actions, resources }, used }) =>
@@ -38,6 +50,7 @@ export class HeldPermissions {
           action,
           resources: listEntries(resources),
           usedFor: [...used].filter((one) => actions.negated || covers(action, one)),
+          served: actions.negated ? 'some' : judgeEntry(action, served),
         })),
       );
   }

@@ -81,6 +81,10 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
     this.#publishNews();
   };
 
+  noteBreach(): void {
+    this.#publishNews();
+  }
+
   noteUnserved(): void {
     this.#publishNews();
   }

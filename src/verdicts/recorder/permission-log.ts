@@ -23,10 +23,12 @@ type Source = Pick<Use, 'source' | 'condition' | 'unmetCondition'>;
 
 const ADDED: Source = { source: 'added' };
 
-interface RecordedRole {
+export interface RecordedRole {
   readonly arn: string;
   readonly own: readonly PolicyDocument[];
   readonly added: PolicyDocument | undefined;
+  /** the permissions whose use Keyspan can see */
+  readonly served?: readonly string[] | undefined;
 }
 
 /** A request that is still running after this many others is forgotten. */
@@ -70,6 +72,9 @@ export class PermissionLog implements PermissionObserver {
     if (isAllowedWith(asked, policies.identity)) {
       if (isOfRole) this.#held.note(request);
       this.#addPending(link, this.#describe(asked, holder, this.#findSource(asked)));
+    } else if (asked.isUncertain) {
+      if (isOfRole) this.#held.note(request, { ignoresConditions: true });
+      this.#addPending(link, this.#describe(asked, holder, ADDED));
     } else if (isOfRole && !asked.isOptional) {
       const widened = [...policies.identity, cachedPolicy(ALLOW_EVERYTHING, 'identity')];
       if (isAllowedWith(asked, widened)) this.#missed.add(request.action);
@@ -116,7 +121,7 @@ export class PermissionLog implements PermissionObserver {
       counts: this.#counts,
       missed: [...this.#missed],
       hasOtherDenials: this.#hasOtherDenials,
-      held: this.#held.list(),
+      held: this.#held.list(this.#role.served),
     };
   }
 
@@ -146,7 +151,9 @@ export class PermissionLog implements PermissionObserver {
       }
     }
     if (this.#role === NO_ROLE) return added;
-    const counted = uses.filter((use) => use.holder === this.#role.arn && !use.isOptional);
+    const counted = uses.filter(
+      (use) => use.holder === this.#role.arn && !use.isOptional && !use.isUncertain,
+    );
     for (const action of new Set(counted.map((use) => use.action))) {
       this.#counts[action] = (this.#counts[action] ?? 0) + 1;
     }
@@ -154,7 +161,7 @@ export class PermissionLog implements PermissionObserver {
   }
 
   #describe(asked: ObservedAuthorization, holder: string, source: Source): Use {
-    const { request, resourcePattern, keyTags, requestTags, isOptional } = asked;
+    const { request, resourcePattern, keyTags, requestTags, isOptional, isUncertain } = asked;
     const context = request.context();
     return {
       holder,
@@ -162,6 +169,7 @@ export class PermissionLog implements PermissionObserver {
       resource: resourcePattern ?? request.resource,
       isPattern: resourcePattern !== undefined,
       isOptional,
+      isUncertain: isUncertain || undefined,
       key: keyTags && {
         aliases: context.get('kms:resourcealiases') ?? [],
         requestAlias: context.get('kms:requestalias')?.[0],

@@ -1,7 +1,7 @@
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import type { BreachEvent, CallWatcher } from '../../audit/events.js';
 import { UNSIGNED } from '../../auth/callers/caller-keys.js';
-import type { RuleBreach } from '../../core/call.js';
+import { SEED_ACTION, type RuleBreach } from '../../core/call.js';
 import { sum, sumCounts } from '../../core/counts.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
@@ -154,7 +154,8 @@ export class RequestLog implements CallWatcher {
       advice,
     } = { ...AWS_RULES[rule], ...breach };
     this.#findings.add({ subject, outcome }, () => {
-      this.#callersOfFindings.set(subject, []);
+      // a seed's policies concern every caller
+      if (request.function !== SEED_ACTION) this.#callersOfFindings.set(subject, []);
       const test = request.test?.slice(0, LIMITS.p11_check_test_name_max_chars);
       const firstCall = { time: new Date().toISOString(), ...request, test };
       return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };

@@ -1,16 +1,16 @@
 // The uncertain rules that a request's parameters decide.
-import { ENABLED_REGIONS, OPT_IN_REGIONS } from '../../protocol/aws/regions.js';
+import { isEnabledRegion, isKnownRegion } from '../../protocol/aws/regions.js';
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import { findAwsPartition, getAwsPartition } from '../../core/arn.js';
 import type { AwsBreach } from '../../protocol/aws/rules.js';
 
 const canReplicate = ({ from, to }: { from: string; to: string }): boolean =>
-  ENABLED_REGIONS.has(to) && findAwsPartition(from) === findAwsPartition(to);
+  isEnabledRegion(to) && findAwsPartition(from) === findAwsPartition(to);
 
 export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Iterable<AwsBreach> {
   const { region } = caller;
   const { ReplicaRegion: replica, KeyStorePassword: password } = params;
-  if (!ENABLED_REGIONS.has(region) && !OPT_IN_REGIONS.has(region)) {
+  if (!isKnownRegion(region)) {
     yield { rule: 'unknown-region', subject: `a request to the unknown region ${region}` };
   }
   if (findAwsPartition(region) !== getAwsPartition()) {

@@ -1,8 +1,9 @@
 import type { Events } from '../../audit/events.js';
 import type { Callers } from '../../auth/callers.js';
 import { seedPrincipals, TRUSTS_NOBODY } from '../../auth/directory/seed.js';
-import { parsePolicy, type PolicyDocument } from '../../auth/policies/policy-document.js';
-import { actingAs, type Principal } from '../../auth/principal.js';
+import type { PolicyDocument } from '../../auth/policies/policy-document.js';
+import { actingAs, parsePrincipal, type Principal } from '../../auth/principal.js';
+import { checkUnsentPolicy } from '../../auth/rules/identity-policies.js';
 import { rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -10,7 +11,7 @@ import { BoundedMap } from '../../core/memo.js';
 import { requirePrincipal } from '../../operator/operator-caller.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { RoleRequest, RoleResults } from '../../protocol/keyspan/role-actions.js';
-import { PermissionLog } from './permission-log.js';
+import { PermissionLog, type RecordedRole } from './permission-log.js';
 import { RoleRun } from './role-run.js';
 
 interface RoleParts {
@@ -33,6 +34,9 @@ const TWO_ROLES =
   'their requests apart. Give the surrounding command no fixed port, so that each run gets an ' +
   'installation of its own.';
 
+const listServed = async (): Promise<readonly string[]> =>
+  (await import('./served-permissions.js')).SERVED_PERMISSIONS;
+
 /** The commands that are running as a role or a user, and the requests that have failed. */
 export class Roles {
   readonly #parts: RoleParts;
@@ -53,7 +57,8 @@ export class Roles {
         const { principal, id } = this.#find(given ?? rootArn(account), account);
         const caller = actingAs(principal).arn;
         events.operatorEvent({ action: 'credentials issue', target: caller });
-        return { caller, ...callers.roleKeys.issue(principal, id) };
+        const temporary = callers.roleKeys.issueTemporary(principal, id);
+        return { caller, ...callers.roleKeys.issue(principal, id), temporary };
       },
       AwsRefusals: async () => ({ records: [...this.#failures.values()] }),
     };
@@ -75,12 +80,13 @@ export class Roles {
       throw new KeyspanError('KeyspanUsage', '--as needs a role or a user, and not a root.');
     }
     const { roleKeys, acceptsAny, directory } = this.#parts.callers;
+    const added = params.policy === undefined ? undefined : this.#validate(params.policy);
+    const served = params.record && params.principal !== undefined ? await listServed() : [];
     if (acceptsAny && [...this.#runs.keys()].some(({ arn }) => arn !== principal.arn)) {
       throw new KeyspanError('KeyspanRefused', TWO_ROLES);
     }
     const caller = roleKeys.find(roleKeys.issue(principal, id).accessKeyId)?.principal;
-    const added = params.policy === undefined ? undefined : parsePolicy(params.policy, 'identity');
-    const permissions = params.record ? this.#record(principal, added) : undefined;
+    const permissions = params.record ? this.#record(principal, { added, served }) : undefined;
     const run = new RoleRun({ arn: principal.arn, caller, permissions }, () =>
       directory.of(principal).policies.filter((policy) => policy !== added),
     );
@@ -105,10 +111,20 @@ export class Roles {
     return `role/${LEARNER}`;
   }
 
-  #record(principal: Principal, added: PolicyDocument | undefined): PermissionLog {
+  /** A policy that IAM would not save has proved nothing. */
+  #validate(text: string): PolicyDocument {
+    const { callers, account } = this.#parts;
+    const request = { caller: { principal: parsePrincipal(rootArn(account)) }, call: {} };
+    return checkUnsentPolicy(callers, request, text);
+  }
+
+  #record(
+    principal: Principal,
+    { added, served }: Pick<RecordedRole, 'added' | 'served'>,
+  ): PermissionLog {
     const { directory } = this.#parts.callers;
     const { arn } = principal;
-    const log = new PermissionLog({ arn, own: directory.of(principal).policies, added });
+    const log = new PermissionLog({ arn, own: directory.of(principal).policies, added, served });
     directory.observe(log, added && { arn, document: added });
     this.#failures.clear();
     return log;

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ActionAccess } from '../../../src/auth/policies/service-authorization.js';
 import {
@@ -9,29 +8,23 @@ import {
   trusting,
 } from '../../support/aws/principals-fixture.js';
 import { CLOUDHSM_ACCESS, IAM_ACCESS, IAM_REQUESTS } from '../../support/aws/declared-actions.js';
+import { listPublishedActions, type PublishedAction } from '../../support/aws/published-actions.js';
+import { POLICY_ACTIONS, COMMON_KEYS } from '../../../src/aws/s3/access/permissions.js';
 
-interface Row {
-  readonly resource: string;
-  readonly keys: readonly string[];
-  readonly actions: string;
-}
-type Service = 'iam' | 'sts' | 'cloudhsm' | 'kms';
-const REFERENCE = JSON.parse(
-  readFileSync(new URL('../../vectors/service-authorization.json', import.meta.url), 'utf8'),
-) as Record<Service, Row[]>;
+const SERVED = { iam: IAM_ACCESS, cloudhsm: CLOUDHSM_ACCESS };
 
-/** Returns each action with its row in AWS's reference. */
-const listRows = (service: Service): [string, Row][] =>
-  REFERENCE[service].flatMap((row) =>
-    row.actions.split(' ').map((action): [string, Row] => [action, row]),
-  );
+/** Returns each action that Keyspan serves with its row in AWS's reference. */
+const listRows = (service: keyof typeof SERVED): [string, PublishedAction][] =>
+  listPublishedActions(service)
+    .filter(({ name }) => name in SERVED[service])
+    .map((row) => [row.name, row]);
 
 describe.each([
   ['iam' as const, IAM_ACCESS],
   ['cloudhsm' as const, CLOUDHSM_ACCESS],
 ])("the %s table matches AWS's reference", (service, table) => {
   const ours = new Map<string, ActionAccess>(Object.entries(table));
-  test('has the same actions', () => {
+  test("has only AWS's actions", () => {
     expect([...ours.keys()].toSorted()).toEqual(
       listRows(service)
         .map(([name]) => name)
@@ -45,6 +38,21 @@ describe.each([
     // are refused
     if (!isList) expect(type.split(' or ').toSorted().join(' or ')).toBe(resource);
   });
+});
+
+test("the table of S3's actions matches AWS's reference", () => {
+  const isSpecific = (key: string): boolean => key.startsWith('s3:') && !COMMON_KEYS.includes(key);
+  const published = listPublishedActions('s3').flatMap(({ name, resource, keys }) => {
+    const [type] = /(?<=^| )(?:bucket|object)(?= |$)/.exec(resource) ?? [];
+    // a bucket has no policy before it is created
+    if (!type || name === 'CreateBucket') return [];
+    const own = keys.map((key) => key.toLowerCase().replace(/tag$/, 'tag/')).filter(isSpecific);
+    return [`s3:${name.toLowerCase()}`, type, ...own.sort()].join(' ');
+  });
+  const ours = POLICY_ACTIONS.map(({ name, resource, keys }) =>
+    [name, resource, ...keys.toSorted()].join(' '),
+  );
+  expect(ours.sort()).toEqual(published.sort());
 });
 
 const POLICY = `arn:aws:iam::${ACCOUNT}:policy/p`;
@@ -99,7 +107,7 @@ describe('what policies are evaluated against', () => {
       }),
     });
 
-  const keys = [...new Set(REFERENCE.iam.flatMap((row) => row.keys))];
+  const keys = [...new Set(listRows('iam').flatMap(([, row]) => row.keys))];
   test.each(keys)('%s is present for exactly the actions that AWS lists', async (key) => {
     await denyWith(key);
     const wrong: string[] = [];

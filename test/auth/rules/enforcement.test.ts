@@ -39,6 +39,8 @@ const when = (key: string, value: string): object => ({
 const READ_ONLY = 'arn:aws:iam::aws:policy/IAMReadOnlyAccess';
 const INVALID = /^MalformedPolicyDocumentException: .* one or more invalid principals\.$/;
 
+const LOCKOUT = /^MalformedPolicyDocumentException: The new key policy will not allow you/;
+
 const BREACHES: [AwsRuleId, RegExp, Story][] = [
   ['key-policy-principal', INVALID, ({ share, absent }) => share(absent)],
   [
@@ -157,7 +159,41 @@ const BREACHES: [AwsRuleId, RegExp, Story][] = [
   [
     'cluster-permission',
     /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
-    async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'))),
+    async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'), allow('ec2:*'))),
+  ],
+  [
+    'network-permission',
+    /^CloudHsmAccessDeniedException: .* ec2:CreateSecurityGroup /,
+    async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'), allow('iam:*'))),
+  ],
+  [
+    'key-policy-permission',
+    LOCKOUT,
+    async ({ root }) =>
+      (await appWith(root, allow('kms:CreateKey'))).createKey({ Policy: root.keyPolicy() }),
+  ],
+  [
+    'key-policy-permission',
+    LOCKOUT,
+    async ({ root }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      const app = await appWith(root, allow('kms:CreateKey'), allow('kms:ReplicateKey'));
+      const Policy = root.keyPolicy();
+      await app.kms('ReplicateKey', { KeyId, ReplicaRegion: 'us-gov-east-1', Policy });
+    },
+  ],
+  [
+    'key-policy-permission',
+    LOCKOUT,
+    async ({ root, KeyId, share, app }) => {
+      await share(app);
+      await (await root.assume('app')).kms('PutKeyPolicy', { KeyId, Policy: root.keyPolicy() });
+    },
+  ],
+  [
+    'template-placeholder',
+    /^MalformedPolicyDocument: The policy failed legacy parsing$/,
+    ({ root }) => root.permit('app', allow('kms:*', { Resource: 'arn:*:kms:${region}:*:key/*' })),
   ],
 ];
 
@@ -182,9 +218,28 @@ const UNCERTAINTIES: [AwsRuleId, Story][] = [
     'ec2-permission',
     async ({ root }) => {
       await root.iam('CreateServiceLinkedRole', { AWSServiceName: 'cloudhsm.amazonaws.com' });
-      await createCluster(await appWith(root, allow('cloudhsm:*')));
+      await createCluster(await appWith(root, allow('cloudhsm:*'), allow('ec2:Create*')));
     },
   ],
+  [
+    'permission-condition',
+    async ({ root }) => {
+      const ofTeam = allow('kms:PutKeyPolicy', when('aws:ResourceTag/team', 'post'));
+      const app = await appWith(root, allow('kms:CreateKey'), ofTeam);
+      await app.createKey({ Policy: root.keyPolicy() });
+    },
+  ],
+  [
+    'unknown-variable',
+    ({ root }) => root.permit('app', allow('kms:*', when('kms:RequestAlias', 'alias/${name}'))),
+  ],
+  ...['us-esat-1', 'af-south-1'].map((region): [AwsRuleId, Story] => [
+    'service-region',
+    ({ root }) => {
+      const Principal = { AWS: root.account, Service: `logs.${region}.amazonaws.com` };
+      return root.createKey({ Policy: policy(allow('kms:*', { Principal, Resource: '*' })) });
+    },
+  ]),
   [
     'via-service-suffix',
     ({ root }) =>
@@ -213,6 +268,27 @@ test.each(UNCERTAINTIES)('%s is only mentioned, even with --enforce', async (rul
 });
 
 const CORRECT: Record<string, Story> = {
+  'creating a key without kms:PutKeyPolicy, in each way that AWS allows': async ({ root, app }) => {
+    const creator = await appWith(root, allow('kms:CreateKey'));
+    await creator.createKey();
+    await creator.createKey({ Policy: root.keyPolicy(app) });
+    await creator.createKey({ Policy: root.keyPolicy(), BypassPolicyLockoutSafetyCheck: true });
+  },
+  "IAM's own variables, also in the account of an ARN": ({ root }) => {
+    const Resource = ['arn:*:kms:*:${aws:PrincipalAccount}:key/*', 'arn:*:s3:::${aws:userid}${*}'];
+    return root.permit('app', allow('kms:*', { Resource }));
+  },
+  'attaching any managed policy': ({ root }) => {
+    const PolicyArn = 'arn:aws-us-gov:iam::aws:policy/AWSXRayDaemonWriteAccess';
+    return root.iam('AttachRolePolicy', { RoleName: 'app', PolicyArn });
+  },
+  "naming a service-linked role that AWS's managed policies name": async ({ root, share }) => {
+    const AWSServiceName = 'events.amazonaws.com';
+    await root.iam('CreateServiceLinkedRole', { AWSServiceName });
+    await share(
+      root.arn(`role/aws-service-role/${AWSServiceName}/AWSServiceRoleForCloudWatchEvents`),
+    );
+  },
   'saving the same policy for a recreated role': async ({ root, KeyId, share, app }) => {
     await share(app);
     const again = await root.recreate('app');

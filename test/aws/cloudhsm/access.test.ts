@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { CLOUDHSM_ACCESS } from '../../support/aws/declared-actions.js';
+import { listPublishedActions } from '../../support/aws/published-actions.js';
 import { neverRewound } from '../../support/simulated-time.js';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
@@ -87,11 +88,7 @@ const denyIf = (key: string, value: string, operator = 'StringEquals'): object =
   Condition: { [operator]: { [key]: value } },
 });
 
-const REFERENCE = (
-  JSON.parse(
-    readFileSync(new URL('../../vectors/service-authorization.json', import.meta.url), 'utf8'),
-  ) as { cloudhsm: { keys: string[]; actions: string }[] }
-).cloudhsm;
+const REFERENCE = listPublishedActions('cloudhsm').filter(({ name }) => name in CLOUDHSM_ACCESS);
 
 test.each([
   ['aws:ResourceTag', 'aws:ResourceTag/Env'],
@@ -99,12 +96,10 @@ test.each([
   ['aws:TagKeys', 'aws:TagKeys'],
 ])('%s is present for the actions that AWS documents, and no others', async (key, whole) => {
   const { ask } = await scene([denyIf(whole, 'false', 'Null')]);
-  for (const { keys, actions } of REFERENCE) {
-    for (const action of actions.split(' ')) {
-      const refusal = await ask(action);
-      expect(refusal, action).toMatch(/^CloudHsmAccessDeniedException/);
-      expect(refusal.includes('explicit deny'), `${action}: ${refusal}`).toBe(keys.includes(key));
-    }
+  for (const { keys, name: action } of REFERENCE) {
+    const refusal = await ask(action);
+    expect(refusal, action).toMatch(/^CloudHsmAccessDeniedException/);
+    expect(refusal.includes('explicit deny'), `${action}: ${refusal}`).toBe(keys.includes(key));
   }
 });
 

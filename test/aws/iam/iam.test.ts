@@ -290,7 +290,7 @@ describe('policies', () => {
     const names = async (params: object): Promise<string[]> => {
       const found: string[] = [];
       for (let Marker: string | undefined; ;) {
-        const answer = await fixture.call('ListPolicies', { ...params, MaxItems: 1, Marker });
+        const answer = await fixture.call('ListPolicies', { MaxItems: 1, ...params, Marker });
         const page = answer as unknown as {
           Policies: { PolicyName: string }[];
           IsTruncated: boolean;
@@ -304,12 +304,10 @@ describe('policies', () => {
     expect(await names({ Scope: 'Local' })).toEqual(['AdministratorAccess', 'zeta']);
     expect(await names({ PathPrefix: '/a/' })).toEqual(['AdministratorAccess', 'zeta']);
     expect(await names({ OnlyAttached: true })).toEqual(['IAMFullAccess']);
-    expect((await names({})).slice(0, 3)).toEqual([
-      'AdministratorAccess',
-      'AdministratorAccess',
-      'AmazonEC2FullAccess',
-    ]);
-    expect(await names({ Scope: 'AWS' })).not.toContain('zeta');
+    expect((await names({ MaxItems: 500 })).join()).toContain(
+      ',AdministratorAccess,AdministratorAccess,AdministratorAccess-Amplify,',
+    );
+    expect(await names({ Scope: 'AWS', MaxItems: 500 })).not.toContain('zeta');
   });
 
   test('a managed policy lists its attachments', async () => {

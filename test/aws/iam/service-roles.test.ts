@@ -99,12 +99,14 @@ describe('a service-linked role', () => {
 
 describe('AWS managed policies', () => {
   test('are all valid', () => {
+    expect(listAwsManagedPolicies().length).toBeGreaterThan(1_500);
     for (const arn of listAwsManagedPolicies()) expect(awsManagedDocument(arn)).toBeDefined();
   });
 
   test('have their path, one version and no tags', async () => {
-    const { Policies } = await fixture.call('ListPolicies', { PathPrefix: '/aws-service-role/' });
-    expect(Policies).toMatchObject([{ Path: '/aws-service-role/' }, { Arn: PolicyArn }]);
+    const { Policies } = await fixture.call('ListPolicies', { PathPrefix: '/job-function/' });
+    const Arn = 'arn:aws:iam::aws:policy/job-function/Billing';
+    expect(Policies).toContainEqual(expect.objectContaining({ Path: '/job-function/', Arn }));
     expect(await fixture.call('ListPolicyVersions', { PolicyArn })).toMatchObject({
       Versions: [{ VersionId: 'v1', IsDefaultVersion: true }],
     });

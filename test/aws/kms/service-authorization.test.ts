@@ -1,17 +1,17 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { IamIdentity } from '../../../src/auth/policies/identities.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import type { KmsAction } from '../../../src/protocol/aws/kms.js';
+import { listPublishedActions } from '../../support/aws/published-actions.js';
 import { ALICE, KmsFixture, makePolicy } from '../../support/kms/kms-fixture.js';
 
-interface Row {
-  readonly keys: readonly string[];
-  readonly actions: string;
-}
-const { kms: REFERENCE } = JSON.parse(
-  readFileSync(new URL('../../vectors/service-authorization.json', import.meta.url), 'utf8'),
-) as { kms: Row[] };
+/** These need another kind of key or request, and the tests of those cover their condition keys. */
+const OTHER_ACTIONS =
+  /KeyStore|Import|Region|Replicate|Pair|Mac$|Sign|Verify|Derive|PublicKey|capsulate/;
+const OTHER_KEYS = /RecipientAttestation|MultiRegionKeyType/;
+const REFERENCE = listPublishedActions('kms')
+  .filter(({ name }) => !OTHER_ACTIONS.test(name))
+  .map(({ name, keys }) => ({ name, keys: keys.filter((key) => !OTHER_KEYS.test(key)) }));
 
 const EncryptionContext = { to: 'bob' };
 const Tags = [{ TagKey: 'Team', TagValue: 'post' }];
@@ -85,36 +85,33 @@ const whole = (key: string): string => {
 const isTagOfNewKey = (action: string, key: string): boolean =>
   action === 'CreateKey' && key === 'aws:ResourceTag';
 
-test.each(REFERENCE)(
-  '$actions are authorized with the same condition keys as in AWS',
-  async ({ actions, keys }) => {
-    const known: Record<string, Partial<IamIdentity>> = {};
-    await using at = await KmsFixture.withIdentities(known);
-    const { requests, KeyId } = await scene(at);
-    const missing: string[] = [];
-    for (const permission of actions.split(' ')) {
-      for (const key of keys.filter((one) => !isTagOfNewKey(permission, one))) {
-        const text = makePolicy(
-          // allow the permissions that are checked before the one under test
-          { Effect: 'Allow', Action: 'kms:ReEncryptFrom', Resource: '*' },
-          { Effect: 'Allow', Action: 'kms:*Alias', Resource: 'arn:aws:kms:*:*:alias/*' },
-          {
-            Effect: 'Deny',
-            Action: `kms:${permission}`,
-            Resource: '*',
-            Condition: { Null: { [whole(key)]: 'false' } },
-          },
-        );
-        known[ALICE.principal.arn] = { policies: [parsePolicy(text, 'identity')] };
-        const action = permission.replace(/^(ReEncrypt)(From|To)$/, '$1') as KmsAction;
-        const refusals: string[] = [];
-        for (const params of requests[permission] ?? [{ KeyId }]) {
-          refusals.push(await at.refused(action, params, caller));
-        }
-        const isThere = refusals.some((one) => one.includes('with an explicit deny'));
-        if (!isThere) missing.push(`${permission} ${key}: ${refusals.join(', ')}`);
+test('each action is authorized with the same condition keys as in AWS', async () => {
+  const known: Record<string, Partial<IamIdentity>> = {};
+  await using at = await KmsFixture.withIdentities(known);
+  const { requests, KeyId } = await scene(at);
+  const missing: string[] = [];
+  for (const { name: permission, keys } of REFERENCE) {
+    for (const key of keys.filter((one) => !isTagOfNewKey(permission, one))) {
+      const text = makePolicy(
+        // allow the permissions that are checked before the one under test
+        { Effect: 'Allow', Action: 'kms:ReEncryptFrom', Resource: '*' },
+        { Effect: 'Allow', Action: 'kms:*Alias', Resource: 'arn:aws:kms:*:*:alias/*' },
+        {
+          Effect: 'Deny',
+          Action: `kms:${permission}`,
+          Resource: '*',
+          Condition: { Null: { [whole(key)]: 'false' } },
+        },
+      );
+      known[ALICE.principal.arn] = { policies: [parsePolicy(text, 'identity')] };
+      const action = permission.replace(/^(ReEncrypt)(From|To)$/, '$1') as KmsAction;
+      const refusals: string[] = [];
+      for (const params of requests[permission] ?? [{ KeyId }]) {
+        refusals.push(await at.refused(action, params, caller));
       }
+      const isThere = refusals.some((one) => one.includes('with an explicit deny'));
+      if (!isThere) missing.push(`${permission} ${key}: ${refusals.join(', ')}`);
     }
-    expect(missing).toEqual([]);
-  },
-);
+  }
+  expect(missing).toEqual([]);
+});

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fetchMetrics } from '../../../src/installation/operator-client.js';
-import { TIMEOUT_ADVICE } from '../../../src/core/timeouts.js';
+import { TIMEOUT_ADVICE } from '../../../src/core/limits/timeouts.js';
 import { CKA, CKF, CKM, CKU } from '../../../src/core/pkcs11.js';
 import type { P11Values } from '../../../src/protocol/p11/calls.js';
 import { writeReply } from '../../../src/protocol/p11/codec.js';

@@ -2,7 +2,7 @@ package keyspan.jce.bridge;
 
 import java.math.BigDecimal;
 
-/** How long the provider waits for the bridge (src/core/timeouts.ts). */
+/** How long the provider waits for the bridge (src/core/limits/timeouts.ts). */
 final class Timeouts {
   static final String VARIABLE = "KEYSPAN_TIMEOUT_FACTOR";
   static final BigDecimal FACTOR = readFactor();

@@ -62,6 +62,8 @@ class Account:
         }
         #: the variables for programs that use this account
         self.env: dict[str, str] = described["env"]
+        if "AWS_CA_BUNDLE" in self.env:
+            self.aws["verify"] = self.env["AWS_CA_BUNDLE"]
         self._unset: list[str] = described["unset"]
 
     def client(self, service: str, **options: Any) -> Any:

@@ -170,6 +170,7 @@ export function newKey(
     details: { keys: () => keyKindConditions(params, options) },
     keyArn: arn,
     bypassLockoutCheck: params.BypassPolicyLockoutSafetyCheck,
+    isDefault: params.Policy === undefined,
     isSeeded,
   });
   const key = { ...requested, principalIds };

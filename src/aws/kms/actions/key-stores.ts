@@ -6,7 +6,10 @@ import type { KeyStoreCheck, KeyStoreLocation } from '../../../core/key-stores/c
 import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { QuotaItem } from '../../../store/quotas.js';
-import { requireKeyStorePermissions } from '../../../auth/rules/dependent-permissions.js';
+import {
+  requireKeyStorePermissions,
+  requireNetworkPermissions,
+} from '../../../auth/rules/dependent-permissions.js';
 import { authorizeAccount, toAccessParts } from '../access/authorize.js';
 import { invalid } from '../formats/key-spec.js';
 import { simulatedSeconds } from '../records/records.js';
@@ -80,6 +83,7 @@ async function createCustomKeyStore(
   try {
     if (given.place.type === 'AWS_CLOUDHSM')
       requireKeyStorePermissions(toAccessParts(kms), request);
+    noteEndpointService(kms, request);
     return await kms.connections.runExclusive(() => create(kms, request, given));
   } finally {
     wipe(given.secret);
@@ -225,7 +229,16 @@ async function updateCustomKeyStore(
   request: KmsRequest<'UpdateCustomKeyStore'>,
 ): Promise<KmsResponse> {
   authorizeAccount(kms, request);
+  noteEndpointService(kms, request);
   return await kms.connections.runExclusive(() => update(kms, request));
+}
+
+function noteEndpointService(
+  kms: KmsContext,
+  request: KmsRequest<'CreateCustomKeyStore' | 'UpdateCustomKeyStore'>,
+): void {
+  if (request.params.XksProxyVpcEndpointServiceName !== undefined)
+    requireNetworkPermissions(toAccessParts(kms), request);
 }
 
 async function update(

@@ -8,13 +8,16 @@ import {
   INVALID_PRINCIPALS,
   parsePolicy,
   parseSeededPolicy,
+  type PolicyDocument,
 } from '../../../auth/policies/policy-document.js';
 import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
 import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
+import { DeniedError, explainDenial } from '../../../auth/policies/denial-advice.js';
+import { requireDependent } from '../../../auth/rules/dependent-permissions.js';
 import { checkConditions } from '../../../auth/rules/partitions.js';
 import { noteOrphans, showPolicy } from '../../../auth/rules/recreated-principals.js';
-import { AccessContext, type AccessDetails } from '../access/access-context.js';
-import { authorizeKey, findAuthorized } from '../access/authorize.js';
+import type { AccessDetails } from '../access/access-context.js';
+import { authorizeKey, findAuthorized, toObserved } from '../access/authorize.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
@@ -57,6 +60,19 @@ export const defaultPolicy = (account: string): string =>
     ],
   });
 
+type PolicyRequest = Pick<KmsRequest, 'action' | 'caller' | 'call'>;
+
+interface NewPolicyOptions {
+  /** the existing key; for a new key, pass `details` instead */
+  readonly key?: StoredKey;
+  readonly details?: AccessDetails;
+  readonly keyArn: string;
+  readonly bypassLockoutCheck: boolean | undefined;
+  /** whether the request has given no policy */
+  readonly isDefault?: boolean;
+  readonly isSeeded?: boolean;
+}
+
 /**
  * Validates a new key policy.
  * @returns the unique ids that the policy is bound to
@@ -66,22 +82,14 @@ export const defaultPolicy = (account: string): string =>
 export function checkPolicy(
   kms: KmsContext,
   text: string,
-  request: Pick<KmsRequest, 'caller' | 'call'>,
-  options: {
-    /** the existing key; for a new key, pass `details` instead */
-    readonly key?: StoredKey;
-    readonly details?: AccessDetails;
-    readonly keyArn: string;
-    readonly bypassLockoutCheck: boolean | undefined;
-    readonly isSeeded?: boolean;
-  },
+  request: PolicyRequest,
+  options: NewPolicyOptions,
 ): PrincipalIds | undefined {
   if (Buffer.byteLength(text) > LIMITS.kms_policy_max_bytes) {
     const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
     throw new KeyspanError('LimitExceededException', message);
   }
   const document = (options.isSeeded ? parseSeededPolicy : parsePolicy)(text, 'key');
-  const { caller } = request;
   const { key } = options;
   const names = listPrincipals(document);
   if (!options.isSeeded) {
@@ -90,24 +98,36 @@ export function checkPolicy(
     checkConditions(request, document);
   }
   const ids = bindPrincipals(kms.identities, names);
-  if (options.bypassLockoutCheck) return ids;
-  const action = 'kms:PutKeyPolicy';
-  const details = { keys: () => [...(options.details?.keys?.() ?? []), policyNameCondition()] };
-  const decision = evaluate(
-    {
-      principal: caller.principal,
-      action,
-      resource: options.keyArn,
-      context: () => new AccessContext({ kms, caller, action, key, details }),
-    },
-    { resource: { document, account: caller.principal.account }, identity: [] },
-  );
-  // if the policy leaves the decision to IAM, the account can still authorize the caller
-  if (decision.allowed || decision.reason === 'no identity-based policy') return ids;
-  throw new KeyspanError(
-    'MalformedPolicyDocumentException',
-    'The new key policy will not allow you to update the key policy in the future.',
-  );
+  if (!options.bypassLockoutCheck) checkLockout(kms, request, document, options);
+  return ids;
+}
+
+const LOCKOUT = 'The new key policy will not allow you to update the key policy in the future.';
+
+function checkLockout(
+  kms: KmsContext,
+  request: PolicyRequest,
+  document: PolicyDocument,
+  { key, keyArn, details, isDefault }: NewPolicyOptions,
+): void {
+  const { caller } = request;
+  const keys = () => [...(details?.keys?.() ?? []), policyNameCondition()];
+  const access = { kms, caller, action: 'kms:PutKeyPolicy', key, details: { keys } };
+  const asked = toObserved(request, { access, resource: keyArn, isNew: !key });
+  const resource = { document, account: caller.principal.account };
+  const alone = evaluate(asked.request, { resource, identity: [] });
+  if (!alone.allowed && alone.reason !== 'no identity-based policy')
+    throw new KeyspanError('MalformedPolicyDocumentException', LOCKOUT);
+  // KMS does not check the policy that it has chosen itself
+  if (isDefault) return;
+  const check = { ...asked, policies: { ...asked.policies, resource } };
+  requireDependent(kms.identities, request, {
+    rule: 'key-policy-permission',
+    checks: [check],
+    lacksKeys: !key,
+    refuse: () =>
+      new DeniedError('MalformedPolicyDocumentException', LOCKOUT, explainDenial([check])),
+  });
 }
 
 const invalidPrincipals = (reason: string): ExplainedError =>

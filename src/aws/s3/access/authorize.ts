@@ -12,6 +12,7 @@ import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy
 import { indexStatements } from '../../../auth/policies/policy-index.js';
 import { RequestContext, withConditions } from '../../../auth/policies/request-context.js';
 import type { Principal, PrincipalArn } from '../../../auth/principal.js';
+import { requireDependent } from '../../../auth/rules/dependent-permissions.js';
 import {
   noteRecreated,
   reliesOnPredecessor,
@@ -144,12 +145,30 @@ export function authorize(s3: AccessParts, request: S3Request, permission: Permi
     }
     return;
   }
+  throw refuse(request, check, decision.reason);
+}
+
+/** Unlike `authorize`, it refuses only if the rule is enforced. */
+export function requireOwnershipPermission(s3: AccessParts, request: S3Request): void {
+  const permission = { action: 'PutBucketOwnershipControls', bucket: request.bucket };
+  requireDependent(
+    s3.identities,
+    { ...request, action: 'CreateBucket' },
+    {
+      rule: 'ownership-permission',
+      checks: [{ ...checkFor(s3, request, permission), link: request.id }],
+      refuse: (check, reason) => refuse(request, check, reason),
+    },
+  );
+}
+
+function refuse(request: S3Request, check: Authorization, reason: DenyReason): S3Error {
   const { resource } = check.policies;
   // AWS tells other accounts nothing about the policies
   const isOwn = !resource || resource.account === request.caller.principal.account;
-  const message = isOwn ? formatS3Denial(check, decision.reason) : undefined;
+  const message = isOwn ? formatS3Denial(check, reason) : undefined;
   const denial = request.caller.signature && explainDenial([check]);
-  throw new S3Error('AccessDenied', message, { denial });
+  return new S3Error('AccessDenied', message, { denial });
 }
 
 /** Unlike other services, S3 puts the resource in quotes. */

@@ -2,7 +2,7 @@ import { isRegion } from '../../../core/arn.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Tag } from '../../../auth/policies/action-conditions.js';
 import { action, ACL, BODY_PARTS, query, type S3Actions } from '../action.js';
-import { authorize } from '../access/authorize.js';
+import { authorize, requireOwnershipPermission } from '../access/authorize.js';
 import { describeTagChange, toConditions } from '../access/conditions.js';
 import { invalidArgument, S3Error, s3Error, unsupported } from '../errors.js';
 import { requirePrivateAcl } from '../formats/metadata.js';
@@ -111,6 +111,7 @@ export const BUCKET_ACTIONS: S3Actions = {
       if (tags.length > 0) {
         authorize(s3, request, { action: 'TagResource', bucket: name, conditions: tagging });
       }
+      if (request.headers.has(OBJECT_OWNERSHIP)) requireOwnershipPermission(s3, request);
       const region = chooseRegion(constraint, caller);
       const { account } = caller.principal;
       const record = { ...NEW_BUCKET, account, region, createdAt: s3.simulated(), tags, ownership };

@@ -32,7 +32,8 @@ export const restXmlCodec = (
     const body = openBody(exchange, address.headers, signed?.chunks);
     const scheme = caller.origin.isSecure ? 'https' : 'http';
     const url = `${scheme}://${address.headers.get('host')}${address.path}`;
-    return { ...address, id: exchange.requestId, method: head.method, url, caller, call: {}, body };
+    const call = signed?.key.breach ? { breaches: [signed.key.breach] } : {};
+    return { ...address, id: exchange.requestId, method: head.method, url, caller, call, body };
   },
   perform: async (request) => encodeResponse(await s3.perform(request), request.id),
   auditFault: (request, error) => s3.auditFault(request, error),

@@ -1,4 +1,4 @@
-/* How long the module waits for the daemon (src/core/timeouts.ts). */
+/* How long the module waits for the daemon (src/core/limits/timeouts.ts). */
 #ifndef TIMEOUT_H
 #define TIMEOUT_H
 

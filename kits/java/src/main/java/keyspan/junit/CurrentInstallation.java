@@ -19,9 +19,9 @@ final class CurrentInstallation implements CloseableResource, AutoCloseable {
   final class Lease implements CloseableResource, AutoCloseable {
     /** Sets the system properties, which a test may have changed. */
     Keyspan use() {
-      properties.forEach(System::setProperty);
       // the token of a role that a test has assumed would invalidate the root's access key
       System.clearProperty("aws.sessionToken");
+      properties.forEach(System::setProperty);
       return keyspan;
     }
 

@@ -31,6 +31,18 @@ public final class Keyspan implements AutoCloseable {
       System.setProperty("aws.accessKeyId", aws.accessKeyId());
       System.setProperty("aws.secretAccessKey", aws.secretAccessKey());
       System.clearProperty("aws.sessionToken");
+      sessionProperties().forEach(System::setProperty);
+    }
+
+    /** A role has temporary credentials, as on AWS. */
+    private Map<String, String> sessionProperties() {
+      if (!env.containsKey("AWS_SESSION_TOKEN")) {
+        return Map.of();
+      }
+      return Map.of(
+          "aws.accessKeyId", env.get("AWS_ACCESS_KEY_ID"),
+          "aws.secretAccessKey", env.get("AWS_SECRET_ACCESS_KEY"),
+          "aws.sessionToken", env.get("AWS_SESSION_TOKEN"));
     }
   }
 
@@ -91,7 +103,14 @@ public final class Keyspan implements AutoCloseable {
   /** Returns the system properties that point AWS's SDK and JCE provider at the installation. */
   public Map<String, String> systemProperties() {
     boolean hasProvider = Keyspan.class.getResource(JCE_PROVIDER) != null;
-    return call("java", Map.of("jce", hasProvider)).getObject("properties").toStringMap();
+    JsonObject given = call("java", Map.of("jce", hasProvider)).getObject("properties");
+    Map<String, String> properties = new HashMap<>(given.toStringMap());
+    properties.putAll(root().sessionProperties());
+    String ca = root().env().get("AWS_CA_BUNDLE");
+    if (ca != null) {
+      properties.putAll(TrustStore.extendWith(Path.of(ca)));
+    }
+    return properties;
   }
 
   /** Creates an empty account. No other account can see its keys. */

@@ -1,0 +1,58 @@
+// A production policy names its real account and region, which are easy to forget as options.
+import { cachedPolicy } from '../auth/policies/policy-document.js';
+import { isAccount, isRegion } from '../core/arn.js';
+import type { AwsBreach } from '../protocol/aws/rules.js';
+import type { SeededAccounts } from './account-schema.js';
+import type { Seed } from './seed-file.js';
+
+export interface AccountRegion {
+  readonly account: string;
+  readonly region: string;
+}
+
+type Holder = SeededAccounts['roles' | 'users'][number];
+
+/** Resources in other services match nothing here, wherever they are. */
+const SERVED_ARN = /^arn:[^:]*:(?:kms|cloudhsm|iam|ec2):([^:]*):([^:]*):/;
+
+/** The roles and users whose policies name accounts or regions, but none that the seed has. */
+export function findForeignResources(
+  { accounts, keys }: Seed,
+  own: AccountRegion,
+): { readonly place: string; readonly breach: AwsBreach }[] {
+  const owners = [own, ...keys];
+  const holders = [
+    ...accounts.roles.map((holder) => ({ holder, place: `role/${holder.name}` })),
+    ...accounts.users.map((holder) => ({ holder, place: `user/${holder.name}` })),
+  ];
+  const known = {
+    account: new Set([...owners, ...accounts.roles, ...accounts.users].map((one) => one.account)),
+    region: new Set(owners.map(({ region }) => region)),
+  };
+  return holders.flatMap(({ holder, place }) => {
+    const arns = listResources(holder, accounts).map((arn) => SERVED_ARN.exec(arn) ?? []);
+    const named = {
+      account: arns.map(([, , account = '']) => account).filter(isAccount),
+      region: arns.map(([, region = '']) => region).filter(isRegion),
+    };
+    const foreign = (['account', 'region'] as const).filter(
+      (part) => named[part].length > 0 && !named[part].some((one) => known[part].has(one)),
+    );
+    if (foreign.length === 0) return [];
+    const list = foreign.map((part) => `the ${part} ${[...new Set(named[part])].join(' or ')}`);
+    const flags = foreign.map((part) => `--${part} ${named[part][0]}`).join(' ');
+    const subject = `the policies of ${place} name only ${list.join(' and ')}`;
+    const advice = `Add ${flags}, or no statement with such an ARN applies here, not even a Deny.`;
+    return { place, breach: { rule: 'foreign-resources', subject, advice } as const };
+  });
+}
+
+function listResources(holder: Holder, accounts: SeededAccounts): string[] {
+  const { account, policies = [], attached = [], boundary } = holder;
+  const isUsed = (name: string): boolean =>
+    [...attached, boundary].some((arn) => arn?.includes(account) && arn.endsWith(`/${name}`));
+  const managed = accounts.policies.filter((one) => one.account === account && isUsed(one.name));
+  return [...policies, ...managed]
+    .flatMap(({ text }) => cachedPolicy(text, 'identity').statements)
+    .flatMap(({ resources }) => resources.texts);
+}
