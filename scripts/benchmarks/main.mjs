@@ -13,6 +13,7 @@ import { archive } from './archive.mjs';
 import { kmsSignatures, rsaKeys } from './asymmetric.mjs';
 import { ceremonies } from './ceremony.mjs';
 import { cliCommands } from './cli.mjs';
+import { cold } from './cold.mjs';
 import { clusters } from './clusters.mjs';
 import { busyConsole, openConsole } from './console.mjs';
 import { failover } from './failover.mjs';
@@ -228,6 +229,7 @@ const LONG = {
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
+  cold: () => cold({ root, program: CLI }),
   pytest: () => pytest({ root, program: CLI }),
   archive: () => archive({ root }),
   install: () => install({ root, cli: cliAt }),
