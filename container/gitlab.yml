@@ -1,4 +1,4 @@
-# A job template for projects that depend on Keyspan (docs/ci.md). It needs a Debian-based Node.js image.
+# A job template for projects that depend on Keyspan (docs/guides/ci.md). It needs a Debian-based Node.js image.
 #
 #   include: { project: GROUP/keyspan, file: container/gitlab.yml }
 #   test:

@@ -1,4 +1,4 @@
-# Three machines over etcd, behind HAProxy. docs/machines.md has the commands that start them.
+# Three machines over etcd, behind HAProxy. docs/guides/several-machines.md has the commands that start them.
 name: keyspan-machines
 
 x-etcd: &etcd

@@ -1,4 +1,4 @@
-# Three machines over etcd. docs/machines.md has the commands that start them.
+# Three machines over etcd. docs/guides/several-machines.md has the commands that start them.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -1,4 +1,4 @@
-// Writes docs/api.md from the types and doc comments of the package's exports:
+// Writes docs/reference/javascript-api.md from the types and doc comments of the package's exports:
 // node scripts/api-page.mjs [FILE], after a build. It uses the compiler's own API, because TypeDoc
 // does not support TypeScript 7.
 import { writeFileSync } from 'node:fs';
@@ -18,7 +18,8 @@ const MODULES = [
 const HEAD = `# JavaScript API
 
 This page lists everything that the package exports, for both \`import\` and \`require\`. For
-examples, see [Testing and CI](ci.md#javascript) and [the client library](client.md).
+examples, see [Testing and CI](../guides/ci.md#javascript) and
+[the client library](../guides/client-library.md).
 
 <!-- generated from the types and doc comments: node scripts/api-page.mjs -->
 `;
@@ -44,7 +45,10 @@ try {
     name,
     entries: found[at].map((exported) => reader.read(exported)),
   }));
-  writeFileSync(process.argv[2] ?? locate('docs/api.md'), formatPage(HEAD, modules));
+  writeFileSync(
+    process.argv[2] ?? locate('docs/reference/javascript-api.md'),
+    formatPage(HEAD, modules),
+  );
 } finally {
   api.close();
 }

@@ -1,4 +1,5 @@
-// Writes docs/errors.md from the table of errors: node scripts/errors-page.mjs, after a build.
+// Writes docs/reference/errors.md from the table of errors: node scripts/errors-page.mjs, after a
+// build.
 import { writeFileSync } from 'node:fs';
 import { EC2_ERRORS } from '../dist/core/errors/ec2.js';
 import { ERRORS } from '../dist/core/errors.js';
@@ -76,7 +77,8 @@ if (orphans.length > 0) throw new Error(`no error family covers ${orphans.join('
 
 const head = `# Errors
 
-Every error has a stable code: compare codes, not messages. [S3](s3.md) returns AWS's codes,
+Every error has a stable code: compare codes, not messages.
+[S3](../guides/s3.md) returns AWS's codes,
 which are not repeated here.
 
 ## Common mistakes
@@ -100,4 +102,7 @@ audit record, which \`keyspan audit tail --errors\` shows.
 
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->
 `;
-writeFileSync(new URL('../docs/errors.md', import.meta.url), [head, ...families].join('\n'));
+writeFileSync(
+  new URL('../docs/reference/errors.md', import.meta.url),
+  [head, ...families].join('\n'),
+);

@@ -1,4 +1,4 @@
-// Takes the screenshots of docs/console.md. Build first, with `npm run build`.
+// Takes the screenshots of docs/guides/console.md. Build first, with `npm run build`.
 //
 //   node scripts/screenshots.mjs               writes them to docs/images
 //   node scripts/screenshots.mjs --all FOLDER  writes every view in both themes and at phone width

@@ -248,7 +248,7 @@ describe('the project', () => {
   });
 
   test('documents each error code', () => {
-    const page = everything.find(({ path }) => path === 'docs/errors.md');
+    const page = everything.find(({ path }) => path === 'docs/reference/errors.md');
     expect(undocumented(ERRORS, page?.text ?? '')).toEqual([]);
   });
 });

@@ -14,7 +14,7 @@
   <repositories>
     <repository>
       <id>keyspan</id>
-      <!-- a parent POM needs another address: see docs/kits.md -->
+      <!-- a parent POM needs another address: see docs/guides/test-kits.md -->
       <url>file://${project.basedir}/keyspan-maven</url>
     </repository>
   </repositories>

@@ -23,7 +23,7 @@ const toSentence = (text) =>
   flatten(text)
     .replace(/^[a-z](?![a-z]*:)/, (letter) => letter.toUpperCase())
     .replace(/[^.]$/, '$&.')
-    .replaceAll(/\bdocs\/([\w-]+\.md)/g, '[$1]($1)');
+    .replaceAll(/\bdocs\/(\w+\/([\w-]+\.md))/g, '[$2](../$1)');
 
 function formatTag({ name, text = '' }) {
   if (name === 'param') return toSentence(text.replace(/^\w+/, '`$&`:'));

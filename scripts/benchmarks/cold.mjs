@@ -61,7 +61,7 @@ const keyspan =
 const localKms =
   ({ root }) =>
   async (use) => {
-    if (Object.keys(networkInterfaces()).length > 1) throw new Error('The network is not isolated.');
+    if (Object.keys(networkInterfaces()).length > 1) throw new Error('The network is open.');
     const port = await freePort();
     const env = { PORT: String(port), KMS_DATA_PATH: mkdtempSync(join(root, 'local-kms-')) };
     const child = spawn(LOCAL_KMS, [], { env, stdio: 'ignore' });

@@ -6,7 +6,7 @@ import { Machine } from './machine.mjs';
 import { FOLDER, NAMES, PORTS } from './network.mjs';
 
 const HAPROXY = new URL('../../container/haproxy.cfg', import.meta.url);
-const MANUAL = new URL('../../docs/machines.md', import.meta.url);
+const MANUAL = new URL('../../docs/guides/several-machines.md', import.meta.url);
 export const SHARED = join(FOLDER, 'shared');
 const WAIT = { everyMs: 200, timeoutMs: 120_000 };
 

@@ -3,7 +3,7 @@ import { asBuffer } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 
-/** The format is specified in docs/formats.md. */
+/** The format is specified in docs/reference/formats.md. */
 export const ENVELOPE_MAGIC = Buffer.from('KEYSPANENV', 'latin1');
 export const ENVELOPE_VERSION = 1;
 export const DATA_KEY_BYTES = 32;

@@ -179,7 +179,7 @@ export const ERRORS = {
   KeyspanFileFormat: 'the file was not written by `keyspan encrypt`, or it was changed',
 } as const;
 
-/** One of the codes in docs/errors.md. */
+/** One of the codes in docs/reference/errors.md. */
 export type ErrorCode = keyof typeof ERRORS;
 
 /**

@@ -1,5 +1,5 @@
 // Which installation a run, a kit or `startKeyspan` gets inside a command that judges it
-// (docs/nesting.md).
+// (docs/guides/nested-runs.md).
 import { isDeepStrictEqual } from 'node:util';
 import { readVariable } from '../core/system/environment.js';
 import { findHome, type Home } from '../core/system/home.js';

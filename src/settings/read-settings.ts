@@ -76,7 +76,8 @@ function describeUnknown(key: string): string {
   if (/^(?:keys|accounts|buckets)$/.test(key)) {
     return `${unknown} It belongs in a seed, which is a file of its own: add "seed: FILE".`;
   }
-  if (!meant) return `${unknown} ${packageFile('docs/configuration.md')} lists the settings.`;
+  if (!meant)
+    return `${unknown} ${packageFile('docs/reference/configuration.md')} lists the settings.`;
   if (!meant.flagOnly) return `${unknown} Did you mean ${meant.name}?`;
   return `${unknown} ${meant.flag} applies to one start, so give it on the command line.`;
 }

@@ -69,8 +69,9 @@ const kmsSettings = strictObject({
 
 /**
  * Every setting of an installation. The flags of `up` and `run`, the options of `startKeyspan`, the
- * daemon's arguments and `keyspan.yaml` all derive from this table. So does docs/configuration.md,
- * which describes a setting with its help text and its doc comment, under the line comment above.
+ * daemon's arguments and `keyspan.yaml` all derive from this table. So does
+ * docs/reference/configuration.md, which describes a setting with its help text and its doc
+ * comment, under the line comment above.
  */
 export const SETTINGS = {
   // one start
@@ -107,7 +108,7 @@ export const SETTINGS = {
     flag: '--hsms <n>',
     help: 'number of HSMs of a new cluster',
   },
-  /** An existing cluster keeps [its mode](docs/cloudhsm-rules.md#fips-mode). */
+  /** An existing cluster keeps [its mode](docs/reference/cloudhsm-rules.md#fips-mode). */
   fips: {
     type: types.boolean,
     flag: '--fips',
@@ -122,10 +123,13 @@ export const SETTINGS = {
   },
   /**
    * Stores the KMS keys of these regions in [separate
-   * clusters](docs/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
+   * clusters](docs/guides/kms.md#a-cluster-for-a-region): `{ eu-west-1: cluster-… }`.
    */
   regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
-  /** An existing cluster keeps it. [local-kms](docs/migrating.md#free-ids) allows other ids. */
+  /**
+   * An existing cluster keeps it. [local-kms](docs/guides/switch-from-other-emulators.md#free-ids)
+   * allows other ids.
+   */
   account: {
     type: { schema: accountOfKeys, expected: '12 digits' },
     default: '123456789012',
@@ -157,9 +161,9 @@ export const SETTINGS = {
   seed: {
     type: types.path,
     flag: '--seed <file>',
-    help: 'create the same keys, tokens and accounts at every start (docs/seeds.md)',
+    help: 'create the same keys, tokens and accounts at every start (docs/guides/seeds.md)',
   },
-  /** How often the HSMs are compared and [repaired](docs/operators.md#repair). */
+  /** How often the HSMs are compared and [repaired](docs/guides/operate-clusters.md#repair). */
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   /**
    * How long the daemon waits for its HSMs. `KEYSPAN_TIMEOUT_FACTOR` multiplies the default; `up
@@ -170,7 +174,7 @@ export const SETTINGS = {
     default: Math.min(3_600, Math.ceil(LIMITS.work_timeout_ms / 1_000)),
     flag: '--start-timeout <s>',
   },
-  /** The metrics are for [Prometheus](docs/operators.md#watching-it). */
+  /** The metrics are for [Prometheus](docs/guides/operate-clusters.md#watching-it). */
   metricsPort: {
     type: types.port,
     flag: '--metrics <port>',
@@ -182,7 +186,7 @@ export const SETTINGS = {
   store: {
     type: types.storeUrl,
     flag: '--store <url>',
-    help: 'keep the records in etcd: etcd://HOST:PORT,... (docs/machines.md)',
+    help: 'keep the records in etcd: etcd://HOST:PORT,... (docs/guides/several-machines.md)',
   },
   join: {
     type: types.path,
@@ -240,14 +244,14 @@ export const SETTINGS = {
     type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
     secret: true,
   },
-  /** See [any credentials](docs/aws.md#any-credentials). */
+  /** See [any credentials](docs/guides/aws-endpoint.md#any-credentials). */
   auth: {
     type: types.choice('verify', 'any'),
     default: 'verify',
     flag: '--auth <mode>',
     help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
   },
-  /** See [HTTPS](docs/aws.md#https-and-other-machines). */
+  /** See [HTTPS](docs/guides/aws-endpoint.md#https-and-other-machines). */
   tls: {
     type: types.boolean,
     default: false,
@@ -255,8 +259,8 @@ export const SETTINGS = {
     help: "give AWS's clients the HTTPS URL and its CA, for policies that require TLS",
   },
   /**
-   * Trusts a header that names the [AWS service](docs/kms.md#aws-managed-keys) that a request came
-   * through. Any caller can forge it.
+   * Trusts a header that names the [AWS service](docs/guides/kms.md#aws-managed-keys) that a
+   * request came through. Any caller can forge it.
    */
   trustServiceHeader: { type: types.boolean, default: false },
   /** With `auth: any`, every request is in the installation's region, as in local-kms. */
@@ -264,21 +268,24 @@ export const SETTINGS = {
   /** With `auth: any`, an unknown access key of twelve digits does not select that account. */
   singleAccount: { type: types.boolean, default: false },
 
-  /** See [Differences from AWS](docs/aws-differences.md). */
+  /** See [Differences from AWS](docs/reference/aws-differences.md). */
   enforce: {
     type: types.boolean,
     default: false,
     flag: '--enforce',
     help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
   },
-  /** See [an example](docs/aws-differences.md). */
+  /** See [an example](docs/reference/aws-differences.md). */
   closingLine: {
     type: types.boolean,
     default: true,
     flag: '--no-closing-line',
     help: 'do not say at the end how many requests AWS would refuse',
   },
-  /** See [Verdicts without wrapping](docs/reports.md#after-the-container-is-gone). */
+  /**
+   * See [Verdicts without
+   * wrapping](docs/guides/verdicts-without-wrapping.md#after-the-container-is-gone).
+   */
   reports: {
     type: types.path,
     flag: '--reports <dir>',
@@ -297,7 +304,7 @@ export const SETTINGS = {
    * working.
    */
   grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
-  /** The root certificates for [attestation documents](docs/kms.md#nitro-enclaves). */
+  /** The root certificates for [attestation documents](docs/guides/kms.md#nitro-enclaves). */
   attestationRoots: { type: types.path, default: 'attestation-root.pem' },
   kms: { type: { schema: kmsSettings, kind: 'map' }, default: {} },
 
@@ -388,20 +395,20 @@ export const SETTINGS = {
     flag: '--pkcs11-profile <name>',
     help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
   },
-  /** They keep [their own token directories](docs/softhsm.md). */
+  /** They keep [their own token directories](docs/guides/switch-from-softhsm.md). */
   softhsm: {
     type: types.boolean,
     default: false,
     flag: '--softhsm',
     help: 'for programs that load SoftHSM2: watch their calls',
   },
-  /** Keyspan then [watches that library](docs/libraries.md) instead of SoftHSM2. */
+  /** Keyspan then [watches that library](docs/guides/watch-any-library.md) instead of SoftHSM2. */
   module: {
     type: types.path,
     flag: '--module <path>',
     help: 'for programs that load this PKCS #11 library: watch their calls',
   },
-  /** Installs [it](docs/cloudhsm-client.md). */
+  /** Installs [it](docs/guides/cloudhsm-client.md). */
   cloudhsm: {
     type: types.boolean,
     default: false,

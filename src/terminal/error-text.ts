@@ -108,5 +108,5 @@ export function findHint(
 function findGeneralHint(code: string, command: string): string {
   if (USAGE.has(code)) return `\`${command} --help\` shows how to use it.`;
   if (!isErrorCode(code)) return 'KEYSPAN_DEBUG=1 adds a stack trace.';
-  return `${packageFile('docs/errors.md')} explains ${code}.`;
+  return `${packageFile('docs/reference/errors.md')} explains ${code}.`;
 }

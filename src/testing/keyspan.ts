@@ -249,7 +249,7 @@ export class Keyspan implements AsyncDisposable {
 
   /**
    * Applies a seed, which adds whatever does not exist yet.
-   * @param seed the path of a seed file (docs/seeds.md), or its content
+   * @param seed the path of a seed file (docs/guides/seeds.md), or its content
    */
   async seed(seed: string | object): Promise<void> {
     if (typeof seed === 'string') {

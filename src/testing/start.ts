@@ -20,8 +20,8 @@ import { hasTokens } from './seed-content.js';
 import { KeyspanError } from '../core/errors.js';
 
 /**
- * The options of `keyspan run` that describe the installation (docs/configuration.md), in camel
- * case. Here `faults` is on by default. The options for several machines are refused.
+ * The options of `keyspan run` that describe the installation (docs/reference/configuration.md), in
+ * camel case. Here `faults` is on by default. The options for several machines are refused.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,
@@ -35,7 +35,8 @@ export interface KeyspanOptions extends Omit<
 
 /**
  * Starts an installation that runs until `stop` is called or this process exits, for whatever
- * reason. A surrounding `keyspan check`, `drill` or `permissions` sees it too (docs/nesting.md).
+ * reason. A surrounding `keyspan check`, `drill` or `permissions` sees it too
+ * (docs/guides/nested-runs.md).
  * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>

@@ -50,7 +50,7 @@ const seal = (plaintext: Uint8Array, size?: number): Promise<Buffer> =>
 const open = (file: Uint8Array, size?: number): Promise<Buffer> =>
   collect(openEnvelope(pieces(file, size), () => Promise.resolve(dataKey())));
 
-/** Decrypts a file using only WebCrypto and the offsets given in docs/formats.md. */
+/** Decrypts a file using only WebCrypto and the offsets given in docs/reference/formats.md. */
 async function decryptIndependently(file: Buffer, key: Buffer): Promise<Buffer> {
   const { subtle } = webcrypto;
   expect(file.subarray(0, 11).toString('latin1')).toBe('KEYSPANENV\x01');
@@ -103,7 +103,7 @@ describe.each(vectors)('vector $name', (vector) => {
     expect(seen[0]?.encryptedDataKey).toEqual(encryptedDataKey);
   });
 
-  test('can be decrypted following docs/formats.md', async () => {
+  test('can be decrypted following docs/reference/formats.md', async () => {
     expect((await decryptIndependently(await build(), key)).equals(plaintext)).toBe(true);
   });
 });

@@ -7,8 +7,10 @@ import { freePort } from '../support/free-port.js';
 import { NGINX, nginxSettings } from '../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
-/** Tests the recipes in docs/pkcs11.md that need Keyspan's own module, or a separate page. */
-const PAGE = 'docs/pkcs11.md';
+/**
+ * Tests the recipes in docs/guides/pkcs11.md that need Keyspan's own module, or a separate page.
+ */
+const PAGE = 'docs/guides/pkcs11.md';
 const block = loadRecipes(PAGE);
 const ENGINE = 'OpenSSL 3 with the engine';
 

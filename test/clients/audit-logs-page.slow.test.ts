@@ -10,7 +10,8 @@ test('the AWS CLI initializes a cluster, and finds its activation, a failed logi
   const folder = temporaryDirectory();
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: `${folder}/home` };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(['docs/tutorial-cluster.md', 'docs/audit-logs.md'], (script) =>
-    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
+  await expectWalkthrough(
+    ['docs/tutorials/initialize-a-cluster.md', 'docs/guides/audit-logs.md'],
+    (script) => outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );
 }, 200_000);

@@ -11,7 +11,7 @@ test("a script that follows AWS's user guide signs with token=hsm1, also over mu
   const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
   const env = { PATH, KEYSPAN_HOME: `${folder}/home`, AWS_EC2_METADATA_DISABLED: 'true' };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(['docs/cloudhsm-client.md'], (script) =>
+  await expectWalkthrough(['docs/guides/cloudhsm-client.md'], (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );
 }, 400_000);

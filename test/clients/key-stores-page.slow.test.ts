@@ -7,7 +7,11 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 /** Each page continues in the shell of the one before it. */
-const PAGES = ['docs/tutorial-cluster.md', 'docs/tutorial-key-store.md', 'docs/key-stores.md'];
+const PAGES = [
+  'docs/tutorials/initialize-a-cluster.md',
+  'docs/tutorials/prototype-a-key-store.md',
+  'docs/guides/key-stores.md',
+];
 
 test('the cluster and key store tutorials and the key store guide run as printed', async () => {
   const folder = temporaryDirectory();

@@ -10,7 +10,7 @@ import { blocksByHeading, RecipeFolder } from '../support/manual/recipes.js';
 import { outputPattern } from '../support/manual/walkthrough.js';
 
 /** Runs the commands of the KMS page exactly as written. */
-const PAGE = 'docs/kms.md';
+const PAGE = 'docs/guides/kms.md';
 const blocks = [...blocksByHeading(PAGE, 'sh')];
 
 describe("the page's commands, run in order,", { tags: 'aws-cli' }, () => {

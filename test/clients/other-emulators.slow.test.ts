@@ -14,7 +14,7 @@ import { OfflineShell } from '../support/programs/offline-shell.js';
 import { loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const recipe = loadRecipes('docs/migrating.md');
+const recipe = loadRecipes('docs/guides/switch-from-other-emulators.md');
 /** Unlike Go, Python sends even loopback requests to the shell's proxy. */
 const DIRECT = { NO_PROXY: '127.0.0.1' };
 
@@ -61,7 +61,9 @@ test(
       execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
     });
     const { url } = await startMoto(await openShell());
-    const script = loadRecipes('docs/sdk-recipes.md')("The Encryption SDK's hierarchical keyring");
+    const script = loadRecipes('docs/guides/sdk-recipes.md')(
+      "The Encryption SDK's hierarchical keyring",
+    );
     const shell = await openShell(venv);
     const output = await shell.run(script.replace('http://127.0.0.1:5000', url), DIRECT);
     expect(output).toContain('decrypted hello');

@@ -10,10 +10,10 @@ import { NGINX, nginxSettings } from '../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 
 /**
- * Runs the recipes in docs/pkcs11.md exactly as written, with the programs that they are written
- * for.
+ * Runs the recipes in docs/guides/pkcs11.md exactly as written, with the programs that they are
+ * written for.
  */
-const PAGE = 'docs/pkcs11.md';
+const PAGE = 'docs/guides/pkcs11.md';
 const [LOAD_STORE = ''] = blocksByHeading(PAGE, 'java').get('Java') ?? [];
 const block = loadRecipes(PAGE);
 

@@ -86,7 +86,7 @@ resource "aws_s3_object" "letter" {
   content = "dear bob"
 }`;
 
-const PAGE = 'docs/s3.md';
+const PAGE = 'docs/guides/s3.md';
 
 test(
   "Terraform applies the manual's example with Keyspan as its proxy",

@@ -8,7 +8,7 @@ import { installS3Programs, openS3Shell, readCliModel } from '../support/aws/s3-
 import { policy, S3Scene, withKms } from '../support/aws/s3-scene.js';
 import { expectWalkthrough, readSteps } from '../support/manual/walkthrough.js';
 
-const PAGE = 'docs/s3.md';
+const PAGE = 'docs/guides/s3.md';
 let prefix: string;
 beforeAll(() => {
   prefix = installS3Programs();

@@ -5,7 +5,7 @@ import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
 const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
-test.each(['docs/softhsm.md', 'docs/libraries.md'])(
+test.each(['docs/guides/switch-from-softhsm.md', 'docs/guides/watch-any-library.md'])(
   'the examples of %s work',
   async (page) => {
     using installed = new InstalledPackage();

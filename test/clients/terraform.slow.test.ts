@@ -19,7 +19,7 @@ import { query } from '../support/aws/query-client.js';
 import { blocksByHeading } from '../support/manual/recipes.js';
 import { startProvider } from '../support/programs/terraform-provider.js';
 
-const PAGE = 'docs/aws.md';
+const PAGE = 'docs/guides/aws-endpoint.md';
 const EXAMPLE = 'examples/terraform';
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
 const readConfiguration = (folder: string): string =>
@@ -48,7 +48,7 @@ const KEY_KINDS = KEY_SPECS.filter((spec) => !/^(?:SM2|ML_KEM)/.test(spec)).flat
 test('the configurations have exactly the resources and data sources that the manual lists', () => {
   const blocks = (type: string, rows: string): string[] =>
     [...rows.matchAll(/`(\w+)`/g)].map(([, name]) => `${type} "${name}"`);
-  const listed = [PAGE, 'docs/vpc.md'].flatMap((page) => {
+  const listed = [PAGE, 'docs/guides/vpc.md'].flatMap((page) => {
     const [, resources = '', data = ''] =
       /^\| (?:KMS|VPC) resources ([^]*?)^\| data sources ([^]*?)\n\n/m.exec(read(page)) ?? [];
     return [...blocks('resource', resources), ...blocks('data', data)];

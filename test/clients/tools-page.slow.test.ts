@@ -4,7 +4,7 @@ import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed
 import { OfflineShell } from '../support/programs/offline-shell.js';
 import { loadRecipes } from '../support/manual/recipes.js';
 
-const recipe = loadRecipes('docs/tools.md');
+const recipe = loadRecipes('docs/guides/third-party-tools.md');
 
 let prefix: string;
 let daemon: DaemonFixture;

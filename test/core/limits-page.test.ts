@@ -4,7 +4,7 @@ import { UNSCALED_LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { expectCurrentPage } from '../support/manual/generated-page.js';
 
-const PAGE = 'docs/limits.md';
+const PAGE = 'docs/reference/limits.md';
 
 /** A limit's name in a comment, after the value that was generated from it, if any. */
 const VALUE = /(?:\d[\d,]*(?: \w+)? )?<!-- (\w+) -->/g;

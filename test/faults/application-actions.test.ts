@@ -38,7 +38,7 @@ test("the SDK's own retries run, and the list and the audit log count the faults
 });
 
 test("the manual's faults can be added", async () => {
-  const [script = ''] = blocks('docs/faults.md', 'sh');
+  const [script = ''] = blocks('docs/guides/inject-a-fault.md', 'sh');
   const env = { ...withoutNpm(), KEYSPAN_HOME: keyspan.home };
   await promisify(execFile)('bash', ['-e', '-c', script], { env: { ...process.env, ...env } });
   expect(await keyspan.faults()).toHaveLength(4);

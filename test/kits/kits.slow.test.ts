@@ -1,4 +1,5 @@
-// Installs each built kit outside the checkout, as docs/kits.md says, and runs the scenarios.
+// Installs each built kit outside the checkout, as docs/guides/test-kits.md says, and runs the
+// scenarios.
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
@@ -24,7 +25,7 @@ import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
 import { SCENARIOS, type Runner } from './scenarios.js';
 
 const PUPPETS = packageFile('test/kits/puppets');
-const PAGE = readFileSync(packageFile('docs/kits.md'), 'utf8');
+const PAGE = readFileSync(packageFile('docs/guides/test-kits.md'), 'utf8');
 const readExample = (language: string): string =>
   new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'ms').exec(PAGE)?.[1] ?? '';
 
@@ -68,7 +69,7 @@ test("the README and the console show the manual's tests", async () => {
   const snippets = packageFile('src/console/pages/connect/kit-snippets.ts');
   const { KITS } = (await import(snippets)) as { KITS: { file: { text: string } }[] };
   const examples = ['python', 'java', 'go'].map(readExample);
-  expect(KITS.map(({ file }) => `${file.text}\n`)).toEqual(examples);
+  expect(KITS.slice(0, 3).map(({ file }) => `${file.text}\n`)).toEqual(examples);
   expect(readFileSync(packageFile('README.md'), 'utf8')).toContain(examples[0]);
 });
 

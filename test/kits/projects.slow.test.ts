@@ -19,10 +19,10 @@ import { step } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const INSTALLING = { timeout: INSTALL_TIMEOUT_MS };
-const recipe = loadRecipes('docs/kits.md');
+const recipe = loadRecipes('docs/guides/test-kits.md');
 
 function readExample(heading: string, language: string): string {
-  const [block = ''] = blocksByHeading('docs/kits.md', language).get(heading) ?? [];
+  const [block = ''] = blocksByHeading('docs/guides/test-kits.md', language).get(heading) ?? [];
   return block.replace('linux-x64-glibc', currentPlatform());
 }
 
@@ -143,7 +143,8 @@ test('a Maven project with a parent POM and old SDKs', INSTALLING, async () => {
       <modules><module>app</module></modules>${readExample('Java', 'xml')}</project>`,
   );
   project.write('app/pom.xml', MODULE);
-  const sources = blocksByHeading('docs/sdk-recipes.md', 'java').get('Old SDKs for Java') ?? [];
+  const sources =
+    blocksByHeading('docs/guides/sdk-recipes.md', 'java').get('Old SDKs for Java') ?? [];
   for (const [index, source] of sources.entries())
     project.write(`app/src/test/java/Version${index + 1}Test.java`, source);
   const mvn = `mvn --batch-mode -Dmaven.repo.local='${repository}'`;

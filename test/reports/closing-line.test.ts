@@ -5,7 +5,7 @@ import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 test('the page on differences prints what it shows', async () => {
-  await expectWalkthrough(['docs/aws-differences.md'], (script) =>
+  await expectWalkthrough(['docs/reference/aws-differences.md'], (script) =>
     outputIn(temporaryDirectory(), ['bash', '-euc', script], withoutNpm()),
   );
 }, 120_000);

@@ -22,7 +22,7 @@ test.each([
   ['src/console/pages/tokens/list.tsx', 'console/pages/applications'],
   ['scripts/archive/launcher', 'scripts/archive.slow'],
   ['container/Containerfile', 'scripts/container.slow'],
-  ['docs/vpc.md', 'aws/ec2/resources'],
+  ['docs/guides/vpc.md', 'aws/ec2/resources'],
   ['scripts/changed-tests.mjs', 'scripts/changed-tests'],
   ['test/support/runner/temporary-place.ts', 'scripts/temporary-place'],
   ['test/core/arn.test.ts', 'core/arn'],

@@ -107,7 +107,7 @@ test('the documented HSM ports are those that the home /data gets', async () => 
   });
   const ports = allEnis(block).map(({ port }) => port);
   const range = `${ports[0]}-${ports.at(-1)}`;
-  expect(readFileSync(packageFile('docs/containers.md'), 'utf8')).toContain(range);
+  expect(readFileSync(packageFile('docs/guides/containers.md'), 'utf8')).toContain(range);
 });
 
 test('the files for Compose and Kubernetes use what the image has', () => {

@@ -8,7 +8,7 @@ import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-const PAGE = 'docs/external-key-stores.md';
+const PAGE = 'docs/guides/external-key-stores.md';
 
 let installation: Installation;
 beforeAll(async () => {

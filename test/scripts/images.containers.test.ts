@@ -51,7 +51,7 @@ test("the manual's examples work as they say", MANY_STEPS, async () => {
   spawnSync('docker', ['build', '-t', 'my-app', '-'], {
     input: 'FROM debian:bookworm-slim\nRUN apt-get update && apt-get install -y softhsm2',
   });
-  for (const page of ['docs/containers.md', 'docs/reports.md']) {
+  for (const page of ['docs/guides/containers.md', 'docs/guides/verdicts-without-wrapping.md']) {
     const cwd = join(temporaryDirectory(), 'project');
     // Docker would create it for root, and nobody else could then delete the records
     mkdirSync(join(cwd, 'reports'), { recursive: true });

@@ -290,7 +290,7 @@ describe('the package, installed into an empty folder', () => {
   });
 
   test(
-    'has an example for vitest that works in a copy, as its README says',
+    'has examples for vitest that work as its README and the console say',
     async ({ skip }) => {
       skip(unreachable !== undefined, unreachable);
       const copy = join(folder, 'example');
@@ -300,7 +300,11 @@ describe('the package, installed into an empty folder', () => {
       );
       const installed = await run('npm', ['install', ...QUICK, '--save-dev', tarball], copy);
       expect(installed, installed.stderr).toMatchObject({ code: 0 });
-      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +3 passed/);
+      // the console's pages are bundled, so `dist` has no such module
+      const { KITS } = await import(packageFile('src/console/pages/connect/kit-snippets.ts'));
+      const { name, text } = KITS.find(({ id }) => id === 'vitest').file;
+      writeFileSync(join(copy, name), text);
+      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +4 passed/);
     },
     INSTALL_MS,
   );

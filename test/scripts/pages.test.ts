@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { basename, dirname, join, normalize } from 'node:path';
+import { dirname, join, normalize } from 'node:path';
 import { expect, test } from 'vitest';
 import { VARIABLES } from '../../src/installation/client-variables.js';
 import { packageFile } from '../../src/core/package-file.js';
@@ -9,7 +9,7 @@ import { anchorsIn, readFiles } from '../support/runner/tidy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
-const docs = readdirSync(packageFile('docs')).map((name) => `docs/${name}`);
+const docs = readdirSync(packageFile('docs'), { recursive: true }).map((name) => `docs/${name}`);
 const pages = ['README.md', 'CHANGELOG.md', ...docs.filter((path) => path.endsWith('.md'))];
 
 /** The package's list of the files that npm packs. */
@@ -29,7 +29,7 @@ test.each(pages)('each link in %s resolves, in the installed package too', (page
 });
 
 test('one page lists all environment variables', () => {
-  const [, section = ''] = read('docs/cli.md').split('## Environment variables\n');
+  const [, section = ''] = read('docs/reference/cli.md').split('## Environment variables\n');
   const [text = ''] = section.split('\n## ');
   const told = new Set([...text.matchAll(/`([A-Z][A-Z0-9_]{3,})`/g)].map(([, name]) => name));
   const sources = readFiles(packageFile('.').replace(/\/$/, ''), [
@@ -67,7 +67,7 @@ test('messages point to headings that the page on troubleshooting has', () => {
 
 test('the index links to every page', () => {
   const index = read('docs/README.md');
-  const names = pages.filter((page) => page.startsWith('docs/')).map((page) => basename(page));
+  const names = pages.filter((page) => page.startsWith('docs/')).map((page) => page.slice(5));
   expect(names.filter((name) => !index.includes(`](${name})`))).toEqual(['README.md']);
 });
 
@@ -75,5 +75,5 @@ test('the reference of the JavaScript API is current', () => {
   const generated = join(temporaryDirectory(), 'api.md');
   execFileSync(process.execPath, [packageFile('scripts/api-page.mjs'), generated]);
   const advice = 'run node scripts/api-page.mjs';
-  expect(read('docs/api.md'), advice).toBe(readFileSync(generated, 'utf8'));
+  expect(read('docs/reference/javascript-api.md'), advice).toBe(readFileSync(generated, 'utf8'));
 });

@@ -4,9 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
-import { findModuleLibrary } from '../../src/core/system/module-profile.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
-import { eventually } from '../support/daemon/daemon-fixture.js';
 import { Installation } from '../support/daemon/installation.js';
 import { blocks, withoutNpm } from '../support/manual/manual-examples.js';
 import { useDefaultPasswordCost } from '../support/runner/password-cost.js';
@@ -16,7 +14,6 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 useDefaultPasswordCost();
 
 const run = promisify(execFile);
-const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 
 let installation: Installation;
 beforeAll(async () => {
@@ -29,9 +26,9 @@ const hsms = async (): Promise<readonly HsmStatus[]> =>
 
 describe('example programs', () => {
   test.each([
-    ['docs/aws.md', /^cluster-\w+ is ACTIVE\n$/],
-    ['docs/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
-    ['docs/client.md', /^hello\n1000000 bytes decrypted\ntrue\n$/],
+    ['docs/guides/aws-endpoint.md', /^cluster-\w+ is ACTIVE\n$/],
+    ['docs/reference/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
+    ['docs/guides/client-library.md', /^hello\n1000000 bytes decrypted\ntrue\n$/],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');
     const env = {
@@ -48,7 +45,7 @@ describe('example programs', () => {
 });
 
 test('the examples of cloudhsm-cli', async () => {
-  const [script = '', keys = ''] = blocks('docs/cloudhsm-cli.md', 'sh');
+  const [script = '', keys = ''] = blocks('docs/reference/cloudhsm-cli.md', 'sh');
   const { stdout } = await installation.shell(script, withoutNpm());
   const lines = stdout.trim().split('\n');
   const ids = (await hsms()).map(({ id }) => id);
@@ -59,22 +56,15 @@ test('the examples of cloudhsm-cli', async () => {
   expect(signed.stdout).toMatch(/^0x[0-9a-f]{16}\n[^]*Verified OK\n$/);
 });
 
-const until = (hsm: number, state: string): Promise<true> =>
-  eventually(async () => (await hsms())[hsm]?.state === state || undefined, `HSM ${hsm} ${state}`);
+test("the README's TypeScript decrypts after it has killed an HSM", async () => {
+  const [program = ''] = blocks('README.md', 'ts');
+  const args = ['--input-type=module', '--eval', program];
+  expect((await run(process.execPath, args, { cwd: packageFile('.') })).stdout).toBe('hello\n');
+});
 
-const WITH_AWS = { tags: 'aws-cli' };
-
-test('the README shows what a check, a drill and a lost HSM print', WITH_AWS, async () => {
+test("the README's commands print what it shows", { tags: 'aws-cli' }, async () => {
   const folder = temporaryDirectory();
-  const lost = (await hsms()).findIndex(({ az }) => az.endsWith('a'));
-  try {
-    await expectWalkthrough(['README.md'], async (printed) => {
-      const script = `cd '${folder}'\n${printed.replace(DEBIAN_LIBRARY, findModuleLibrary())}`;
-      return (await installation.shell(script, withoutNpm())).stdout;
-    });
-    await until(lost, 'KILLED');
-  } finally {
-    await installation.keyspan('hsm', 'start', 'a');
-    await until(lost, 'ACTIVE');
-  }
+  await expectWalkthrough(['README.md'], async (printed) => {
+    return (await installation.shell(`cd '${folder}'\n${printed}`, withoutNpm())).stdout;
+  });
 });

@@ -15,7 +15,7 @@ import {
   formatHelpText,
 } from '../support/manual/generated-page.js';
 
-const PAGE = 'docs/configuration.md';
+const PAGE = 'docs/reference/configuration.md';
 const SOURCE = readFileSync(packageFile('src/settings/settings.ts'), 'utf8');
 
 type Row = Setting & { readonly name: string };
@@ -39,7 +39,7 @@ function findDocComment({ name }: Row): string | undefined {
   const comment = new RegExp(pattern).exec(SOURCE)?.[1];
   return comment
     ?.replaceAll(/\n +\*?/g, '')
-    .replaceAll('](docs/', '](')
+    .replaceAll('](docs/', '](../')
     .trim();
 }
 

@@ -7,7 +7,7 @@ import { readConfig } from '../../src/daemon/config.js';
 import { readSettings } from '../../src/settings/read-settings.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const page = readFileSync(packageFile('docs/configuration.md'), 'utf8');
+const page = readFileSync(packageFile('docs/reference/configuration.md'), 'utf8');
 
 test('each value is reported with its source', async () => {
   const home = newHome(temporaryDirectory());

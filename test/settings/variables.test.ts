@@ -45,7 +45,7 @@ test('no setting has a variable that Keyspan exports to commands', () => {
 });
 
 test("a typo gets a warning, and none of Keyspan's other variables does", () => {
-  const page = readFileSync(packageFile('docs/cli.md'), 'utf8');
+  const page = readFileSync(packageFile('docs/reference/cli.md'), 'utf8');
   for (const name of page.match(/KEYSPAN_\w+/g) ?? []) vi.stubEnv(name, '1');
   vi.stubEnv('KEYSPAN_ENFORSE', '1');
   expect(warnOfMisspelledVariables()).toEqual([expect.stringContaining('mean KEYSPAN_ENFORCE?')]);

@@ -10,8 +10,8 @@ import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 
-/** Runs the recipes of docs/ci.md verbatim, in projects that have Keyspan installed. */
-const PAGE = 'docs/ci.md';
+/** Runs the recipes of docs/guides/ci.md verbatim, in projects that have Keyspan installed. */
+const PAGE = 'docs/guides/ci.md';
 const blockIn = (heading: string, language: string, at = 0): string => {
   const found = blocksByHeading(PAGE, language).get(heading)?.[at];
   if (found === undefined) throw new Error(`${PAGE} has no such block below ${heading}`);
@@ -56,7 +56,7 @@ async function runScript(script: string, path = installed.withoutNpm.PATH): Prom
 
 describe('a pipeline', () => {
   test('can be set up by following the tutorial', async () => {
-    await expectWalkthrough(['docs/tutorial-ci.md'], runScript);
+    await expectWalkthrough(['docs/tutorials/test-in-ci.md'], runScript);
   }, 120_000);
 
   test('on GitHub runs the tests', async () => {
@@ -78,7 +78,7 @@ describe('a pipeline', () => {
   });
 
   test('can install the archive as the manual says', async () => {
-    const script = `export HOME=$PWD\n${loadRecipes('docs/installing.md')('The archive')}`;
+    const script = `export HOME=$PWD\n${loadRecipes('docs/guides/installing.md')('The archive')}`;
     expect(await runScript(script, process.env['PATH'])).toMatch(/^[0-9a-f-]{36}$/m);
   });
 
@@ -149,12 +149,12 @@ describe('a program', () => {
 });
 
 test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
-  const script = loadRecipes('docs/seeds.md')('Keys');
+  const script = loadRecipes('docs/guides/seeds.md')('Keys');
   expect((await runScript(script)).match(/"KeyId"/g)).toHaveLength(2);
 });
 
 test('faults fire as their page describes', async () => {
-  const page = 'docs/faults.md';
+  const page = 'docs/guides/inject-a-fault.md';
   const faults = loadRecipes(page)('Faults inside an HSM');
   const [source = ''] = blocksByHeading(page, 'js').get('Over WebSocket') ?? [];
   const program = `cat > fault.mjs <<'END'\n${source}\nEND\nnode fault.mjs`;

@@ -192,7 +192,7 @@ describe('an invalid request gets an error and keeps the connection open', () =>
     expect((await socket.call('Encrypt', params)).result).toHaveProperty('CiphertextBlob');
   });
 
-  /** offset of the key id in a blob, 16 bytes long (docs/formats.md) */
+  /** offset of the key id in a blob, 16 bytes long (docs/reference/formats.md) */
   const KEY_ID_AT = 5;
 
   test('a ciphertext decrypts only unchanged and with its context', async () => {

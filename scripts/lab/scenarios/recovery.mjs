@@ -1,5 +1,5 @@
-// Follows the procedures of docs/machines.md: stopping all machines as for an upgrade, restoring
-// etcd from a snapshot, replacing a machine, and going back to SQLite.
+// Follows the procedures of docs/guides/several-machines.md: stopping all machines as for an
+// upgrade, restoring etcd from a snapshot, replacing a machine, and going back to SQLite.
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { waitFor } from '../../benchmarks/deadlines.mjs';

@@ -1,4 +1,4 @@
-// The entry points and the health check of the images (docs/containers.md).
+// The entry points and the health check of the images (docs/guides/containers.md).
 import { existsSync } from 'node:fs';
 import { findHome } from '../../core/system/home.js';
 import { callOperator } from '../../installation/operator-client.js';

@@ -1,28 +1,28 @@
 import { Help, Option, type Command, type HelpConfiguration } from 'commander';
 
 /** It must fit on a screen of 80 by 24, with the prompt. */
-const FIRST_PAGE = `Keyspan emulates AWS CloudHSM and KMS, and watches programs that use SoftHSM2.
+const FIRST_PAGE = `Keyspan emulates AWS CloudHSM and KMS, over AWS's APIs, PKCS #11 and WebSocket.
 
 Usage: keyspan COMMAND [options]
-  run        run a command with temporary HSMs: keyspan run -- make test
-  check      the same, and report what CloudHSM would refuse
-  drill      the same, once with each failure that AWS can have
-  up         keep Keyspan running: keyspan up --detach; keyspan down stops it
-  env        point this shell's programs at it: eval "$(keyspan env)"
-  status     show what is running
-  console    open the web console
-  key        KMS keys, with their aliases, policies and tags
-  key-store  KMS custom key stores, backed by a CloudHSM cluster
-  token      PKCS #11 tokens as in SoftHSM2, and the keys in them
-  hsm        add, stop or kill an HSM
-  fault      make a call slow or fail
+  run          run a command with temporary HSMs: keyspan run -- make test
+  check        the same, and report what KMS, IAM or CloudHSM would refuse
+  permissions  the same, and print the IAM policy that it needs
+  drill        the same, once with each failure that AWS can have
+  up           keep Keyspan running: keyspan up --detach; keyspan down stops it
+  env          point this shell's programs at it: eval "$(keyspan env)"
+  status       show what is running
+  console      open the web console
+  key          KMS keys, with their aliases, policies and tags
+  key-store    KMS custom key stores, backed by a CloudHSM cluster
+  token        PKCS #11 tokens as in SoftHSM2, and the keys in them
+  hsm          add, stop or kill an HSM
 
 What does your program load? Tell run or up:
   --softhsm   SoftHSM2
   --cloudhsm  AWS's CloudHSM client: PKCS #11, JCE, OpenSSL or cloudhsm-cli
   neither     an AWS SDK, or Keyspan's own module, $KEYSPAN_PKCS11_MODULE
 
-Also encrypt, sign, policy, audit, cluster, user, backup, clock, aws and more:
+Also encrypt, sign, policy, fault, cluster, user, backup, clock, aws and more:
 keyspan --help --all lists all commands, and keyspan COMMAND --help shows one.
 `;
 
@@ -30,7 +30,7 @@ keyspan --help --all lists all commands, and keyspan COMMAND --help shows one.
 const INTRODUCTION = `Test PKCS #11 code, in CI or on a laptop:
   keyspan run --softhsm -- make check   run tests written for SoftHSM2 unchanged
   keyspan run --token ci:1234 -- CMD    run a command with a new token and PIN
-  keyspan check -- make check           report what CloudHSM would refuse
+  keyspan check -- make check           report what AWS would refuse
   keyspan up --detach --token ci:1234   keep one running; keyspan token has more
 Use KMS and its key stores:
   keyspan up --detach                   start; keyspan down stops it

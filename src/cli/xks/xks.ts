@@ -42,7 +42,7 @@ export function define(program: Command): void {
     )
     .option(
       '--policy <file>',
-      'JSON policy that says which requests are allowed (docs/external-key-stores.md)',
+      'JSON policy that says which requests are allowed (docs/guides/external-key-stores.md)',
     )
     .handle(createCredential);
   credential.add('list', 'list the credentials, without their secrets').handle(listCredentials);
@@ -52,7 +52,7 @@ export function define(program: Command): void {
     .handle(deleteCredential);
   xks
     .add('policy', 'set which requests a path allows; without a file, all are allowed')
-    .argument('[file]', 'a policy in JSON (docs/external-key-stores.md)')
+    .argument('[file]', 'a policy in JSON (docs/guides/external-key-stores.md)')
     .option(PREFIX, prefixText)
     .handle(setPolicy);
 }

@@ -1,6 +1,6 @@
 // AES-256-GCM in chunks (the STREAM construction), for encrypted files and S3 objects. Each chunk
 // can be decrypted by itself, but only at its own position. A key must encrypt only one stream,
-// because nonces start at zero. The format is specified in docs/formats.md.
+// because nonces start at zero. The format is specified in docs/reference/formats.md.
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { wipe } from '../bytes.js';
 import { KeyspanError } from '../errors.js';

@@ -1,5 +1,5 @@
 // The ways in which Keyspan's AWS APIs are more lenient than AWS. The check, `--enforce` and
-// docs/aws-differences.md are made from this table.
+// docs/reference/aws-differences.md are made from this table.
 import type { RuleBreach } from '../../core/call.js';
 import type { Rule } from '../cloudhsm/rule.js';
 

@@ -31,7 +31,7 @@ export interface Rule {
   readonly liftedBy?: LiftingOption;
   readonly reason: string;
   readonly advice: string;
-  /** in Markdown, with the names that docs/cloudhsm-rules.md defines */
+  /** in Markdown, with the names that docs/reference/cloudhsm-rules.md defines */
   readonly source: string;
 }
 

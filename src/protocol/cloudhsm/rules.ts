@@ -1,4 +1,5 @@
-// All of CloudHSM's rules. The profile, the check and docs/cloudhsm-rules.md are made from them.
+// All of CloudHSM's rules. The profile, the check and docs/reference/cloudhsm-rules.md are made
+// from them.
 import { CALL_RULES, FIPS_RULES, MECHANISM_RULES, UNCERTAIN_RULES } from './call-rules.js';
 import { SIZE_RULES, TEMPLATE_RULES } from './object-rules.js';
 import type { Client, LiftingOption, Rule } from './rule.js';

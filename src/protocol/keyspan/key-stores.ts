@@ -21,7 +21,7 @@ export interface KeyStoreRepair {
   readonly commands: readonly string[];
 }
 
-/** The cause of each ConnectionErrorCode, and what to do about it (docs/key-stores.md). */
+/** The cause of each ConnectionErrorCode, and what to do about it (docs/guides/key-stores.md). */
 const ADVICE: Readonly<Record<string, string>> = {
   INVALID_CREDENTIALS:
     "The store's password is not that of kmsuser on every active HSM. Set a new one for both.",

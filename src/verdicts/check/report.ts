@@ -1,4 +1,4 @@
-// The JSON report of a check (docs/check.md). Pure.
+// The JSON report of a check (docs/guides/check.md). Pure.
 import { assert } from '../../core/assert.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';

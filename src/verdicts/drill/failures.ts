@@ -1,4 +1,4 @@
-// The failures of a drill, and the calls at which they strike (docs/drills.md).
+// The failures of a drill, and the calls at which they strike (docs/guides/drill-your-program.md).
 import { LIMITS } from '../../core/limits.js';
 import type {
   FailureName,

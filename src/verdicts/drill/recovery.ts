@@ -1,4 +1,4 @@
-// Whether a program has recovered from a failure (docs/drills.md). Pure.
+// Whether a program has recovered from a failure (docs/guides/drill-your-program.md). Pure.
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import type { Aftermath, DrillObservation, ErrorSeries } from '../../protocol/keyspan/drill.js';
 import {

@@ -1,4 +1,4 @@
-// Judges the runs of a drill. The result is the JSON report (docs/drills.md).
+// Judges the runs of a drill. The result is the JSON report (docs/guides/drill-your-program.md).
 import type {
   FailureName,
   FiredFailure,

@@ -1,4 +1,4 @@
-// Decides what one run of a drill has shown (docs/drills.md).
+// Decides what one run of a drill has shown (docs/guides/drill-your-program.md).
 import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';

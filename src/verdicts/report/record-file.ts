@@ -1,4 +1,5 @@
-// The file of `--reports` (docs/formats.md). Lines are appended, so a new permission costs little.
+// The file of `--reports` (docs/reference/formats.md). Lines are appended, so a new permission
+// costs little.
 import { createHash, randomUUID } from 'node:crypto';
 import {
   appendFileSync,

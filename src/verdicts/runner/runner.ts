@@ -46,7 +46,7 @@ interface Opened {
 const CONTAINER_TOOLS = /\b(?:docker|podman|nerdctl)\b/;
 const IN_CONTAINER =
   "A container gets neither Keyspan's variables nor its loopback address.\n" +
-  `See "Wrapping containers" in ${packageFile('docs/reports.md')}`;
+  `See "Wrapping containers" in ${packageFile('docs/guides/verdicts-without-wrapping.md')}`;
 
 /** Runs a command on a temporary installation, once or several times. */
 export class Runner implements AsyncDisposable {

@@ -360,7 +360,7 @@ test(
   async () => {
     const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
     const env = { PATH, KEYSPAN_HOME: account.daemon.home.root, AWS_EC2_METADATA_DISABLED: 'true' };
-    await expectWalkthrough(['docs/vpc.md'], (script) =>
+    await expectWalkthrough(['docs/guides/vpc.md'], (script) =>
       outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
     );
   },

@@ -97,7 +97,7 @@ async function expectMaterial(KeyId: string, spec: string, material: Buffer): Pr
   if (spec === 'SYMMETRIC_DEFAULT') {
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.from(message) });
     const blob = Buffer.from(CiphertextBlob);
-    // docs/formats.md, "Ciphertexts"
+    // docs/reference/formats.md, "Ciphertexts"
     const aad = Buffer.concat([blob.subarray(0, 53), Buffer.alloc(4)]);
     const decipher = createDecipheriv('aes-256-gcm', material, blob.subarray(53, 65)).setAAD(aad);
     decipher.setAuthTag(blob.subarray(-16));

@@ -9,7 +9,7 @@ import {
   wrap,
 } from '../../support/manual/generated-page.js';
 
-const PAGE = 'docs/cli.md';
+const PAGE = 'docs/reference/cli.md';
 
 const program: Command = await loadProgram(['--all']);
 

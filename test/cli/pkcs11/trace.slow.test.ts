@@ -118,7 +118,7 @@ test('a label stays quoted text on one line', () => {
 
 test("the manual's examples print what it shows", async () => {
   const folder = temporaryDirectory();
-  await expectWalkthrough(['docs/pkcs11-trace.md', 'docs/check.md'], (script) =>
+  await expectWalkthrough(['docs/guides/pkcs11-trace.md', 'docs/guides/check.md'], (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], withoutNpm()),
   );
   const report = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8')) as CheckReport;

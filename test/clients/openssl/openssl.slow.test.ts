@@ -27,7 +27,7 @@ import {
 } from '../../support/programs/openssl-scene.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const PAGE = 'docs/cloudhsm-openssl.md';
+const PAGE = 'docs/guides/cloudhsm-openssl.md';
 
 let scene: OpenSslScene;
 

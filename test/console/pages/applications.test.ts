@@ -65,7 +65,9 @@ async function copy(what: string, within: Locator): Promise<string> {
 /** A shell with Debian's programs and none of Keyspan's variables. */
 async function openShell(): Promise<OfflineShell> {
   const shell = await OfflineShell.open({ prefix: '/usr', home: fixture.daemon.home.root });
-  symlinkSync(packageFile('node_modules'), join(shell.folder, 'node_modules'));
+  // with the last two, a program can import the package keyspan
+  for (const name of ['node_modules', 'package.json', 'dist'])
+    symlinkSync(packageFile(name), join(shell.folder, name));
   return shell;
 }
 const KEYSPAN = `keyspan() { '${packageFile('dist/cli/keyspan.cjs')}' "$@"; }`;
@@ -95,6 +97,7 @@ test('the lines on the Connect page work, and secrets are sent only on request',
     ['AWS CLI', undefined, endpoints.aws, keyId],
     ['pkcs11-tool', undefined, endpoints.pkcs11, 'hidden'],
     ['JavaScript', 'list-keys.mjs', endpoints.aws, keyId],
+    ['WebSocket', 'websocket.mjs', 'KEYSPAN_ENDPOINTS', keyId],
     ['boto3', 'list_keys.py', endpoints.aws, keyId],
   ] as const) {
     await link(client).click();
@@ -102,7 +105,7 @@ test('the lines on the Connect page work, and secrets are sent only on request',
     const [command, text] = [await copy('the command', panel), file && (await copy(file, panel))];
     expect(text ?? command).toContain(endpoint);
     if (file && text) shell.write(file, text);
-    const setup = client === 'pkcs11-tool' ? fromKeyspan : byHand;
+    const setup = /pkcs11|WebSocket/.test(client) ? fromKeyspan : byHand;
     const script = `${KEYSPAN}\nunset KEYSPAN_HOME\n${setup}\n${command}`;
     expect(await shell.run(script, { NO_PROXY: '127.0.0.1' }), client).toContain(output);
   }

@@ -7,7 +7,7 @@ import {
   formatRuleItem,
 } from '../../support/manual/generated-page.js';
 
-const PAGE = 'docs/aws-differences.md';
+const PAGE = 'docs/reference/aws-differences.md';
 
 function formatRule([id, rule]: [string, AwsRule]): string {
   const codes = rule.error?.replaceAll(/[A-Z]\w+/g, '`$&`');

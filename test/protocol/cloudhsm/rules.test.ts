@@ -20,7 +20,7 @@ import {
   formatRuleItem,
 } from '../../support/manual/generated-page.js';
 
-const PAGE = 'docs/cloudhsm-rules.md';
+const PAGE = 'docs/reference/cloudhsm-rules.md';
 const SECTIONS: Readonly<Record<string, RuleTable>> = {
   templates: TEMPLATE_RULES,
   sizes: SIZE_RULES,

@@ -3,7 +3,7 @@ import { TestRunner } from 'vitest';
 /** Whether the daemons of `DaemonFixture` are followers, as in `scripts/test --follower`. */
 export const THROUGH_FOLLOWER = Boolean(process.env['TESTS_FOLLOWER']);
 
-/** Differences from one machine (docs/machines.md) that many tests meet. */
+/** Differences from one machine (docs/guides/several-machines.md) that many tests meet. */
 export const NO_SNAPSHOTS = 'snapshots are refused with etcd';
 export const NO_FAULTS = "HSMs' faults are refused with etcd";
 

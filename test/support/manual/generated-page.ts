@@ -32,7 +32,7 @@ export function formatHelpText(text: string): string {
     .split(code)
     .map((part, at) => (at % 2 === 0 || part.startsWith('`') ? part : `\`${part}\``))
     .join('')
-    .replaceAll(/\(docs\/([\w-]+\.md)\)/g, '([$1]($1))');
+    .replaceAll(/\(docs\/(\w+\/([\w-]+\.md))\)/g, '([$2](../$1))');
   return marked.endsWith('…') ? marked : `${marked}.`;
 }
 

@@ -189,7 +189,9 @@ export function wideLines(
     return text.split('\n').flatMap((line, at) => {
       if (line.startsWith('```')) isExample = !isExample;
       const isProse = !isExample && !/^(?:\||```| {4})/.test(line);
-      const wide = columns(line) > (isProse ? columnsMax.prose : columnsMax.other);
+      // a row of a table cannot be broken, and a reader does not see where its links lead
+      const shown = line.startsWith('|') ? line.replaceAll(/\]\([^)]*\)/g, ']') : line;
+      const wide = columns(shown) > (isProse ? columnsMax.prose : columnsMax.other);
       return wide ? [`${path}:${at + 1}: ${columns(line)} columns`] : [];
     });
   });

@@ -48,7 +48,7 @@ test(
     const cwd = temporaryDirectory();
     symlinkSync(packageFile('node_modules'), join(cwd, 'node_modules'));
     const env = { ...process.env, ...withoutNpm() };
-    await expectWalkthrough(['docs/tutorial-drill.md'], async (script) => {
+    await expectWalkthrough(['docs/tutorials/survive-hsm-failures.md'], async (script) => {
       return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
     });
     expect(readFileSync(join(cwd, 'drill.xml'), 'utf8')).toContain('tests="8" failures="0"');

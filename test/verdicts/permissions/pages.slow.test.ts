@@ -17,10 +17,11 @@ async function follow(script: string): Promise<string> {
 }
 
 test('the tutorial works as it says', () =>
-  expectWalkthrough(['docs/tutorial-permissions.md'], follow));
+  expectWalkthrough(['docs/tutorials/learn-an-iam-policy.md'], follow));
 
-test('the page on nesting works as it says', () => expectWalkthrough(['docs/nesting.md'], follow));
+test('the page on nesting works as it says', () =>
+  expectWalkthrough(['docs/guides/nested-runs.md'], follow));
 
 test('the guide works as it says', { tags: 'aws-cli' }, () =>
-  expectWalkthrough(['docs/permissions.md'], follow),
+  expectWalkthrough(['docs/guides/permissions.md'], follow),
 );

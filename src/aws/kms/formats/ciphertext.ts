@@ -7,8 +7,8 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Sealed } from '../../../core/vault.js';
 
 /**
- * The ciphertext blob of symmetric KMS keys. Its format never changes: see docs/formats.md for the
- * layout, and src/aws/kms/DESIGN.md for the reasons.
+ * The ciphertext blob of symmetric KMS keys. Its format never changes: see
+ * docs/reference/formats.md for the layout, and src/aws/kms/DESIGN.md for the reasons.
  */
 export const CIPHERTEXT = {
   /** "KSP" and the version */

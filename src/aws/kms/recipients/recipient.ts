@@ -40,7 +40,8 @@ export function verifyRecipient(
   const roots = kms.attestationRoots();
   if (roots.length === 0) {
     throw invalid(
-      'No root certificate for attestation documents is configured: see kms.md, "Nitro enclaves".',
+      'No root certificate for attestation documents is configured: ' +
+        'see docs/guides/kms.md, "Nitro enclaves".',
     );
   }
   try {

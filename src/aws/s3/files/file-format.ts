@@ -10,7 +10,7 @@ import {
 } from '../../../core/streams/chunked-gcm.js';
 import type { ByteRange } from '../formats/ranges.js';
 
-/** The magic number and the version. The format is specified in docs/formats.md. */
+/** The magic number and the version. The format is specified in docs/reference/formats.md. */
 const HEADER = Buffer.from('KEYSPANOBJ\x01', 'latin1');
 const TAG_BYTES = SEALED_CHUNK_BYTES - CHUNK_BYTES;
 const BATCH = LIMITS.s3_file_batch_chunks;

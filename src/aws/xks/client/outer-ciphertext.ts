@@ -14,7 +14,7 @@ const VERSION = 1;
 /** stored instead of the metadata length if the proxy returned no metadata */
 const NO_METADATA = 0xff;
 
-/** Encodes a proxy's ciphertext for a ciphertext blob; docs/formats.md has the layout. */
+/** Encodes a proxy's ciphertext for a ciphertext blob; docs/reference/formats.md has the layout. */
 export function encodeOuter(outer: OuterCiphertext): Uint8Array {
   const { ciphertextMetadata: metadata, initializationVector: iv } = outer;
   const head = Buffer.of(VERSION, iv.length, metadata ? metadata.length : NO_METADATA);

@@ -1,4 +1,4 @@
-// The first tests of docs/kits.md, which says how to install each kit.
+// The first tests of docs/guides/test-kits.md, which says how to install each kit.
 
 const ABOUT = 'The test starts a temporary installation, and leaves this one alone.';
 
@@ -43,6 +43,18 @@ func TestWorksWhileAnHSMIsDown(t *testing.T) {
 \t// call your code here
 }`;
 
+const VITEST =
+  "import { startKeyspan } from 'keyspan/testing';\n" +
+  `import { expect, onTestFinished, test } from 'vitest';
+
+test('works while an HSM is down', { timeout: 60_000 }, async () => {
+  const keyspan = await startKeyspan();
+  onTestFinished(() => keyspan.stop());
+  const { kms } = await keyspan.client();
+  await keyspan.hsm('a').kill();
+  expect((await kms.createKey()).KeyState).toBe('Enabled');
+});`;
+
 export const KITS = [
   {
     id: 'pytest',
@@ -54,7 +66,7 @@ export const KITS = [
   {
     id: 'junit',
     title: 'JUnit',
-    summary: `${ABOUT} It needs the lines of docs/kits.md in your pom.xml.`,
+    summary: `${ABOUT} It needs the lines of docs/guides/test-kits.md in your pom.xml.`,
     file: { name: 'src/test/java/FailoverTest.java', text: JAVA },
     command: 'tar -xzf maven-keyspan-*.tar.gz\nKEYSPAN_HOME= mvn test',
   },
@@ -70,5 +82,12 @@ export const KITS = [
       'tar -xzf go-keyspan-*.tar.gz -C internal/keyspan --strip-components 1 --exclude go.mod',
       'KEYSPAN_HOME= go test ./...',
     ].join('\n'),
+  },
+  {
+    id: 'vitest',
+    title: 'vitest',
+    summary: `${ABOUT} It needs the npm tarball of a release, or of npm pack.`,
+    file: { name: 'failover.test.js', text: VITEST },
+    command: 'npm install --save-dev ./keyspan-*.tgz vitest\nnpx --no vitest run',
   },
 ] as const;

@@ -58,6 +58,25 @@ console.info(Keys);`,
   command: 'node list-keys.mjs',
 });
 
+const WEBSOCKET_PROGRAM = `import { KeyspanClient } from 'keyspan';
+import { readFileSync } from 'node:fs';
+
+const { KEYSPAN_ENDPOINTS, KEYSPAN_CA, KEYSPAN_CERTIFICATE, KEYSPAN_PRIVATE_KEY } = process.env;
+const client = await KeyspanClient.connect({
+  endpoints: KEYSPAN_ENDPOINTS.split(','),
+  ca: readFileSync(KEYSPAN_CA, 'utf8'),
+  certificate: readFileSync(KEYSPAN_CERTIFICATE, 'utf8'),
+  privateKey: readFileSync(KEYSPAN_PRIVATE_KEY, 'utf8'),
+});
+console.info((await client.kms.listKeys({})).Keys);
+await client.close();`;
+
+const webSocket = ({ cloudHsm }: Target): Snippet | undefined =>
+  cloudHsm && {
+    file: { name: 'websocket.mjs', text: WEBSOCKET_PROGRAM },
+    command: 'node websocket.mjs',
+  };
+
 const JAVA_PROGRAM = `import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
 import java.security.KeyStore;
 import java.security.Security;
@@ -137,6 +156,14 @@ export const CLIENTS: readonly [Client, ...Client[]] = [
     title: 'JavaScript',
     summary: 'Lists the KMS keys. It needs the package @aws-sdk/client-kms.',
     write: javaScript,
+  },
+  {
+    id: 'websocket',
+    title: 'WebSocket',
+    summary:
+      "Lists the KMS keys through an HSM's own address. It needs the package keyspan, and the " +
+      'variables of keyspan env.',
+    write: webSocket,
   },
   {
     id: 'java',

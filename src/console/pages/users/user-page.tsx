@@ -65,7 +65,7 @@ function DependentStore({ cluster }: { cluster: string }) {
   ) : null;
 }
 
-/** The repairs of docs/cloudhsm-cli.md, "Users that differ". */
+/** The repairs of docs/reference/cloudhsm-cli.md, "Users that differ". */
 function adviseOn(user: ReportedUser): string | undefined {
   if (user.role === 'inconsistent') {
     return 'The HSMs give this user different roles. Delete it once for each, and create it again.';

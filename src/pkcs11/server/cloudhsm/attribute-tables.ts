@@ -1,5 +1,6 @@
 // The attribute tables of AWS's PKCS #11 library (AWS CloudHSM User Guide, "PKCS #11 library
-// attributes tables"). docs/cloudhsm-rules.md lists the cells that differ from the guide's.
+// attributes tables"). docs/reference/cloudhsm-rules.md lists the cells that differ from the
+// guide's.
 import { CKA } from '../../../core/pkcs11.js';
 import type { ObjectClass } from '../../../protocol/hsm/objects.js';
 

@@ -18,7 +18,7 @@ const INVALID = 'InvalidCiphertextException: ';
 /** the API's wording for a blob that names no key in the region */
 const OF_CIPHERTEXT = 'on the resource associated with this ciphertext';
 const UNKNOWN = undisclosed(ROOT, 'kms:Decrypt', OF_CIPHERTEXT);
-/** the offsets of the key id in a blob (docs/formats.md) */
+/** the offsets of the key id in a blob (docs/reference/formats.md) */
 const [KEY_ID_FROM, KEY_ID_TO] = [4, 21];
 const plaintext = (): Uint8Array => new Uint8Array(Buffer.from('attack at dawn'));
 

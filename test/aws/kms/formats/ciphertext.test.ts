@@ -38,7 +38,9 @@ const { key, vectors } = JSON.parse(readFileSync(file, 'utf8')) as {
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Buffer => Buffer.from(text, 'hex');
 
-/** Decrypts a vector by following docs/formats.md, independently of the code under test. */
+/**
+ * Decrypts a vector by following docs/reference/formats.md, independently of the code under test.
+ */
 function decryptIndependently(vector: Vector): string {
   const blob = bytes(vector.blob);
   const isMultiRegion = vector.keyId.startsWith('mrk-');
@@ -57,7 +59,7 @@ function decryptIndependently(vector: Vector): string {
 }
 
 describe('published vectors', () => {
-  test.each(vectors)('$name decrypts as docs/formats.md describes', (vector) => {
+  test.each(vectors)('$name decrypts as docs/reference/formats.md describes', (vector) => {
     expect(decryptIndependently(vector)).toBe(vector.plaintext);
   });
 

@@ -1,4 +1,5 @@
-// Repeats what a public probe measured on real clusters (docs/cloudhsm-rules.md), in both modes.
+// Repeats what a public probe measured on real clusters (docs/reference/cloudhsm-rules.md), in both
+// modes.
 import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CURVES, type Curve } from '../../../../src/core/cryptography/curves.js';
