@@ -185,8 +185,8 @@ interface RequestSeries {
  * metrics, so that neither can be forgotten.
  */
 export class Events {
-  /** kept for the records that start after the seed */
-  readonly seedBreaches = new BoundedMap<BreachEvent>(LIMITS.p11_check_findings_max);
+  /** by their place; kept for the records that start after the seed */
+  readonly seedBreaches = new BoundedMap<BreachEvent[]>(LIMITS.p11_check_findings_max);
   readonly #log: AuditLog;
   readonly #clock: Clock;
   readonly metrics = new Metrics();
@@ -354,11 +354,14 @@ export class Events {
     for (const watcher of this.#callWatchers) watcher.noteBreach?.(event);
   }
 
-  /** @param place which of the seed's policies breaks the rule */
-  seedBreachEvent(place: string, breach: RuleBreach): void {
-    const event = { breach, action: SEED_ACTION, caller: place, requestId: '' };
-    this.seedBreaches.set(breach.subject, event);
-    this.breachEvent(event);
+  /** @param place the part of a seed that was checked, which a later seed may have corrected */
+  seedCheckEvent(place: string, breaches: readonly RuleBreach[]): void {
+    const events = breaches.map((breach) => {
+      return { breach, action: SEED_ACTION, caller: place, requestId: '' };
+    });
+    this.seedBreaches.delete(place);
+    if (events.length > 0) this.seedBreaches.set(place, events);
+    for (const event of events) this.breachEvent(event);
   }
 
   daemonEvent(event: DaemonEvent): void {

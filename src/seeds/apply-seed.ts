@@ -39,7 +39,7 @@ export interface SeedTarget {
   /** when aborted, seeding stops after the keys in progress */
   readonly signal: AbortSignal;
   readonly log: Logger;
-  readonly events: Pick<Events, 'operatorEvent' | 'seedBreachEvent'>;
+  readonly events: Pick<Events, 'operatorEvent' | 'seedCheckEvent'>;
 }
 
 /** The operator handlers that apply a seed, or only tokens, to a running daemon. */
@@ -87,9 +87,12 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
 async function reportBreaches(seed: Seed, target: SeedTarget): Promise<string[]> {
   const { directory } = target.served.callers;
   const { checkSeed } = await import('./seed-check.js');
-  const breaches = await checkSeed(seed, directory, target.own ?? target.config);
-  for (const { place, breach } of breaches) target.events.seedBreachEvent(place, breach);
-  return warnOfBreaches(breaches, directory);
+  const parts = await checkSeed(seed, directory, target.own ?? target.config);
+  for (const { place, breaches } of parts) target.events.seedCheckEvent(place, breaches);
+  return warnOfBreaches(
+    parts.flatMap(({ breaches }) => breaches),
+    directory,
+  );
 }
 
 async function seedAccounts(

@@ -1,6 +1,6 @@
 // A production policy names its real account and region, which are easy to forget as options.
 import { cachedPolicy } from '../auth/policies/policy-document.js';
-import { isAccount, isRegion } from '../core/arn.js';
+import { isAccount, isForeignArn, isRegion } from '../core/arn.js';
 import type { AwsBreach } from '../protocol/aws/rules.js';
 import type { SeededAccounts } from './account-schema.js';
 import type { Seed } from './seed-file.js';
@@ -12,14 +12,14 @@ export interface AccountRegion {
 
 type Holder = SeededAccounts['roles' | 'users'][number];
 
-/** Resources in other services match nothing here, wherever they are. */
-const SERVED_ARN = /^arn:[^:]*:(?:kms|cloudhsm|iam|ec2):([^:]*):([^:]*):/;
+/** Those of other services match nothing here anyway, and a role in another account is usual. */
+const SERVED_ARN = /^arn:[^:]*:(?:kms|cloudhsm|ec2):([^:]*):([^:]*):/;
 
-/** The roles and users whose policies name accounts or regions, but none that the seed has. */
+/** Finds the roles and users whose policies are for another account, region or partition. */
 export function findForeignResources(
   { accounts, keys }: Seed,
   own: AccountRegion,
-): { readonly place: string; readonly breach: AwsBreach }[] {
+): { readonly place: string; readonly breaches: AwsBreach[] }[] {
   const owners = [own, ...keys];
   const holders = [
     ...accounts.roles.map((holder) => ({ holder, place: `role/${holder.name}` })),
@@ -29,7 +29,7 @@ export function findForeignResources(
     account: new Set([...owners, ...accounts.roles, ...accounts.users].map((one) => one.account)),
     region: new Set(owners.map(({ region }) => region)),
   };
-  return holders.flatMap(({ holder, place }) => {
+  return holders.map(({ holder, place }) => {
     const arns = listResources(holder, accounts).map((arn) => SERVED_ARN.exec(arn) ?? []);
     const named = {
       account: arns.map(([, , account = '']) => account).filter(isAccount),
@@ -38,14 +38,20 @@ export function findForeignResources(
     const foreign = (['account', 'region'] as const).filter(
       (part) => named[part].length > 0 && !named[part].some((one) => known[part].has(one)),
     );
-    if (foreign.length === 0) return [];
+    const breaches = listForeignAttachments(holder);
+    if (foreign.length === 0) return { place, breaches };
     const list = foreign.map((part) => `the ${part} ${[...new Set(named[part])].join(' or ')}`);
     const flags = foreign.map((part) => `--${part} ${named[part][0]}`).join(' ');
-    const subject = `the policies of ${place} name only ${list.join(' and ')}`;
+    const subject = `its policies name only ${list.join(' and ')}`;
     const advice = `Add ${flags}, or no statement with such an ARN applies here, not even a Deny.`;
-    return { place, breach: { rule: 'foreign-resources', subject, advice } as const };
+    return { place, breaches: [...breaches, { rule: 'foreign-resources', subject, advice }] };
   });
 }
+
+const listForeignAttachments = ({ attached = [], boundary = '' }: Holder): AwsBreach[] =>
+  [...attached, boundary]
+    .filter(isForeignArn)
+    .map((arn) => ({ rule: 'parameter-partition', subject: `${arn} is in another partition` }));
 
 function listResources(holder: Holder, accounts: SeededAccounts): string[] {
   const { account, policies = [], attached = [], boundary } = holder;

@@ -51,13 +51,17 @@ function unwrapPolicy(text: string): string {
   const json = decodeIfEncoded(text.replace(/(?<=\})\s*\tdefault\s*$/, ''));
   const cause = json.trimStart().startsWith('{') ? undefined : findCause(json);
   if (cause) throw new InputError(`it is not JSON, but ${cause}`);
+  if (json.includes('"@{')) throw new InputError('PowerShell has cut it off. Add -Depth 20');
   const policy = unwrap(parseInputJson(json));
+  if (Array.isArray(policy))
+    throw new InputError('it is a list. Let --query select one whole policy');
   return typeof policy === 'string' ? decodeIfEncoded(policy) : JSON.stringify(policy);
 }
 
 function unwrap(value: unknown): unknown {
   // a `--query` with a filter gives a list
-  if (Array.isArray(value) && value.length === 1) return unwrap(value[0]);
+  if (Array.isArray(value) && value.length === 1 && !('Effect' in Object(value[0])))
+    return unwrap(value[0]);
   const field = WRAPPERS.find((name) => typeof value === 'object' && value && name in value);
   return field === undefined ? value : unwrap((value as Record<string, unknown>)[field]);
 }

@@ -12,10 +12,10 @@ import { LIMITS } from '../core/limits.js';
 import { findForeignResources, type AccountRegion } from './foreign-resources.js';
 import type { Seed } from './seed-file.js';
 
-export interface SeedBreach {
+export interface CheckedPart {
   /** for example `the policy own of role/app` */
   readonly place: string;
-  readonly breach: RuleBreach;
+  readonly breaches: readonly RuleBreach[];
 }
 
 interface SeededPolicy {
@@ -31,26 +31,27 @@ export async function checkSeed(
   seed: Seed,
   directory: Identities,
   own: AccountRegion,
-): Promise<SeedBreach[]> {
+): Promise<CheckedPart[]> {
   const policies = [
     ...listIdentityPolicies(seed, directory),
     ...listResourcePolicies(seed, directory),
     ...(await listBucketPolicies(seed, directory)),
   ];
-  const breaches = policies.flatMap(({ place, account = own.account, check }) => {
+  const checked = policies.map(({ place, account = own.account, check }) => {
     const call: RuledRequest['call'] = {};
     try {
       check({ caller: { principal: parsePrincipal(rootArn(account)) }, call, isSeeded: true });
     } catch (error) {
       if (!(error instanceof Error && 'code' in error)) throw error;
       const advice = `Correct it: ${error.message}`;
-      noteBreach(call, { rule: 'seeded-policy', subject: `${place} is invalid`, advice });
+      noteBreach(call, { rule: 'seeded-policy', subject: 'a policy is invalid', advice });
     }
-    return (call.breaches ?? []).map((breach) => ({ place, breach }));
+    return { place, breaches: call.breaches ?? [] };
   });
-  return [...breaches, ...findForeignResources(seed, own)].map(({ place, breach }) => ({
+  // with the place in the subject, a baseline does not accept the same mistake in another policy
+  return [...checked, ...findForeignResources(seed, own)].map(({ place, breaches }) => ({
     place,
-    breach: { ...breach, subject: `in a seed, ${breach.subject}` },
+    breaches: breaches.map((one) => ({ ...one, subject: `in a seed (${place}), ${one.subject}` })),
   }));
 }
 
@@ -62,7 +63,7 @@ function listIdentityPolicies({ accounts }: Seed, directory: Identities): Seeded
       checkUnsentPolicy({ directory }, request, text);
       if (policyLength(text) <= max) return;
       const advice = `Shorten or split it. It may have ${max} characters.`;
-      noteBreach(request.call, { rule: 'seeded-policy', subject: `${place} is too long`, advice });
+      noteBreach(request.call, { rule: 'seeded-policy', subject: 'a policy is too long', advice });
     },
   });
   const holders = [

@@ -1,9 +1,9 @@
 import type { Identities } from '../auth/policies/identities.js';
 import { isEnforced } from '../auth/rules/enforcement.js';
+import type { RuleBreach } from '../core/call.js';
 import { isKmsKeyId } from '../core/ids.js';
 import { line } from '../core/text/printable-text.js';
 import { AWS_RULES, type AwsRuleId } from '../protocol/aws/rules.js';
-import type { SeedBreach } from './seed-check.js';
 import type { Seed } from './seed-file.js';
 
 const IDS_SHOWN_MAX = 5;
@@ -38,15 +38,19 @@ const BREACHES_SHOWN_MAX = 10;
 const VOIDING: readonly string[] = [
   'template-placeholder',
   'unknown-variable',
+  'impossible-resource',
   'foreign-resources',
 ];
 
 /** The breaches that must not wait for a check. */
-export function warnOfBreaches(breaches: readonly SeedBreach[], identities: Identities): string[] {
-  const warnings = breaches.flatMap(({ breach: { subject, advice, rule: id } }) => {
+export function warnOfBreaches(breaches: readonly RuleBreach[], identities: Identities): string[] {
+  const warnings = breaches.flatMap(({ subject, advice, rule: id }) => {
     const rule = id as AwsRuleId;
     if (!VOIDING.includes(rule) && !isEnforced(identities, rule)) return [];
     return line`Warning: ${subject} [${rule}]. ${advice ?? AWS_RULES[rule].advice}`;
   });
-  return [...new Set(warnings)].slice(0, BREACHES_SHOWN_MAX);
+  const more = warnings.splice(BREACHES_SHOWN_MAX).length;
+  return more > 0
+    ? [...warnings, `Warning: keyspan check lists ${more} more in a seed.`]
+    : warnings;
 }

@@ -25,6 +25,7 @@ import { InstallationSnapshot } from './installation-snapshot.js';
 import { rememberHsms, TestHsm } from './test-hsm.js';
 import { FAULTS, HSMS, TestScope, type Runner } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
+import { note } from '../terminal/output.js';
 import { warnOfUnwatched } from './test-warnings.js';
 
 /** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
@@ -74,6 +75,8 @@ export class Keyspan implements AsyncDisposable {
   /** the installation's PKCS #11 module, and its first token */
   readonly pkcs11: TestToken;
   readonly clock: SimulatedClock;
+  /** @internal */
+  readonly seedWarnings: string[] = [];
   readonly #found: Found;
   readonly #test: TestScope | undefined;
   readonly #home: Home;
@@ -253,14 +256,13 @@ export class Keyspan implements AsyncDisposable {
    */
   async seed(seed: string | object): Promise<void> {
     if (typeof seed === 'string') {
-      await callLongRunning(this.#home, 'Seed', { path: resolve(seed) });
-      return;
+      return await this.#applySeed(resolve(seed));
     }
     const folder = mkdtempSync(join(tmpdir(), 'keyspan-seed-'));
     try {
       const path = join(folder, 'seed.json');
       writeCopy(path, JSON.stringify(seed));
-      await callLongRunning(this.#home, 'Seed', { path });
+      await this.#applySeed(path);
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }
@@ -298,6 +300,18 @@ export class Keyspan implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
+  }
+
+  async #applySeed(path: string): Promise<void> {
+    const { warning = '' } = await callLongRunning(this.#home, 'Seed', { path });
+    // those about policies mean that a test may pass although AWS would deny it
+    for (const text of warning.split('\n').filter((one) => one.includes(' in a seed'))) {
+      if (this.#test) this.#test.warn(text);
+      else {
+        this.seedWarnings.push(text);
+        note(text);
+      }
+    }
   }
 
   #toAccount(id: string, credentials: Credentials, env: TestAccount['env']): TestAccount {

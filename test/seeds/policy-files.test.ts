@@ -42,6 +42,8 @@ test.each([
 test.each([
   ['--output text', '2012-10-17\nSTATEMENT\tkms:Decrypt\tAllow\t*\n'],
   ['ConvertTo-Json', '\r\nCreateDate : 1/1/2026\r\nDocument   : %7B%22Version\r\n'],
+  ['-Depth', { Statement: ['@{Effect=Allow}'] }],
+  ['--query', POLICY.Statement],
   ['YAML', 'PolicyVersion:\n  Document:\n    Version: "2012-10-17"\n'],
 ])('a file that has lost its JSON gets the advice about %s', async (cause, content) => {
   await expect(read(withRole('app.json'), { 'app.json': content })).rejects.toThrow(cause);

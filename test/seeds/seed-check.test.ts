@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { startKeyspan } from '../../src/testing/start.js';
 import { allow, ENCRYPT, runScript, seedRole, toPolicy } from '../support/aws/role-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -54,4 +55,27 @@ test('a Deny for another account and region gets a warning, whose options make i
   const moved = JSON.parse(JSON.stringify(seed).replace('123456789012', '444455556666'));
   const second = await runScript(`run --as role/app ${flags}`, moved, `! ${ENCRYPT}`);
   expect(second).toMatchObject({ code: 0, stderr: '' });
+});
+
+test('a corrected seed ends its finding, and each policy has one of its own', async () => {
+  const withResources = (...arns: string[]): string => {
+    const policies = arns.map((arn) => toPolicy([denyOn(arn)]));
+    const roles = policies.map((own, at) => ({ name: `r${at}`, policies: { own } }));
+    return JSON.stringify({ accounts: { '123456789012': { roles } } });
+  };
+  const broken = 'arn:aws:kms:${region}:*:*';
+  const script = `${ENCRYPT}; keyspan report 2>&1 | grep -o 'AWS check: . finding'
+    echo '${withResources('*', '*')}' > seed.json; keyspan up --seed seed.json 2> /dev/null >&2
+    keyspan report --reset > /dev/null 2>&1 || true; ${ENCRYPT}; keyspan report > /dev/null`;
+  const seed = { ...JSON.parse(withResources(broken, broken)), keys: [{ aliases: ['app'] }] };
+  expect(await runScript('run', seed, script)).toMatchObject({
+    code: 0,
+    stdout: 'AWS check: 2 finding\n',
+  });
+});
+
+test("a test's seed gets the warning too", async () => {
+  await using keyspan = await startKeyspan({ hsms: 1 });
+  await keyspan.seed(seedRole(denyOn('arn:aws:kms:{{region}}:*:*')));
+  expect(keyspan.seedWarnings).toEqual([expect.stringContaining('[impossible-resource]')]);
 });

@@ -54,7 +54,7 @@ const MULTIVALUED: ReadonlySet<string> = new Set([
 const VARIABLE = /\$\{(?:([*?$])|([^{}$*?,']+?)\s*(?:,\s*'([^']*)'\s*)?)\}/g;
 
 /** A condition key has a prefix, unlike the placeholders of Terraform and CloudFormation. */
-const CONDITION_KEY = /^[a-z0-9-]+:[a-z]/i;
+const CONDITION_KEY = /^[a-z0-9./-]+:[a-z]/i;
 /** Those of the Serverless Framework have one too. */
 const SERVERLESS = /^(?:aws:(?:region|accountId)$|(?:self|opt|env|sls|param|cf):)/;
 

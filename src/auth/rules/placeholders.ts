@@ -1,10 +1,13 @@
 // The rules about a template that was not filled in, whose statements never apply.
+import { isRegion } from '../../core/arn.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import { removeVariables } from '../policies/policy-variables.js';
 import { applyRule, noteBreach, type RuledRequest } from './enforcement.js';
 
-const BEFORE_LAST_PART = /^(?:[^:]*:){0,4}[^:]*\$\{/;
+/** Whether an ARN has a placeholder before its last part. */
+const hasEarlyPlaceholder = (arn: string): boolean =>
+  /^(?:[^:]*:){0,4}[^:]*\$\{/.test(removeVariables(arn));
 
 /** @throws the error of `refuse`, if the rule is enforced */
 export function checkPlaceholders(
@@ -13,21 +16,34 @@ export function checkPlaceholders(
   { statements }: PolicyDocument,
   refuse: (reason: string) => Error,
 ): void {
-  for (const arn of statements.flatMap(({ resources }) => resources.texts)) {
-    if (!BEFORE_LAST_PART.test(removeVariables(arn))) continue;
-    const subject = `a policy has the resource ${arn}, with a placeholder`;
-    applyRule(identities, request, { rule: 'template-placeholder', subject }, refuse);
+  for (const { effect, resources } of statements) {
+    for (const arn of resources.texts.filter(hasEarlyPlaceholder)) {
+      const subject = `a policy's ${effect} has the resource ${arn}, with a placeholder`;
+      applyRule(identities, request, { rule: 'template-placeholder', subject }, refuse);
+    }
   }
 }
 
-/** Notes the placeholders that AWS takes for variables without a value. */
+/** Notes the placeholders that AWS may accept, but that match nothing. */
 export function noteUnknownVariables({ call }: RuledRequest, { statements }: PolicyDocument): void {
   for (const { resources, conditions } of statements) {
-    const names = resources.texts.filter((arn) => !BEFORE_LAST_PART.test(removeVariables(arn)));
-    for (const text of [...names, ...conditions.flatMap(({ values }) => values)]) {
-      if (!removeVariables(text).includes('${')) continue;
+    const arns = resources.texts.filter((arn) => !hasEarlyPlaceholder(arn));
+    const texts = [...arns, ...conditions.flatMap(({ name, values }) => [name, ...values])];
+    for (const text of texts.filter((one) => removeVariables(one).includes('${'))) {
       const subject = `a policy has ${text}, whose placeholder is no policy variable`;
       noteBreach(call, { rule: 'unknown-variable', subject });
     }
+    for (const arn of arns.filter(isImpossible)) {
+      const subject = `a policy has the resource ${arn}, which no ARN can match`;
+      noteBreach(call, { rule: 'impossible-resource', subject });
+    }
   }
+}
+
+/** Finds placeholders such as ACCOUNT_ID and {{region}}, and two ARNs in one string. */
+function isImpossible(arn: string): boolean {
+  const [, , , region = '', account = ''] = removeVariables(arn).split(':');
+  const hasRegion = isRegion(region) || /^(?:[a-z0-9-]*[*?][a-z0-9*?-]*)?$/.test(region);
+  const hasAccount = /^(?:\d{12}|\d*[*?][\d*?]*|[a-z-]*)$/.test(account);
+  return !hasRegion || !hasAccount || arn.includes(' arn:');
 }

@@ -221,6 +221,14 @@ const UNCERTAIN_RULES = {
     advice: 'Fill in the template before you use the policy.',
     source: 'IAM guide, "Variables and tags"',
   },
+  'impossible-resource': {
+    kind: 'request',
+    outcome,
+    title: 'a resource whose region or account cannot exist, such as ACCOUNT_ID',
+    reason: 'AWS may refuse it. Here it matches nothing, so a Deny on it has no effect',
+    advice: 'Give each ARN a real region and account, or a wildcard.',
+    source: 'inferred',
+  },
   'foreign-resources': {
     kind: 'request',
     outcome,

@@ -182,6 +182,7 @@ export class KitMethods {
 
   async #takeClosingLine(): Promise<string | undefined> {
     const { keyspan, isJoined } = this.#installation;
+    for (const warning of keyspan.seedWarnings) this.#warn(warning);
     const warnings = [...this.#warnings].flatMap(([warning, isTaken]) => (isTaken ? [] : warning));
     for (const warning of warnings) this.#warnings.set(warning, true);
     // a surrounding command prints its own

@@ -99,9 +99,9 @@ export function formatGroup(group: Group, shown = new Set<string>()): Block {
     formatHeading(group),
     ...(group.length > 1 ? byAdvice : []),
     `  Why: ${hasOneReason ? reason : ALL_RULES[rule].reason}.`,
-    isAboutSeed(first)
-      ? `  First in: ${nameCaller(first)}`
-      : `  First ${isAboutRequest(first) ? 'request' : 'call'}: ${call}`,
+    ...(isAboutSeed(first)
+      ? []
+      : [`  First ${isAboutRequest(first) ? 'request' : 'call'}: ${call}`]),
     ...(firstCall.test === undefined ? [] : [`  In the test: ${firstCall.test}`]),
     ...(hasOneAdvice ? [`  Instead: ${advice}`] : []),
   ];

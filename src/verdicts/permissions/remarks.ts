@@ -158,6 +158,10 @@ function suggestContexts(uses: Uses): string[] {
     );
 }
 
+const ONLY_IN_GUIDE =
+  'ec2:CreateTags, ec2:DescribeNetworkInterfaceAttribute, ec2:DescribeVpcs and ' +
+  'ec2:DetachNetworkInterface';
+
 export function listUnknowns(uses: Uses, { hasUploads }: { hasUploads: boolean }): string[] {
   const actions = listActions(uses.filter(({ isOptional }) => !isOptional));
   const optional = listActions(uses).filter((action) => !actions.includes(action));
@@ -168,6 +172,9 @@ export function listUnknowns(uses: Uses, { hasUploads }: { hasUploads: boolean }
       ? ['If a multipart upload fails, the client may need s3:AbortMultipartUpload.']
       : []),
     ...optional.map((action) => `Without ${action}, S3 leaves TagCount out of its responses.`),
+    ...(actions.some((action) => /^cloudhsm:(?:Create|Delete)(?:Cluster|Hsm)$/.test(action))
+      ? [`CloudHSM's guide also gives its administrator ${ONLY_IN_GUIDE}.`]
+      : []),
     "Set-up that shares the application's client counts too.",
     ...(setUp.length > 0 ? [`If only set-up needs ${setUp.join(', ')}, use a seed instead.`] : []),
   ]);

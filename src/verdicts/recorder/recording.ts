@@ -65,7 +65,7 @@ export class Recording {
     this.#requests = new RequestLog(tests, this.#programs);
     this.#stops = [events.watchCalls(this.#requests)];
     if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
-    for (const event of events.seedBreaches.values()) this.#requests.noteBreach(event);
+    for (const event of [...events.seedBreaches.values()].flat()) this.#requests.noteBreach(event);
     this.#check = code && this.#startCheck(code);
     this.#drill = code && this.#startDrill(code);
   }
