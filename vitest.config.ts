@@ -49,7 +49,7 @@ function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
 
 function isWanted({ path }: SourceFile): boolean {
   if (RUN === 'archive') return ARCHIVE_SAMPLE.includes(path);
-  return path.endsWith('.test.ts') && belongsTo(RUN ?? 'all', path);
+  return path.endsWith('.test.ts') && belongsTo(RUN || 'all', path);
 }
 
 /** The paths of the wanted tests, by their kind. */

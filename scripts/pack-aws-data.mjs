@@ -52,7 +52,7 @@ export function packAwsData() {
     .flatMap(({ versions }) => Object.values(versions))
     .flatMap(({ document }) => document.Statement);
   const named = statements.flatMap((one) => listServices(one, /Service(?:Name|Principal)?$/i));
-  const services = { roles: voteOnRoles(statements), principals: [...new Set(named)].sort() };
+  const services = { roles: voteOnRoles(statements), principals: [...new Set(named)] };
   mkdirSync(FOLDER, { recursive: true });
   writeFileSync(policiesFile, gzipSync(lines.join('\n')));
   writeFileSync(servicesFile, JSON.stringify(services));

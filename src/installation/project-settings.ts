@@ -102,7 +102,9 @@ export async function readProjectFile(path: string): Promise<Record<string, unkn
     { ...newHome(dirname(path)), config: path },
     {},
   ).catch((error: unknown) => {
-    if (isKeyspanError(error) && !error.message.startsWith(path)) {
+    const isPlaced = ({ message }: Error): boolean =>
+      message.startsWith(path) || message.startsWith('The variable ');
+    if (isKeyspanError(error) && !isPlaced(error)) {
       error.message = line`${path}: ${error.message}`;
     }
     throw error;

@@ -241,7 +241,7 @@ const COMMANDS: readonly string[] = [
 /** Commands whose output is read by a program, or that print no stored text. */
 const OTHERS = [
   ...'attest down env aws ceremony cloudhsm-cli pkcs11 doctor top help'.split(' '),
-  ...'cloudhsm-client softhsm restart check drill permissions kit'.split(' '),
+  ...'cloudhsm-client softhsm restart check report drill permissions kit'.split(' '),
   ...'call encrypt decrypt sign verify run completion man console load version'.split(' '),
 ];
 

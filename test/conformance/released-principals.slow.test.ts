@@ -49,7 +49,9 @@ test("a key policy and a grant of 0.6.0 stay bound to their role's unique id", a
 
 test('a baseline of 0.6.0 accepts its finding about AWS, and no other', async () => {
   const check = ['check', '--baseline', join(FOLDER, 'aws-baseline.json'), '--'];
-  const create = [testedNode(), testedFile('dist/cli/keyspan.cjs'), 'key', 'create', '--user'];
+  // `key create` only sets up, so the check would have seen no program without the call
+  const script = '"$0" "$1" key create --user "$2" && "$0" "$1" call ListKeys';
+  const create = ['sh', '-c', script, testedNode(), testedFile('dist/cli/keyspan.cjs')];
   const name = (role: string) =>
     keyspan([...check, ...create, `arn:aws:iam::123456789012:role/${role}`]);
   const { code, stderr } = await name('billing');

@@ -117,7 +117,7 @@ test('a Go library in a subfolder of its repository', INSTALLING, async () => {
     expect(await runTests(), file).not.toContain('(cached)');
   }
   const withVariable = project.run('cd app; KEYSPAN_ACCESS_KEY_ID=! go test .');
-  await expect(withVariable).rejects.toThrow('The setting accessKeyId must be');
+  await expect(withVariable).rejects.toThrow('The variable KEYSPAN_ACCESS_KEY_ID must be');
   await temporary.isEmpty();
 });
 

@@ -9,7 +9,9 @@ import { anchorsIn, readFiles } from '../support/runner/tidy.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
-const docs = readdirSync(packageFile('docs'), { recursive: true }).map((name) => `docs/${name}`);
+const docs = readdirSync(packageFile('docs'), { recursive: true, encoding: 'utf8' }).map(
+  (name) => `docs/${name}`,
+);
 const pages = ['README.md', 'CHANGELOG.md', ...docs.filter((path) => path.endsWith('.md'))];
 
 /** The package's list of the files that npm packs. */

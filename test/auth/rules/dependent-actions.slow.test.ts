@@ -22,7 +22,7 @@ function listPublished(): string[] {
     const [service = '', name = ''] = action.split(':');
     return Object.values(services[service].privileges[name]?.resource_types ?? {})
       .flatMap(({ dependent_actions }) => dependent_actions)
-      .map((needed) => `${action} ${needed}`);
+      .map((needed: string) => `${action} ${needed}`);
   });
   return [...new Set(lines)];
 }

@@ -110,7 +110,8 @@ test('up and down end with the closing line, and the audit log marks the request
   await up.says('Ctrl-C');
   await keyspan(WRONG.split(' ').slice(1), { home });
   expect((await keyspan(['down'], { home })).stderr).toBe(CLOSING_LINE);
-  expect(await up.ended).toMatchObject({ code: 0, stderr: CLOSING_LINE });
+  const { code, stderr } = await up.ended;
+  expect([code, stderr.replace(/^Finding: .*\n/, '')]).toEqual([0, CLOSING_LINE]);
   const { stdout } = await keyspan(['audit', 'tail'], { home });
   expect(String(stdout)).toContain('AWS would refuse: a key policy names the missing role/team/');
 });

@@ -6,7 +6,7 @@ import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../component
 import { Table, type Column } from '../components/table.js';
 import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
-import { useQuery } from '../state/query.js';
+import { useQuery, type Query } from '../state/query.js';
 import { FindingList } from '../trace/findings.js';
 
 const DENIALS: readonly Column<Denial>[] = [
@@ -17,9 +17,9 @@ const DENIALS: readonly Column<Denial>[] = [
 ];
 
 export function ReportPage() {
-  const { data: received, error } = useQuery('OwnRecordSummary', {});
-  // it has no bytes, so its JSON has the same type
-  const data = received as unknown as RecordSummary | undefined;
+  // it has no bytes, so its JSON has the same type, but is too deep for the compiler to see that
+  const { data: received, error }: Query<unknown> = useQuery('OwnRecordSummary', {});
+  const data = received as RecordSummary | undefined;
   const reset = (
     <ActionButton action={defineAction('keyspan report --reset', 'OwnRecordReset', {})}>
       Begin a new record
