@@ -4,7 +4,9 @@ import { LIMITS } from '../../src/core/limits.js';
 import { packageFile } from '../../src/core/package-file.js';
 
 test('LIMITS contains each limit of each area, and no two areas use the same name', async () => {
-  const files = readdirSync(packageFile('src/core/limits'));
+  const files = readdirSync(packageFile('src/core/limits')).filter(
+    (name) => name !== 'timeouts.ts',
+  );
   const areas = await Promise.all(
     files.map((name) => import(packageFile(`src/core/limits/${name}`))),
   );

@@ -48,7 +48,7 @@ const buildTarget = (kms: Kms, changes: Partial<SeedTarget> = {}): SeedTarget =>
   clock: systemClock(),
   signal: new AbortController().signal,
   log: silentLog(),
-  events: { operatorEvent: () => undefined },
+  events: { operatorEvent: () => undefined, seedCheckEvent: () => undefined },
   ...changes,
 });
 

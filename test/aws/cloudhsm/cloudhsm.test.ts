@@ -4,10 +4,8 @@ import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import {
-  credentialVariables,
-  endpointVariables,
-} from '../../../src/installation/client-variables.js';
+import { endpointVariables } from '../../../src/installation/client-variables.js';
+import { credentialVariables } from '../../../src/installation/role-variables.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { parseStructure, getPlan } from '../../../src/aws/codecs/parser.js';
 import { awsProgram } from '../../support/aws/aws-cli.js';

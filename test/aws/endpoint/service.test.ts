@@ -10,7 +10,7 @@ test.each([
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const service = { isSlow, load: () => ({ perform: () => pause(300_000) }) };
-  const request = { service, action: 'CreateKey', params: { KeySpec } };
+  const request = { service, action: 'CreateKey', params: { KeySpec }, caller: {} };
   const outcome = performAction(request, () => 'done').catch(({ code }) => code);
   await vi.advanceTimersByTimeAsync(300_000);
   expect(await outcome).toBe(expected);

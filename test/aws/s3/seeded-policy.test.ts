@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { allow, S3Scene, USERS } from '../../support/aws/s3-scene.js';
+import { keyspan } from '../../support/daemon/command.js';
 
-test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a warning', async () => {
+test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a finding', async () => {
   const Statement = allow('s3:GetObjects', {
     Principal: { AWS: USERS.nobody },
     Resource: 'arn:aws:s3:::letters/*',
@@ -12,5 +13,6 @@ test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a wa
   await expect(scene.s3.putBucketPolicy({ Bucket: 'letters', Policy })).rejects.toThrow(
     'Policy has invalid action',
   );
-  await expect.poll(() => scene.daemon.log()).toMatch(/s3:GetObjects.*AWS would refuse/);
+  const { stdout, stderr } = await keyspan(['report'], { home: scene.daemon.home.root });
+  expect(String(stdout) + stderr).toMatch(/bucket letters.*\[seeded-policy\].*s3:GetObjects/s);
 });
