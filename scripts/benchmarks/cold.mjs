@@ -6,6 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { execFileSync, spawn, waitFor } from './deadlines.mjs';
 import { bareServer, load, newKmsKey, SigningClient } from './kms.mjs';
+import { checkShortSuite } from './redirect.mjs';
 import { freePort } from './run.mjs';
 import { compare, measure } from './softhsm.mjs';
 
@@ -117,5 +118,5 @@ export async function measureAll(context) {
   }
   await add('first key', 'ms', () => keyspan(context, 1)(createFirstKey), startNode);
   await addBoth('32 at once', 'requests/s', encryptConcurrently, 3);
-  return figures;
+  return [...figures, await checkShortSuite(context)];
 }

@@ -7,6 +7,7 @@ import { execFileSync } from './deadlines.mjs';
 import { bareToken, compare, measure, rate } from './softhsm.mjs';
 
 const TOOL_RUNS = 200;
+const SHORT_TOOL_RUNS = 50;
 const IDLE_RUNS = 1_000;
 const ROUNDS = 3;
 
@@ -20,18 +21,40 @@ const SUITE = [
   `${LOGGED_IN} --delete-object --type secrkey --id 02`,
 ];
 
-/** @param context `root`: a directory; `cli(home, ...words)` */
-export async function redirect({ root, cli }) {
-  const [home, cwd] = [join(root, 'redirect'), join(root, 'redirect-suite')];
+const repeatInShell = (count, commands) =>
+  `for ((at = 0; at < ${count}; at++)); do ${commands.join('; ')}; done`;
+
+/** Creates a SoftHSM2 token with a key pair, and returns a function that times commands on it. */
+function prepareSuite(cwd) {
   const bare = { ...process.env, ...bareToken(cwd) };
-  const repeat = (count, commands, env) => () => {
-    const script = `for ((at = 0; at < ${count}; at++)); do ${commands.join('; ')}; done`;
-    const begin = performance.now();
-    execFileSync('bash', ['-ec', script], { cwd, env, stdio: 'ignore' });
-    return performance.now() - begin;
-  };
+  const repeat =
+    (count, commands, env, wrapper = []) =>
+    () => {
+      const [program, ...words] = [...wrapper, 'bash', '-ec', repeatInShell(count, commands)];
+      const begin = performance.now();
+      execFileSync(program, words, { cwd, env, stdio: 'ignore' });
+      return performance.now() - begin;
+    };
   writeFileSync(join(cwd, 'digest'), Buffer.alloc(32, 7));
   repeat(1, [`${LOGGED_IN} --keypairgen --key-type EC:prime256v1 --id 01`], bare)();
+  return { bare, repeat };
+}
+
+/** A short suite under `keyspan check`, including the start. */
+export async function checkShortSuite({ root, program }) {
+  const { bare, repeat } = prepareSuite(join(root, 'short-suite'));
+  // the path of the library and the PIN stay those of SoftHSM2
+  const own = ['KEYSPAN_PKCS11_MODULE', 'KEYSPAN_P11_PIN'].map((name) => `${name}=${bare[name]}`);
+  const check = [process.execPath, program, 'check', '--softhsm', '--', 'env', ...own];
+  const suite = (wrapper) => repeat(SHORT_TOOL_RUNS / SUITE.length, SUITE, bare, wrapper);
+  const rounds = await measure({ keyspan: suite(check), bare: suite() });
+  return compare('checked suite', 'ms', rounds, ['keyspan', 'bare']);
+}
+
+/** @param context `root`: a directory; `cli(home, ...words)` */
+export async function redirect({ root, cli }) {
+  const home = join(root, 'redirect');
+  const { bare, repeat } = prepareSuite(join(root, 'redirect-suite'));
   cli(home, 'up', '--detach', '--ephemeral', '--port', '0', '--softhsm');
   try {
     // the path of the library and the PIN stay those of SoftHSM2
