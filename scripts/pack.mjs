@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
 import {
   JAVA_TABLES_FOLDER,
@@ -34,8 +34,17 @@ const ALIASES = {
 
 const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
+/** A group takes a module with its imports, except those that an earlier group has. */
+const groupStages = (dir, stages) => [
+  { name: 'entry', tags: ['$initial'] },
+  ...stages.map((file) => ({
+    name: basename(file, '.js'),
+    test: (id) => id === resolve(dir, file),
+  })),
+];
+
 /** @returns the files that were written, and those that were read */
-async function pack({ dir, input, chunks, prologue }, external) {
+async function pack({ dir, input, chunks, prologue, stages }, external) {
   const bundle = await rolldown({
     input,
     platform: 'node',
@@ -52,6 +61,7 @@ async function pack({ dir, input, chunks, prologue }, external) {
     entryFileNames: '[name].cjs',
     chunkFileNames: `${chunks}-[name].cjs`,
     format: 'cjs',
+    ...(stages && { codeSplitting: { groups: groupStages(dir, stages) } }),
     banner: ({ isEntry }) => (isEntry && prologue) || '',
     comments: { legal: true, annotation: false, jsdoc: false },
   });
@@ -108,8 +118,8 @@ const packingBinding = packBinding().catch((error) => {
 packAwsData();
 const packingConsole = packConsole();
 const programs = await Promise.all(
-  PROGRAMS.map(([dir, file, name, prologue]) =>
-    pack({ dir, input: { [name]: `${dir}/${file}` }, chunks: name, prologue }, isNative),
+  PROGRAMS.map(([dir, file, name, options]) =>
+    pack({ dir, input: { [name]: `${dir}/${file}` }, chunks: name, ...options }, isNative),
   ),
 );
 const library = await pack(LIBRARY, isDependency);

@@ -1,33 +1,32 @@
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
 import { packageFile } from '../package-file.js';
 
 /**
  * Caches V8's compiled code for the bundles (scripts/pack.mjs) in `dist/cache`, which saves a third
  * of the startup CPU time. Node has this built in (`module.enableCompileCache`) only from 22.1.
  */
-const HASH_BYTES = 32;
+const CHECKSUM_BYTES = 8;
 /**
  * The cache is written once startup is over, so that even a process that is later killed
  * contributes to it.
  */
 const WRITE_AFTER_MS = 5_000;
 
-const sha256 = (...parts: readonly Uint8Array[]): Buffer => {
-  const hash = createHash('sha256');
-  for (const part of parts) hash.update(part);
-  return hash.digest();
-};
+/** Guards against accidents only: whoever can write the cache can also write the bundles. */
+const checksum = (source: Buffer, data: Buffer): Buffer =>
+  Buffer.from(Uint32Array.of(crc32(source), crc32(data)).buffer);
 
 /** @returns undefined if there is no cache entry for this source, or if it is damaged */
 function readCache(path: string, source: Buffer): Buffer | undefined {
   try {
     const content = readFileSync(path);
-    const data = content.subarray(HASH_BYTES);
-    return sha256(source, data).equals(content.subarray(0, HASH_BYTES)) ? data : undefined;
+    const data = content.subarray(CHECKSUM_BYTES);
+    return checksum(source, data).equals(content.subarray(0, CHECKSUM_BYTES)) ? data : undefined;
   } catch {
     return undefined;
   }
@@ -38,7 +37,7 @@ function writeCache(path: string, source: Buffer, data: Buffer): void {
   const unfinished = `${path}.${randomBytes(4).toString('hex')}`;
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(unfinished, Buffer.concat([sha256(source, data), data]));
+    writeFileSync(unfinished, Buffer.concat([checksum(source, data), data]));
     renameSync(unfinished, path);
   } catch {
     // the package belongs to another user or the disk is full, so the next start compiles again
