@@ -15,7 +15,7 @@ const TOOL = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE"';
 const LOGGED_IN = `${TOOL} --token-label bare --login --pin "$KEYSPAN_P11_PIN"`;
 const SUITE = [
   `${TOOL} --list-slots`,
-  `${LOGGED_IN} --keygen --key-type AES:32 --id 02`,
+  `${LOGGED_IN} --keygen --key-type AES:32 --id 02 --private --sensitive`,
   `${LOGGED_IN} --list-objects`,
   `${LOGGED_IN} --sign --mechanism ECDSA --id 01 --input-file digest`,
   `${LOGGED_IN} --delete-object --type secrkey --id 02`,

@@ -90,10 +90,10 @@ class TokenThread {
 }
 
 /**
- * Starting a thread takes more than ten times as long as writing a key. So the thread is started
- * only after this many keys, and the main thread writes keys until it is ready.
+ * Starting and warming up a thread takes as long as writing hundreds of keys, which is more than
+ * most test suites create. So the main thread writes keys until it has spent this long on them.
  */
-const WRITES_BEFORE_THREAD = 16;
+const WRITING_BEFORE_THREAD_MS = 1_000;
 
 /**
  * Runs slow work outside the main thread. Writing a key takes milliseconds and generating an RSA
@@ -103,7 +103,7 @@ export class Installer {
   readonly #writing: TokenThread;
   readonly #generating: TokenThread;
   readonly #masking: () => MaskingContext;
-  #written = 0;
+  #writingMs = 0;
 
   constructor(settings: Settings, masking: () => MaskingContext) {
     this.#writing = new TokenThread(settings);
@@ -112,9 +112,7 @@ export class Installer {
   }
 
   readonly install: Install = async (masked, deadline) => {
-    this.#written += 1;
-    if (this.#written === WRITES_BEFORE_THREAD) this.#writing.start();
-    if (!this.#writing.isReady) return writeCopy(this.#masking(), masked);
+    if (!this.#writing.isReady) return this.#writeHere(masked);
     // copied, because the frame's memory is reused and a view would transfer the whole chunk
     const work = { masked: Uint8Array.from(masked) };
     return (await this.#writing.request(work, deadline)) as Installed;
@@ -122,4 +120,12 @@ export class Installer {
 
   readonly generateRsa: GenerateRsa = async (make, deadline) =>
     (await this.#generating.request({ make }, deadline)) as WrappedRsa;
+
+  #writeHere(masked: Uint8Array): Installed {
+    const begin = monotonicOfProcess();
+    const installed = writeCopy(this.#masking(), masked);
+    this.#writingMs += monotonicOfProcess() - begin;
+    if (this.#writingMs > WRITING_BEFORE_THREAD_MS) this.#writing.start();
+    return installed;
+  }
 }
