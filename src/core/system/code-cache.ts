@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
+import { tryOr } from '../fallback.js';
 import { packageFile } from '../package-file.js';
 
 /**
@@ -41,7 +42,7 @@ function writeCache(path: string, source: Buffer, data: Buffer): void {
     renameSync(unfinished, path);
   } catch {
     // the package belongs to another user or the disk is full, so the next start compiles again
-    rmSync(unfinished, { force: true });
+    tryOr(() => rmSync(unfinished), undefined);
   }
 }
 

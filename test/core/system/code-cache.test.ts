@@ -61,7 +61,7 @@ test('a damaged cache is ignored and rewritten', () => {
 test('programs work when the cache folder cannot be created', () => {
   write(BUNDLE);
   writeFileSync(join(root, 'cache'), 'a file');
-  expect(run('part.answer()')).toMatch(/^42,/);
+  expect(run('part.answer()')).toBe('42,part.cjs,string,true');
 });
 
 test('errors name the line of the bundle', () => {
