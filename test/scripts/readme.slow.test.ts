@@ -67,4 +67,7 @@ test("the README's commands print what it shows", { tags: 'aws-cli' }, async () 
   await expectWalkthrough(['README.md'], async (printed) => {
     return (await installation.shell(`cd '${folder}'\n${printed}`, withoutNpm())).stdout;
   });
+  const [next = ''] = blocks('docs/guides/key-stores.md', 'bash');
+  const { stdout } = await installation.shell(`set -e\n${next}`, withoutNpm());
+  expect(stdout).toMatch(/the store is disconnected\n.*the connection has failed\n/s);
 });

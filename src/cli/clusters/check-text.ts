@@ -30,6 +30,7 @@ export function formatCheck(check: ClusterCheck, cluster: string | undefined): s
     describeProblems(hsm),
   ]);
   const { live, intents, buried, scarce, lost, clean } = check;
+  const checked = check.hsms.every((hsm) => hsm.answered) ? 'All HSMs' : 'The HSMs that responded';
   return [
     table(['HSM', 'STATE', 'KEYS', 'PROBLEMS'], rows),
     '',
@@ -41,6 +42,6 @@ export function formatCheck(check: ClusterCheck, cluster: string | undefined): s
     ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
       tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
     ),
-    ...(clean ? ['All HSMs match the ledger.'] : advise(check, cluster)),
+    ...(clean ? [`${checked} match the ledger.`] : advise(check, cluster)),
   ].join('\n');
 }

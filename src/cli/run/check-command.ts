@@ -24,7 +24,7 @@ interface Options extends RunOptions {
 
 /** `keyspan check` */
 export function define(program: Command): void {
-  const description = 'run a command, and report what CloudHSM or KMS would refuse';
+  const description = 'run a command, and report what KMS, IAM or CloudHSM would refuse';
   const command = addRunningCommand(program, 'check', description)
     .option('--fips', "also apply the rules of FIPS mode, which is AWS's default")
     .addOption(programOption('check only the calls of this program'))
