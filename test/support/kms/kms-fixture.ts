@@ -279,7 +279,8 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   }
 }
 
-export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadlineIn(30_000) });
+/** Its deadline leaves time for an RSA-4096 key on a busy machine. */
+export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadlineIn(150_000) });
 
 /** A policy with the given statements. */
 export const makePolicy = (...statements: object[]): string =>

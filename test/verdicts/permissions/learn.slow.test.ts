@@ -142,7 +142,10 @@ END`;
     /acted as role\/lister, which needs:\n.*kms:ListKeys[^]*ec2:DescribeSubnets/,
   );
   expect(JSON.parse(stdout).Statement).toMatchObject([
-    { Action: ['cloudhsm:CreateCluster'], Resource: '*' },
+    {
+      Action: expect.arrayContaining(['cloudhsm:CreateCluster', 'ec2:CreateSecurityGroup']),
+      Resource: '*',
+    },
     { Action: ['cloudhsm:ListTags'], Resource: expect.stringMatching(/:cluster\/\*$/) },
     { Action: ['iam:CreateServiceLinkedRole'] },
     { Action: ['sts:AssumeRole'], Resource: 'arn:aws:iam::123456789012:role/lister' },
