@@ -30,6 +30,7 @@ role/team/app has, but the command did not use:
   kms:En* on *, other than kms:Encrypt
 Keyspan cannot see the use of:
   sqs:SendMessage on *
+Those services may also call KMS with the role's permissions.
 The command passed as role/team/app.
 `);
   expect(code).toBe(0);

@@ -37,9 +37,12 @@ final class TrustStore {
       throw new KeyspanException("KeyspanRefused", "The trust store cannot be written: " + error);
     }
     return Map.of(
-        "javax.net.ssl.trustStore", path.toString(),
-        "javax.net.ssl.trustStoreType", "JKS",
-        "javax.net.ssl.trustStorePassword", PASSWORD);
+        "javax.net.ssl.trustStore",
+        path.toString(),
+        "javax.net.ssl.trustStoreType",
+        "JKS",
+        "javax.net.ssl.trustStorePassword",
+        PASSWORD);
   }
 
   private static Certificate[] listTrusted() throws GeneralSecurityException {
