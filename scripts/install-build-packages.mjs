@@ -5,18 +5,22 @@ import { copyFileSync, mkdtempSync, readdirSync, readFileSync, renameSync } from
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const TOOLS = ['@types/node', 'node-api-headers', 'rolldown', 'typescript'];
+const TOOLS = ['@types/node', 'node-api-headers', 'typescript'];
+const USE = /(?:\bfrom '|\bimport '|\bimport\('|'node_modules\/)((?:@[\w.-]+\/)?[\w.-]+)/g;
 
-/** The packages that the code in `src` imports, and that therefore go into the bundles. */
-function listImported() {
-  const files = readdirSync('src', { recursive: true }).filter((file) => /\.tsx?$/.test(file));
-  const code = files.map((file) => readFileSync(join('src', file), 'utf8')).join('\n');
-  const imports = code.matchAll(/\b(?:from |import |import\()'((?:@[\w.-]+\/)?[\w.-]+)/g);
-  return [...imports].map(([, name]) => name);
+/** The packages that the source or the build's scripts import, or whose files they read. */
+function listUsed() {
+  const list = (folder, pattern) =>
+    readdirSync(folder, { recursive: true })
+      .filter((file) => pattern.test(file))
+      .map((file) => join(folder, file));
+  const files = [...list('src', /\.tsx?$/), ...list('scripts', /^pack.*\.mjs$/)];
+  const code = files.map((file) => readFileSync(file, 'utf8')).join('\n');
+  return [...code.matchAll(USE)].map(([, name]) => name);
 }
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
-const needed = new Set([...TOOLS, ...listImported()]);
+const needed = new Set([...TOOLS, ...listUsed()]);
 const kept = Object.entries(manifest.devDependencies).filter(([name]) => needed.has(name));
 manifest.devDependencies = Object.fromEntries(kept);
 
