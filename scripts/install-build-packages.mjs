@@ -21,6 +21,8 @@ function listUsed() {
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 const needed = new Set([...TOOLS, ...listUsed()]);
+// only an example on the console's Connect page imports it
+needed.delete('vitest');
 const kept = Object.entries(manifest.devDependencies).filter(([name]) => needed.has(name));
 manifest.devDependencies = Object.fromEntries(kept);
 

@@ -277,7 +277,7 @@ install_modules() {
   if [[ ! -f $stamp || package-lock.json -nt $stamp ]]; then
     quietly "installing packages" "${install[@]}" "${options[@]}"
     touch "$stamp"
-  elif [[ ${1:-} != --build-only && ! -d node_modules/vitest ]]; then
+  elif [[ ${1:-} != --build-only && ! -d node_modules/oxlint ]]; then
     # unlike `npm ci`, this leaves the packages of a running cluster in place
     quietly "installing the tests' packages" npm install --no-save --include=dev "${options[@]}"
   fi
