@@ -15,6 +15,7 @@ const CLI_STAGES = [
  *
  * `stages` are modules that most runs load, in that order. Each gets one chunk with everything that
  * it adds. The bundler would divide them into hundreds of chunks, and each costs a millisecond.
+ * @type {[string, string, string, { prologue?: string, stages?: string[] }?][]}
  */
 export const PROGRAMS = [
   ['dist/daemon', 'main.js', 'program', { prologue: PROLOGUE, stages: DAEMON_STAGES }],
