@@ -91,6 +91,8 @@ test.each(Object.entries(REVOCATIONS))(
     } finally {
       signal(pid, 'SIGCONT');
     }
-    expect(await signing).toBe(CKR.FUNCTION_REJECTED);
+    // the daemon restarts an HSM that may have outdated users, which ends the connection
+    const outcome = await signing.catch(({ code }) => code);
+    expect(outcome).toBeOneOf([CKR.FUNCTION_REJECTED, 'ECONNRESET', 'EPIPE']);
   },
 );
