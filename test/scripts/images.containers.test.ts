@@ -107,7 +107,8 @@ awslocal s3 mb s3://files && echo x | awslocal s3 cp - s3://files/x --sse aws:km
   expect(states).toBe(
     '1-wait.sh SUCCESSFUL,2-fail.sh ERROR,3-key.py SUCCESSFUL,alias.sh SUCCESSFUL',
   );
-  expect(container.log()).toMatch(/does not emulate sqs[^]*hook .*2-fail.sh failed/);
+  expect(container.log()).toContain('does not emulate sqs');
+  expect(container.log()).toMatch(/hook .*2-fail.sh failed/);
   const report = (...words: string[]) =>
     docker('exec', container.id, 'keyspan', 'report', ...words);
   await expect(report()).rejects.toMatchObject({ code: 1 });
