@@ -150,3 +150,10 @@ test('a failed start reports the reason', async () => {
   await expect(startKeyspan({ hsms: 1, seed })).rejects.toThrow('keys[0].id');
   await expect(startKeyspan({ clock: 'soon', hsms: 1 })).rejects.toThrow('is not a duration');
 });
+
+test('with tls, the settings for a client have the HTTPS URL and trust its CA', async () => {
+  await using secure = await startKeyspan({ hsms: 1, tls: true });
+  expect(secure.aws.endpoint).toMatch(/^https:/);
+  const { Keys } = await new KMSClient(secure.aws).send(new ListKeysCommand());
+  expect(Keys).toEqual([]);
+});
